@@ -11,4 +11,7 @@ if [[ "$(cat "$owner" 2>/dev/null)" != "$PWD" ]]; then
     find . -name .git -prune -o -type f -exec touch {} +
     printf '%s\n' "$PWD" >"$owner"
 fi
+# Cargo doesn't watch these two variables, so a plain `cargo` can go on with what is built here.
+PATH="$(realpath "$(dirname "${BASH_SOURCE[0]}")")/compilers:$PATH"
+export RUSTC_WRAPPER="${RUSTC_WRAPPER:-rustc-wrapper}"
 exec cargo "$@"
