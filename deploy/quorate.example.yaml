@@ -248,6 +248,20 @@ alerting:
   # Most rule groups that are evaluated at a time.
   max_concurrent: 16
 
+# Scraping. `quorate scrape apply` says what is scraped.
+scrape:
+  # The folders whose files jobs may name, separated by commas: lists of targets, passwords, certificates. Relative
+  # paths begin in the first. A job can send these files anywhere, so keep the node's own keys out. Empty: none.
+  folders: /etc/quorate/scrape
+  # Largest page of a target, unpacked, and largest answer of discovery.
+  max_body_bytes: 64MiB
+  # Most samples of a page, before relabelling. With more, the target counts as down.
+  max_samples: 1000000
+  # Most targets of a job. Further ones aren't scraped.
+  max_targets_per_job: 30000
+  # The name server for dns_sd_configs, as IP address and port. Empty: as /etc/resolv.conf says.
+  dns_server: ""
+
 # Memory.
 memory:
   # Resident memory above which this node refuses writes (503) until it uses a tenth less. 0: half of what

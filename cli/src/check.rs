@@ -22,6 +22,11 @@ enum What {
         /// The file.
         file: PathBuf,
     },
+    /// Check the scrape_configs in a configuration file of Prometheus.
+    Scrape {
+        /// The file.
+        file: PathBuf,
+    },
     /// Print a configuration file with every key, its default and its meaning.
     Example,
 }
@@ -30,6 +35,13 @@ enum What {
 pub async fn run(args: CheckArgs) -> anyhow::Result<()> {
     match args.what {
         What::Example => print::text(config::example()),
+        What::Scrape { file } => {
+            let (_, config) = crate::scrape::read(&file)?;
+            print::line(format!(
+                "the configuration is right\n  jobs: {}",
+                config.job_names().join(", ")
+            ))
+        }
         What::Config { file } => {
             let text = config::read_file(&file)?;
             let name = file.display().to_string();

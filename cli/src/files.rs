@@ -95,7 +95,7 @@ pub fn name_of(path: &Path) -> String {
     name.to_string_lossy().into_owned()
 }
 
-fn wrong(file: &Path, mistakes: &[Mistake]) -> anyhow::Error {
+pub(crate) fn wrong(file: &Path, mistakes: &[Mistake]) -> anyhow::Error {
     let told = mistakes
         .iter()
         .map(|mistake| format!("{}:{mistake}", file.display()));

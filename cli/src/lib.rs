@@ -3,6 +3,7 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 pub mod access;
+pub mod agent;
 pub mod alerts;
 pub mod audit;
 pub mod cert;
@@ -22,6 +23,7 @@ mod listing;
 pub mod print;
 pub mod query;
 pub mod rules;
+pub mod scrape;
 pub mod series;
 mod table;
 mod time;

@@ -8,6 +8,7 @@ use quorate_proto::TENANT_HEADER;
 use quorate_proto::v1::alerts_client::AlertsClient;
 use quorate_proto::v1::cluster_client::ClusterClient;
 use quorate_proto::v1::query_client::QueryClient;
+use quorate_proto::v1::scrape_client::ScrapeClient;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,6 +45,10 @@ impl Attempt {
 
     pub(crate) fn alerts(&self) -> AlertsClient<Channel> {
         AlertsClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
+    }
+
+    pub(crate) fn scrape(&self) -> ScrapeClient<Channel> {
+        ScrapeClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
     }
 
     pub(crate) fn error(&self, status: &tonic::Status) -> ClientError {

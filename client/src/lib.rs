@@ -27,6 +27,7 @@ mod error;
 mod extras;
 mod options;
 mod query;
+mod scrape;
 mod series;
 mod series_stream;
 mod write;
@@ -46,6 +47,7 @@ pub use quorate_proto::v1::{
     NamedCount, NodeStatus, Percentiles, ReplicaStatus, RuleGroupStatus, SeriesMemory, Silence, SpanChurn,
     StatusResponse, Token, ToldAlert, User, histogram,
 };
+pub use quorate_proto::v1::{LastScrape, ListTargetsResponse, ScrapeJob, ScrapeTarget};
 pub use quorate_ring::balance;
 pub use series::{LabelSet, Sample, Series, SeriesData};
 pub use series_stream::{SeriesAnswer, SeriesStream};

@@ -120,6 +120,7 @@ fn describe(config: &Config, identity: &Identity) -> anyhow::Result<Cluster> {
         tenants: Tenants::default(),
         level: level::FIRST,
         access: Arc::default(),
+        scraping: Arc::default(),
     })
 }
 

@@ -38,6 +38,10 @@ enum Command {
     Import(cli::import::ImportArgs),
     /// Write samples out as OpenMetrics text, or send them on by remote write.
     Export(cli::export::ExportArgs),
+    /// Have the cluster scrape targets, and see how they are.
+    Scrape(cli::scrape::ScrapeArgs),
+    /// Send this machine's metrics and scraped ones to a cluster, through a buffer on disk.
+    Agent(cli::agent::AgentArgs),
     /// Check and test rule files, and have the cluster evaluate them.
     Rules(cli::rules::RulesArgs),
     /// Show what fires and who is told.
@@ -102,6 +106,14 @@ pub fn run() -> ExitCode {
             Command::Write(args) => cli::write::run(args).await,
             Command::Import(args) => cli::import::run(args).await,
             Command::Export(args) => cli::export::run(args).await,
+            Command::Scrape(args) => cli::scrape::run(args).await,
+            Command::Agent(args) => {
+                tracing_subscriber::fmt()
+                    .with_ansi(false)
+                    .with_writer(std::io::stderr)
+                    .init();
+                cli::agent::run(args).await
+            }
             Command::Rules(args) => cli::rules::run(args).await,
             Command::Alerts(args) => cli::alerts::run(args).await,
             Command::Silence(args) => cli::alerts::run_silence(args).await,

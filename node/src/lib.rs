@@ -11,5 +11,6 @@ pub mod node;
 #[deny(clippy::print_stdout, clippy::print_stderr)]
 mod offline;
 mod own_metrics;
+mod scraping;
 pub mod server;
 mod settings;

@@ -30,6 +30,7 @@ use crate::bootstrap::bootstrap;
 use crate::cluster_api::{Administration, Credentials, Reports, follow_tokens};
 use crate::grpc;
 use crate::own_metrics::OwnMetrics;
+use crate::scraping::{ClusterGround, Scraping};
 use crate::server::{Core, Kind, Start, Tasks, until};
 use crate::{database, settings};
 
@@ -53,6 +54,7 @@ pub struct Node {
     reconciler: Arc<Reconciler>,
     others: Arc<OtherGroups>,
     watch: Arc<Watch>,
+    pub(crate) scraping: Arc<Scraping>,
     level: Arc<LevelKeeper>,
     compaction: Arc<CompactionStats>,
     reports: Arc<Reports>,
@@ -262,12 +264,21 @@ impl Node {
             pending: pending.clone(),
             last: Default::default(),
         });
+        let write = Arc::new(WriteFrontend::new(write, metrics.clone(), memory.clone()));
+        let queries = Queries::new(reader.clone(), settings::query_limits(config));
+        let ground = ClusterGround::new(
+            view.clone(),
+            leaders.clone(),
+            write.clone(),
+            Arc::new(queries.clone()),
+        );
         let node = Arc::new(Node {
-            write: Arc::new(WriteFrontend::new(write, metrics.clone(), memory.clone())),
+            scraping: Arc::new(Scraping::new(config, ground, peers.clone(), meta.clone())),
+            write,
             admin,
             commands,
             memory,
-            queries: Queries::new(reader.clone(), settings::query_limits(config)),
+            queries,
             public: cells.public.gate.clone(),
             peers,
             view,
@@ -303,6 +314,7 @@ impl Node {
         metrics.collect_from(Arc::new(crate::figures::NodeFigures::new(&node)));
         metrics.register(|registry| node.queries.register(registry));
         metrics.register(|registry| node.watch.figures().register(registry));
+        metrics.register(|registry| node.scraping.scraper.figures().register(registry));
         if !config.own_metrics_interval.is_zero() {
             let own_metrics = OwnMetrics {
                 metrics: metrics.clone(),
@@ -380,6 +392,7 @@ impl Node {
             .run(Arc::new(self.queries.clone()), self.write.clone());
         essential(tasks, "rules", rules);
         essential(tasks, "rule flushes", watch.run_flushes());
+        essential(tasks, "scraping", self.scraping.clone().run());
         essential(tasks, "meta flushes", cluster::run_meta_flushes(meta, log));
         essential(tasks, "memory watch", watch_memory(memory, stop.clone()));
         let (dir, reserve) = (config.data_dir.clone(), config.disk_reserve_bytes.0);
@@ -517,6 +530,7 @@ impl Core for Node {
                 has_certificates: self.has_certificates,
             }),
             watch: self.watch.clone(),
+            scrape: self.scraping.clone(),
         }
     }
 
@@ -532,6 +546,7 @@ impl Core for Node {
 
     fn flush(&self) -> BoxFuture<'_, Result<(), String>> {
         async move {
+            self.scraping.scraper.stop();
             self.gate.stop();
             for replica in self.shards.all() {
                 flush_and_purge(&replica, &self.log).await;

@@ -38,12 +38,16 @@ const IMPORTS: &[(&str, &[&str])] = &[
         "access",
         &["fault", "proto", "outgoing", "api", "config", "metrics"],
     ),
-    ("collect", &["series", "ingest", "client"]),
+    (
+        "scrape",
+        &["yaml", "fault", "series", "proto", "ingest", "query", "outgoing"],
+    ),
+    ("collect", &["series", "ingest", "client", "outgoing", "scrape"]),
     (
         "cli",
         &[
             "series", "proto", "ingest", "query", "alerting", "client", "outgoing", "api", "config",
-            "access", "collect",
+            "access", "scrape", "collect",
         ],
     ),
     (
@@ -83,7 +87,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
         "node",
         &[
             "fault", "series", "proto", "ring", "raft-log", "storage", "ingest", "query", "api", "replica",
-            "cluster", "config", "metrics", "access", "cli", "http", "grpc", "watch", "write", "read",
+            "cluster", "config", "metrics", "access", "scrape", "cli", "http", "grpc", "watch", "write",
+            "read",
         ],
     ),
     ("jepsen-like-tests", &["proto", "client"]),
@@ -104,6 +109,7 @@ const NESTED: &[(&str, &str)] = &[
     ("config", "node/config"),
     ("metrics", "node/metrics"),
     ("access", "node/access"),
+    ("scrape", "node/scrape"),
     ("collect", "node/collect"),
     ("http", "node/http"),
     ("grpc", "node/grpc"),
@@ -135,6 +141,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "replica",
             "cluster",
             "access",
+            "scrape",
             "collect",
             "cli",
             "http",

@@ -52,6 +52,36 @@ impl<'a> Line<'a> {
         Ok(labels)
     }
 
+    /// The text that [`Line::series`] would read, found without looking into the labels.
+    pub(super) fn unchecked_series(&mut self) -> Result<&'a str, TextError> {
+        let start = self.pos;
+        let name = self.name(is_metric_name_byte);
+        self.skip_blanks();
+        if !name.is_empty() && self.peek() != Some(b'{') {
+            // Or `disk-1 5` would be -1 at the time 5.
+            return match self.pos > start + name.len() {
+                true => Ok(name),
+                false => Err(self.error("expected a blank or '{' after the metric name")),
+            };
+        }
+        let (mut at, mut is_quoted) = (self.pos, false);
+        while let Some(byte) = self.text.as_bytes().get(at) {
+            at += 1;
+            match byte {
+                b'\\' if is_quoted => at += 1,
+                b'"' => is_quoted = !is_quoted,
+                b'}' if !is_quoted => {
+                    self.pos = at;
+                    return Ok(&self.text[start..at]);
+                }
+                _ => {}
+            }
+        }
+        // It has no end. The parser knows why.
+        self.pos = start;
+        self.series().map(|_| &self.text[start..self.pos])
+    }
+
     /// What stands in braces, added to `labels`.
     pub(super) fn label_set(&mut self, labels: &mut Vec<TextLabel<'a>>) -> Result<(), TextError> {
         if !self.take(b'{') {

@@ -9,6 +9,7 @@
 
 mod line;
 mod openmetrics;
+pub(crate) mod page;
 
 use std::borrow::Cow;
 

@@ -68,7 +68,7 @@ pub fn parse_openmetrics_line(text: &str, number: usize) -> Result<OpenMetricsLi
     Ok(OpenMetricsLine::Sample(sample, exemplar))
 }
 
-fn exemplar<'a>(line: &mut Line<'a>) -> Result<TextExemplar<'a>, TextError> {
+pub(super) fn exemplar<'a>(line: &mut Line<'a>) -> Result<TextExemplar<'a>, TextError> {
     let mut labels = Vec::new();
     line.skip_blanks();
     line.label_set(&mut labels)?;
@@ -83,7 +83,7 @@ fn exemplar<'a>(line: &mut Line<'a>) -> Result<TextExemplar<'a>, TextError> {
 
 /// Seconds with up to three digits behind the point, and more that are cut off, as Prometheus does.
 /// Also whole numbers with an exponent, as programs print large ones.
-fn parse_seconds(text: &str) -> Option<i64> {
+pub(super) fn parse_seconds(text: &str) -> Option<i64> {
     if text.bytes().any(|byte| matches!(byte, b'e' | b'E')) {
         let ms = (text.parse::<f64>().ok()? * 1_000.0).round();
         return (ms.abs() < 9e15).then_some(ms as i64);

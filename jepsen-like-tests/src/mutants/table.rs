@@ -212,7 +212,17 @@ impl Scenario {
 
 /// Planted bugs that no scenario shows, each with the test that fails by it and its file.
 #[cfg(test)]
-const TESTED: [(&str, &str, &str); 8] = [
+const TESTED: [(&str, &str, &str); 10] = [
+    (
+        "stale_markers_at_handover",
+        "jepsen-like-tests/tests/takeover.rs",
+        "every_slot_is_stored_once_while_nodes_die",
+    ),
+    (
+        "two_scrapers_of_one_slot",
+        "jepsen-like-tests/tests/takeover.rs",
+        "every_slot_is_stored_once_while_nodes_die",
+    ),
     (
         "any_caller",
         "node/src/grpc/guard_tests.rs",

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::{AccessApi, AdminApi, ClusterApi, QueryApi, WatchApi, WriteApi};
+use crate::{AccessApi, AdminApi, ClusterApi, QueryApi, ScrapeApi, WatchApi, WriteApi};
 
 /// What the node offers to frontends.
 #[derive(Clone)]
@@ -19,6 +19,8 @@ pub struct Apis {
     pub access: Arc<dyn AccessApi>,
     /// Rules, alerts and notifications.
     pub watch: Arc<dyn WatchApi>,
+    /// What is scraped.
+    pub scrape: Arc<dyn ScrapeApi>,
     /// What the node still waits for before it is ready, a reason each; empty when ready.
     pub pending: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
 }

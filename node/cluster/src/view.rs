@@ -12,7 +12,9 @@ use quorate_ring::{Ring, RingError};
 use quorate_storage::TenantRetentions;
 use tokio::time::Instant;
 
-use super::meta::{Access, Cluster, ClusterLimits, GroupInfo, NodeInfo, TenantLimits, Tenants, is_shard};
+use super::meta::{
+    Access, Cluster, ClusterLimits, GroupInfo, NodeInfo, ScrapeTexts, TenantLimits, Tenants, is_shard,
+};
 
 /// Ring, placement and limits of one meta state.
 #[derive(Debug)]
@@ -35,6 +37,8 @@ pub struct View {
     pub level: u32,
     /// Who may do what.
     pub access: Arc<Access>,
+    /// What is scraped.
+    pub scraping: Arc<ScrapeTexts>,
 }
 
 impl View {
@@ -50,6 +54,7 @@ impl View {
             retentions: cluster.tenants.retentions(&cluster.limits),
             level: cluster.level,
             access: cluster.access.clone(),
+            scraping: cluster.scraping.clone(),
         })
     }
 

@@ -77,6 +77,7 @@ fn cluster(own: &NodeInfo, meta: ReplicaId, founder: ReplicaId) -> Cluster {
         tenants: Tenants::default(),
         level: quorate_cluster::level::FIRST,
         access: Arc::default(),
+        scraping: Arc::default(),
     }
 }
 

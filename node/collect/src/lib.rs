@@ -1,6 +1,7 @@
 //! The built-in collector: this machine's metrics under node_exporter's names, those of node
-//! processes, and `up`, pushed to the cluster by the client.
+//! processes, and `up`, pushed to the cluster by the client. The [`Agent`] also scrapes, and has a buffer on disk.
 
+mod agent;
 mod gather;
 mod host;
 mod points;
@@ -8,5 +9,6 @@ mod proc_text;
 mod process;
 mod push;
 
+pub use agent::{Agent, AgentOptions, Receivers};
 pub use process::Target;
 pub use push::{Collector, CollectorOptions, CollectorStats};

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_client::Series;
-use quorate_series::STALE_NAN_BITS;
+use quorate_scrape::Requests;
+use quorate_series::{LabelsBuilder, STALE_NAN_BITS};
 
 /// A name and its labels; the value is apart, so that this can be a key.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,15 +49,31 @@ impl Points {
         Points(self.0.into_iter().map(label).collect())
     }
 
-    /// The series to write: every figure, and a stale marker for each series of `before` that is gone.
-    pub(super) fn to_series(&self, before: &Points, timestamp_ms: i64) -> Vec<Series> {
+    /// Every figure, and a stale marker for each series of `before` that is gone.
+    fn with_markers<'a>(&'a self, before: &'a Points) -> impl Iterator<Item = (&'a SeriesName, f64)> {
         let gone = before.0.keys().filter(|name| !self.0.contains_key(*name));
         let ended = gone.map(|name| (name, f64::from_bits(STALE_NAN_BITS)));
-        let present = self.0.iter().map(|(name, value)| (name, *value));
-        present
-            .chain(ended)
+        self.0.iter().map(|(name, value)| (name, *value)).chain(ended)
+    }
+
+    /// What to write, for the client.
+    pub(super) fn to_series(&self, before: &Points, timestamp_ms: i64) -> Vec<Series> {
+        self.with_markers(before)
             .map(|(name, value)| series(name, timestamp_ms, value))
             .collect()
+    }
+
+    /// What to write, for remote write.
+    pub(super) fn to_requests(&self, before: &Points, timestamp_ms: i64) -> Requests {
+        let mut requests = Requests::default();
+        for (name, value) in self.with_markers(before) {
+            let mut labels = LabelsBuilder::new();
+            for (label, value) in &name.labels {
+                labels.set(label, value);
+            }
+            requests.float(&labels.set("__name__", &name.metric).build(), timestamp_ms, value);
+        }
+        requests
     }
 
     #[cfg(test)]

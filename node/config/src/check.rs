@@ -29,6 +29,7 @@ pub(super) fn check(config: &Config, origins: &BTreeMap<String, Origin>, bad: &[
     checker.raft(config);
     checker.write(config);
     checker.read(config);
+    checker.scrape(config);
     checker.storage(config);
     checker.verdict
 }
@@ -386,6 +387,22 @@ impl Checker<'_> {
         );
         self.at_least("write.batch_bytes", &write.batch_bytes, ByteSize(4 << 10));
         self.at_most("write.batch_bytes", &write.batch_bytes, ByteSize::mib(16));
+    }
+
+    fn scrape(&mut self, config: &Config) {
+        let scrape = &config.scrape;
+        let are_absolute = scrape.folders().iter().all(|folder| folder.is_absolute());
+        self.require(&["scrape.folders"], are_absolute, || {
+            "expected paths that begin with /".into()
+        });
+        let is_server =
+            scrape.dns_server.is_empty() || scrape.dns_server.parse::<std::net::SocketAddr>().is_ok();
+        self.require(&["scrape.dns_server"], is_server, || {
+            "expected an IP address and port like 10.0.0.2:53".into()
+        });
+        self.at_least("scrape.max_body_bytes", &scrape.max_body_bytes, ByteSize(1 << 10));
+        self.at_least("scrape.max_samples", &scrape.max_samples, 1);
+        self.at_least("scrape.max_targets_per_job", &scrape.max_targets_per_job, 1);
     }
 
     fn read(&mut self, config: &Config) {

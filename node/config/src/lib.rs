@@ -114,6 +114,8 @@ section! {
         pub flush: FlushConfig = FlushConfig::default(),
         /// Rules, alerts and notifications.
         pub alerting: AlertingConfig = AlertingConfig::default(),
+        /// Scraping. `quorate scrape apply` says what is scraped.
+        pub scrape: ScrapingConfig = ScrapingConfig::default(),
         /// Memory.
         pub memory: MemoryConfig = MemoryConfig::default(),
         /// How often this node stores its own metrics, those of /metrics, as series of the tenant `default` with the label
@@ -303,6 +305,31 @@ section! {
         pub max_events: u32 = 10_000,
         /// Most rule groups that are evaluated at a time.
         pub max_concurrent: u32 = 16,
+    }
+}
+
+section! {
+    /// Scraping.
+    pub struct ScrapingConfig {
+        /// The folders whose files jobs may name, separated by commas: lists of targets, passwords, certificates. Relative
+        /// paths begin in the first. A job can send these files anywhere, so keep the node's own keys out. Empty: none.
+        pub folders: String = "/etc/quorate/scrape".into(),
+        /// Largest page of a target, unpacked, and largest answer of discovery.
+        pub max_body_bytes: ByteSize = ByteSize::mib(64),
+        /// Most samples of a page, before relabelling. With more, the target counts as down.
+        pub max_samples: u32 = 1_000_000,
+        /// Most targets of a job. Further ones aren't scraped.
+        pub max_targets_per_job: u32 = 30_000,
+        /// The name server for dns_sd_configs, as IP address and port. Empty: as /etc/resolv.conf says.
+        pub dns_server: String = String::new(),
+    }
+}
+
+impl ScrapingConfig {
+    /// Each of `folders`.
+    pub fn folders(&self) -> Vec<PathBuf> {
+        let names = self.folders.split(',').map(str::trim);
+        names.filter(|name| !name.is_empty()).map(PathBuf::from).collect()
     }
 }
 

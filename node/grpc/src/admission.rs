@@ -31,6 +31,10 @@ fn need(path: &str) -> Option<Need> {
             Need::Tenant(Role::Read)
         }
         ("quorate.v1.Alerts", _) => Need::Tenant(Role::Rules),
+        ("quorate.v1.Scrape", "ListTargets") => Need::Tenant(Role::Read),
+        ("quorate.v1.Scrape", "GetScrapeConfig") => Need::Tenant(Role::Admin),
+        // Jobs use the network and the files of the nodes, which belong to no tenant.
+        ("quorate.v1.Scrape", "ApplyScrapeConfig") => Need::Cluster(Role::Admin),
         ("grpc.health.v1.Health", _) => Need::Nothing,
         ("grpc.reflection.v1.ServerReflection", _) => Need::Login,
         // Only nodes get as far as here.

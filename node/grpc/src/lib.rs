@@ -1,4 +1,4 @@
-//! The gRPC frontend: the public services Write, Query, Cluster and Alerts.
+//! The gRPC frontend: the public services Write, Query, Cluster, Alerts and Scrape.
 //!
 //! The node behind them is reached through the traits in [`quorate_api`] alone.
 
@@ -11,6 +11,7 @@ mod gate;
 mod health;
 mod histogram;
 mod query;
+mod scrape;
 mod write;
 
 use std::sync::{Arc, OnceLock};
@@ -21,6 +22,7 @@ use quorate_proto::ErrorCode;
 use quorate_proto::v1::alerts_server::{Alerts, AlertsServer};
 use quorate_proto::v1::cluster_server::{Cluster, ClusterServer};
 use quorate_proto::v1::query_server::{Query, QueryServer};
+use quorate_proto::v1::scrape_server::{Scrape, ScrapeServer};
 use quorate_proto::v1::write_server::{Write, WriteServer};
 use quorate_query::Features;
 
@@ -63,6 +65,11 @@ impl Frontend {
     /// `quorate.v1.Alerts`.
     pub fn alerts(&self) -> AlertsServer<impl Alerts + use<>> {
         AlertsServer::new(alerts::AlertsService(self.clone()))
+    }
+
+    /// `quorate.v1.Scrape`.
+    pub fn scrape(&self) -> ScrapeServer<impl Scrape + use<>> {
+        ScrapeServer::new(scrape::ScrapeService(self.clone()))
     }
 
     fn apis(&self) -> Result<&Apis, ApiError> {

@@ -66,18 +66,13 @@ pub(super) async fn build_info() -> Response {
     query::constant(BUILD_INFO)
 }
 
-/// What a Prometheus without targets and other alertmanagers answers, by path.
-pub(super) const EMPTY: [(&str, &str); 6] = [
-    (
-        "/api/v1/targets",
-        "{\"activeTargets\":[],\"droppedTargets\":[],\"droppedTargetCounts\":{}}",
-    ),
+/// What Prometheus answers where it has nothing to tell, by path.
+pub(super) const EMPTY: [(&str, &str); 4] = [
     ("/api/v1/targets/metadata", "[]"),
     (
         "/api/v1/alertmanagers",
         "{\"activeAlertmanagers\":[],\"droppedAlertmanagers\":[]}",
     ),
-    ("/api/v1/scrape_pools", "{\"scrapePools\":[]}"),
     ("/api/v1/notifications", "[]"),
     ("/api/v1/status/walreplay", "{\"min\":0,\"max\":0,\"current\":0}"),
 ];

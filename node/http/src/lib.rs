@@ -28,6 +28,7 @@ mod remote_read;
 mod remote_write;
 mod server;
 mod status;
+mod targets;
 mod write;
 
 #[cfg(test)]
@@ -261,8 +262,7 @@ impl App {
             .with_state(self.clone())
     }
 
-    /// What pages and clients ask about a Prometheus before they trust it. There are no targets here, which is a valid
-    /// answer.
+    /// What pages and clients ask about a Prometheus before they trust it.
     fn about_the_node(&self) -> Router<App> {
         let free = page::routes(admin::FRONT_PAGE);
         let about_the_program = Router::new()
@@ -273,14 +273,16 @@ impl App {
             .route("/api/v1/status/cluster", get(overview::cluster))
             .route("/api/v1/status/config", get(admin::config))
             .route("/api/v1/status/flags", get(admin::flags));
-        let mut empty = Router::new();
+        let mut of_a_tenant = Router::new()
+            .route("/api/v1/targets", get(targets::targets))
+            .route("/api/v1/scrape_pools", get(targets::pools));
         for (path, data) in admin::EMPTY {
-            empty = empty.route(path, get(async move || query::constant(data)));
+            of_a_tenant = of_a_tenant.route(path, get(async move || query::constant(data)));
         }
         self.observe(free, "page", Need::Nothing)
             .merge(self.observe(about_the_program, "status", Need::Login))
             .merge(self.observe(about_the_cluster, "status", Need::Cluster(Role::Read)))
-            .merge(self.observe(empty, "status", READ))
+            .merge(self.observe(of_a_tenant, "status", READ))
     }
 
     /// Lets those in who have what a route needs, counts its requests under `handler`, and lets shutdown wait for them.

@@ -394,6 +394,11 @@ pub(super) fn constant(data: impl Into<Cow<'static, str>>) -> Response {
     write_json(Success::new(Data::Raw(data.into()), &[], &[]), false)
 }
 
+/// The same with warnings.
+pub(super) fn with_warnings(data: String, warnings: &[String]) -> Response {
+    write_json(Success::new(Data::Raw(data.into()), warnings, &[]), false)
+}
+
 fn write_json(pieces: Success, gzip: bool) -> Response {
     let (body, compressed) = body::write(pieces, gzip);
     let mut response = Response::new(body);

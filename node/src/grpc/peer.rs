@@ -12,8 +12,8 @@ use quorate_proto::internal::{
     EvaluatePartRequest, EvaluatePartResponse, ForwardRequest, ForwardResponse, FoundRequest, FoundResponse,
     HelloRequest, HelloResponse, MetaRequest, MetaResponse, ReadChangesRequest, ReadChangesResponse,
     ReadExtrasRequest, ReadExtrasResponse, ReadIndexRequest, ReadIndexResponse, ReadShardRequest,
-    ReadShardResponse, ReportRequest, ReportResponse, ShardCommandRequest, ShardCommandResponse,
-    VouchRequest, VouchResponse, WatchCallRequest, WatchCallResponse,
+    ReadShardResponse, ReportRequest, ReportResponse, ScrapedRequest, ScrapedResponse, ShardCommandRequest,
+    ShardCommandResponse, VouchRequest, VouchResponse, WatchCallRequest, WatchCallResponse,
 };
 use quorate_proto::{ErrorCode, status};
 use quorate_read::{serve_changes, serve_extras, serve_part, serve_shard};
@@ -170,6 +170,11 @@ impl Peer for PeerService {
     ) -> Result<Response<WatchCallResponse>, Status> {
         let node = self.node(request.metadata())?;
         Ok(Response::new(node.watch().serve(request.into_inner()).await))
+    }
+
+    async fn scraped(&self, request: Request<ScrapedRequest>) -> Result<Response<ScrapedResponse>, Status> {
+        let node = self.node(request.metadata())?;
+        Ok(Response::new(node.scraping.serve(request.get_ref())))
     }
 
     async fn report(&self, request: Request<ReportRequest>) -> Result<Response<ReportResponse>, Status> {

@@ -6,6 +6,7 @@ mod limits;
 mod machine;
 mod remote;
 mod row;
+mod scraping;
 mod state;
 
 pub use access::{Access, StoredChange, StoredToken, StoredUser};
@@ -13,6 +14,7 @@ pub use limits::{LeaseRequest, TenantLimits, Tenants};
 pub(crate) use machine::key as row_key;
 pub use machine::{META_CF, MetaMachine, column_family, decode_command, decode_reply, encode_command};
 pub use remote::propose_remote;
+pub use scraping::{ScrapeText, ScrapeTexts};
 #[cfg(test)]
 pub(crate) use state::tests::cluster as test_cluster;
 pub use state::{

@@ -14,6 +14,8 @@ const MAGIC: &[u8; 4] = b"QMET";
 const VERSION_2: u8 = 2;
 /// As before, and behind it [`Since3`].
 const VERSION_3: u8 = 3;
+/// As before, and behind it what is scraped.
+const VERSION_4: u8 = 4;
 
 /// A state, and how far in the log it is.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -56,7 +58,10 @@ impl Row {
                     level: cluster.level,
                     access: cluster.access.clone(),
                 };
-                framed::encode(MAGIC, VERSION_3, &(self, since_3))
+                match cluster.level >= level::SCRAPES {
+                    true => framed::encode(MAGIC, VERSION_4, &(self, since_3, &cluster.scraping)),
+                    false => framed::encode(MAGIC, VERSION_3, &(self, since_3)),
+                }
             }
             _ => framed::encode(MAGIC, VERSION_2, self),
         }
@@ -67,17 +72,21 @@ impl Row {
         let (version, body) = framed::open(MAGIC, bytes).map_err(RowError::Damaged)?;
         match version {
             VERSION_2 => postcard::from_bytes(body).map_err(damaged),
-            VERSION_3 => {
-                let (mut row, since_3): (Row, Since3) = postcard::from_bytes(body).map_err(damaged)?;
+            VERSION_3 | VERSION_4 => {
+                let ((mut row, since_3), rest): ((Row, Since3), _) =
+                    postcard::take_from_bytes(body).map_err(damaged)?;
                 level::check(since_3.level).map_err(RowError::OtherVersion)?;
                 if let Some(cluster) = &mut row.state.cluster {
                     cluster.level = since_3.level;
                     cluster.access = since_3.access;
+                    if version == VERSION_4 {
+                        cluster.scraping = postcard::from_bytes(rest).map_err(damaged)?;
+                    }
                 }
                 Ok(row)
             }
             _ => Err(RowError::OtherVersion(format!(
-                "it has format version {version}, and this version reads {VERSION_2} and {VERSION_3}; start the node with \
+                "it has format version {version}, and this version reads {VERSION_2} to {VERSION_4}; start the node with \
                  the version that ran here before"
             ))),
         }
@@ -87,7 +96,7 @@ impl Row {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::meta::{StoredChange, StoredToken, StoredUser, test_cluster};
+    use crate::meta::{ScrapeText, StoredChange, StoredToken, StoredUser, test_cluster};
 
     fn row(level: u32) -> Row {
         let mut cluster = test_cluster();
@@ -115,6 +124,9 @@ mod tests {
             };
             access.add_user("ann".into(), user).unwrap();
         }
+        if level >= level::SCRAPES {
+            cluster.scraping = Arc::new([("a".into(), ScrapeText("scrape_configs: []".into()))].into());
+        }
         // The ring has golden files of its own.
         cluster.ring = vec![7; 3];
         Row {
@@ -131,7 +143,11 @@ mod tests {
     #[test]
     fn rows_keep_their_bytes() {
         let golden = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
-        for (name, row) in [("meta_row_v2.bin", row(1)), ("meta_row_v3.bin", row(2))] {
+        for (name, row) in [
+            ("meta_row_v2.bin", row(1)),
+            ("meta_row_v3.bin", row(2)),
+            ("meta_row_v4.bin", row(4)),
+        ] {
             let path = golden.join(name);
             let written = row.encode().unwrap();
             if !path.exists() && std::env::var_os("QUORATE_WRITE_GOLDEN").is_some() {

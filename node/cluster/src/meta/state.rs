@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::access::{Access, StoredChange, StoredToken, StoredUser};
 use super::limits::{LeaseRequest, Tenants, lease, set_limits};
+use super::scraping::{self, ScrapeText, ScrapeTexts};
 use crate::level;
 
 /// The meta group's id.
@@ -26,6 +27,8 @@ pub fn is_shard(group: GroupId) -> bool {
 
 /// Replica ids below this are given out at founding, by the position of the node.
 pub const FIRST_ALLOTTED_REPLICA: ReplicaId = 1_000;
+
+const UNFINISHED: &str = "an upgrade isn't finished; run `quorate cluster finalize` first";
 
 /// A node as its peers know it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -129,6 +132,9 @@ pub struct Cluster {
     /// Who may do what. Stored behind the rest, like the level.
     #[serde(skip)]
     pub access: Arc<Access>,
+    /// What is scraped. Stored behind the rest too.
+    #[serde(skip)]
+    pub scraping: Arc<ScrapeTexts>,
 }
 
 fn first_level() -> u32 {
@@ -194,6 +200,13 @@ pub enum Command {
     },
     /// Ends a user's login.
     RemoveUser(String),
+    /// Replaces what is scraped for a tenant.
+    SetScraping {
+        /// The tenant.
+        tenant: String,
+        /// Empty: nothing.
+        text: ScrapeText,
+    },
 }
 
 /// The answer to a [`Command`].
@@ -260,6 +273,7 @@ impl MetaState {
                 access.remove_user(&name);
                 Ok(())
             }),
+            (Command::SetScraping { tenant, text }, Some(cluster)) => cluster.set_scraping(tenant, text),
         }
     }
 
@@ -276,12 +290,20 @@ impl Cluster {
     fn change_access(&mut self, change: impl FnOnce(&mut Access) -> Result<(), String>) -> Reply {
         // The first release has no place for it.
         if self.level == level::FIRST {
-            return Reply::Refused("an upgrade isn't finished; run `quorate cluster finalize` first".into());
+            return Reply::Refused(UNFINISHED.into());
         }
         match change(Arc::make_mut(&mut self.access)) {
             Ok(()) => Reply::Done,
             Err(why) => Reply::Refused(why),
         }
+    }
+
+    fn set_scraping(&mut self, tenant: String, text: ScrapeText) -> Reply {
+        if self.level < level::SCRAPES {
+            return Reply::Refused(UNFINISHED.into());
+        }
+        scraping::set(Arc::make_mut(&mut self.scraping), tenant, text)
+            .map_or_else(Reply::Refused, |()| Reply::Done)
     }
 
     fn upsert(&mut self, node: NodeInfo) -> Reply {
@@ -410,6 +432,7 @@ pub(crate) mod tests {
             tenants: Tenants::default(),
             level: level::FIRST,
             access: Arc::default(),
+            scraping: Arc::default(),
         }
     }
 

@@ -85,6 +85,7 @@ impl Served {
             admin: fake.clone(),
             cluster: fake.clone(),
             access: fake.clone(),
+            scrape: fake.clone(),
             watch: fake,
             pending: Arc::new(Vec::new),
         };

@@ -1,0 +1,255 @@
+//! `quorate scrape`: have the cluster scrape targets, and see how they are.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use clap::{Args, Subcommand};
+use quorate_access::Descriptors;
+use quorate_client::{ScrapeJob, ScrapeTarget};
+use quorate_config::Config;
+use quorate_scrape::{Reading, ScrapeConfig, ScrapeOptions};
+use serde_json::{Value, json};
+
+use super::connect::ConnectArgs;
+use super::files::{matching, wrong};
+use super::time::show_time;
+use super::{print, table};
+
+const NOTHING: &str = "nothing is scraped for this tenant; `quorate scrape apply FILE` begins";
+
+/// Flags of `quorate scrape`.
+#[derive(Debug, Args)]
+pub struct ScrapeArgs {
+    #[command(subcommand)]
+    command: ScrapeCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum ScrapeCommand {
+    /// Scrape as a configuration file of Prometheus says. It replaces all jobs of the tenant.
+    Apply {
+        /// The file.
+        file: PathBuf,
+        #[command(flatten)]
+        connect: ConnectArgs,
+    },
+    /// Print what was applied, without secrets.
+    Show(ConnectArgs),
+    /// List the targets, who scrapes them, and what is wrong.
+    Targets(TargetsArgs),
+    /// End all scraping for the tenant. Its samples stay.
+    Delete(ConnectArgs),
+}
+
+#[derive(Debug, Args)]
+struct TargetsArgs {
+    /// Only those of this job.
+    #[arg(long, value_name = "NAME")]
+    job: Option<String>,
+    /// Only those with an error.
+    #[arg(long)]
+    failing: bool,
+    /// Those that relabelling has dropped, with the labels that they were found with.
+    #[arg(long, conflicts_with_all = ["failing", "json"])]
+    dropped: bool,
+    /// Print JSON, with all labels.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+/// Runs `quorate scrape`.
+pub async fn run(args: ScrapeArgs) -> anyhow::Result<()> {
+    match args.command {
+        ScrapeCommand::Apply { file, connect } => {
+            let (text, config) = read(&file)?;
+            // As it is, if that is all: what a node finds wrong then has the right line.
+            let text = if config.includes.is_empty() {
+                text
+            } else {
+                config.text()
+            };
+            let applied = connect
+                .client()
+                .await?
+                .set_scrape_config(connect.tenant(), &text)
+                .await;
+            let jobs = applied.with_context(|| format!("{} is not applied", file.display()))?;
+            print::line(format!(
+                "jobs of tenant {}: {}",
+                connect.tenant(),
+                jobs.join(", ")
+            ))
+        }
+        ScrapeCommand::Show(connect) => {
+            let text = connect.client().await?.scrape_config().await?;
+            ensure!(!text.is_empty(), NOTHING);
+            print::text(text)
+        }
+        ScrapeCommand::Targets(args) => targets(&args).await,
+        ScrapeCommand::Delete(connect) => {
+            connect
+                .client()
+                .await?
+                .set_scrape_config(connect.tenant(), "")
+                .await?;
+            print::line(format!(
+                "nothing is scraped for tenant {} any more",
+                connect.tenant()
+            ))
+        }
+    }
+}
+
+/// The bounds of a node's scraper. An agent has the defaults.
+pub fn options(config: &Config) -> ScrapeOptions {
+    ScrapeOptions {
+        node: config.node_id,
+        max_body_bytes: config.scrape.max_body_bytes.bytes(),
+        max_samples: config.scrape.max_samples as usize,
+        max_targets_per_job: config.scrape.max_targets_per_job as usize,
+        // Half of the open files that the ports leave. The database must never lack one.
+        max_connections: usize::try_from(Descriptors::of(config).tables).unwrap_or(1 << 16) / 2,
+        dns_server: config.scrape.dns_server.parse().ok(),
+    }
+}
+
+/// The text of a file, and its jobs with those of the files that it includes. Prints what is ignored.
+pub(crate) fn read(file: &Path) -> anyhow::Result<(String, ScrapeConfig)> {
+    let text = quorate_config::read_file(file)?;
+    let reading = Reading {
+        folder: std::path::absolute(file)?.with_file_name(""),
+        allowed: None,
+        checks_logins: true,
+    };
+    let warn = |file: &Path, config: &mut ScrapeConfig| {
+        for warning in config.warnings.drain(..) {
+            print::note(format_args!("warning: {}:{warning}", file.display()));
+        }
+    };
+    let mut config = ScrapeConfig::read(&text, &reading).map_err(|mistakes| wrong(file, &mistakes))?;
+    warn(file, &mut config);
+    for pattern in config.includes.clone() {
+        for file in matching(&reading.folder.join(pattern))? {
+            let text = quorate_config::read_file(&file)?;
+            config = config
+                .include(&text, &reading)
+                .map_err(|mistakes| wrong(&file, &mistakes))?;
+            warn(&file, &mut config);
+        }
+    }
+    ensure!(
+        !config.job_names().is_empty(),
+        "{} has no jobs in `scrape_configs`",
+        file.display()
+    );
+    Ok((text, config))
+}
+
+async fn targets(args: &TargetsArgs) -> anyhow::Result<()> {
+    let mut all = args.connect.client().await?.targets().await?;
+    for problem in &all.problems {
+        print::note(format_args!("warning: {}", printable(problem)));
+    }
+    if let Some(name) = &args.job {
+        all.jobs.retain(|job| job.name == *name);
+        ensure!(!all.jobs.is_empty(), "there is no job {name}");
+    }
+    let summary = summary(&all.jobs);
+    for job in all.jobs.iter_mut().filter(|_| args.failing) {
+        job.targets
+            .retain(|target| target.last.as_ref().is_some_and(|last| !last.error.is_empty()));
+    }
+    if args.json {
+        let targets = all
+            .jobs
+            .iter()
+            .flat_map(|job| job.targets.iter().map(|target| as_json(&job.name, target)));
+        return print::line(targets.collect::<Value>());
+    }
+    if all.jobs.is_empty() {
+        return print::line(NOTHING);
+    }
+    if !args.dropped {
+        return print::line(format!("{}\n{summary}", describe(&all.jobs)));
+    }
+    for target in all.jobs.iter().flat_map(|job| &job.dropped) {
+        print::line(format!("{:?}", BTreeMap::from_iter(&target.discovered_labels)))?;
+    }
+    print::line(summary)
+}
+
+/// Errors quote targets, which must not steer the terminal.
+fn printable(text: &str) -> String {
+    text.replace(char::is_control, " ")
+}
+
+fn health(target: &ScrapeTarget) -> &'static str {
+    target
+        .last
+        .as_ref()
+        .map_or("unknown", |last| if last.up { "up" } else { "down" })
+}
+
+fn summary(jobs: &[ScrapeJob]) -> String {
+    let count = |wanted| {
+        jobs.iter()
+            .flat_map(|job| &job.targets)
+            .filter(|target| health(target) == wanted)
+            .count()
+    };
+    let dropped: u64 = jobs.iter().map(|job| job.dropped_count).sum();
+    format!(
+        "{} up, {} down, {} not scraped yet, {dropped} dropped",
+        count("up"),
+        count("down"),
+        count("unknown")
+    )
+}
+
+fn describe(jobs: &[ScrapeJob]) -> String {
+    let mut rows = table::table(
+        [
+            "job", "target", "state", "node", "last", "took", "samples", "error",
+        ],
+        &[3, 5, 6],
+    );
+    for job in jobs {
+        for target in &job.targets {
+            let last = target.last.iter().flat_map(|last| {
+                [
+                    last.node.to_string(),
+                    show_time(last.time_ms, false),
+                    format!("{:.0}ms", last.duration_seconds * 1_000.0),
+                    last.samples.to_string(),
+                    printable(&last.error),
+                ]
+            });
+            let cells = [printable(&job.name), target.url.clone(), health(target).into()]
+                .into_iter()
+                .chain(last);
+            rows.add_row(cells.collect::<Vec<_>>());
+        }
+    }
+    rows.to_string()
+}
+
+fn as_json(job: &str, target: &ScrapeTarget) -> Value {
+    json!({
+        "job": job,
+        "url": target.url,
+        "health": health(target),
+        "labels": target.labels,
+        "discoveredLabels": target.discovered_labels,
+        "intervalMs": target.interval_ms,
+        "last": target.last.as_ref().map(|last| json!({
+            "node": last.node,
+            "timeMs": last.time_ms,
+            "durationSeconds": last.duration_seconds,
+            "samples": last.samples,
+            "error": last.error,
+        })),
+    })
+}

@@ -1,0 +1,212 @@
+//! The page that a scraped target answers with, in any of Prometheus's three formats.
+//!
+//! A target shows mostly the same series each time. So a sample names its series by a text that a scraper can look up,
+//! and its labels are read only on demand.
+
+mod message;
+mod protobuf;
+#[cfg(test)]
+mod tests;
+
+use std::borrow::Cow;
+
+use super::line::{Line, TextLabel};
+use super::openmetrics::{exemplar, parse_seconds};
+use super::{Says, TextDescription, TextError, TextExemplar, description};
+use crate::{DecodeError, HistogramRef};
+
+/// How a page is written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PageFormat {
+    /// Prometheus's text format.
+    Text,
+    /// OpenMetrics text.
+    OpenMetrics,
+    /// Messages `io.prometheus.client.MetricFamily`, each behind its length.
+    Protobuf {
+        /// Whether native histograms are read.
+        native_histograms: bool,
+        /// Whether the classic buckets of a native histogram are read too.
+        classic_too: bool,
+    },
+}
+
+/// Why a page can't be used.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum PageError {
+    /// A line is wrong.
+    #[error(transparent)]
+    Text(#[from] TextError),
+    /// A message is wrong.
+    #[error(transparent)]
+    Protobuf(#[from] DecodeError),
+    /// The [`PageReader`] wants no more, and says why.
+    #[error("{0}")]
+    Refused(String),
+}
+
+/// What a sample says.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum PageValue<'a> {
+    /// A number.
+    Float(f64),
+    /// A native histogram, without a time.
+    Histogram(&'a HistogramRef<'a>),
+}
+
+/// A sample of a page.
+#[derive(Debug, Clone, Copy)]
+pub struct PageSample<'a> {
+    /// Name and labels as in the text format. Not checked before [`PageSample::labels`].
+    pub series: &'a str,
+    /// The value.
+    pub value: PageValue<'a>,
+    /// Milliseconds since the Unix epoch, if the target says when it measured.
+    pub timestamp_ms: Option<i64>,
+    /// Observations behind it.
+    pub exemplars: &'a [TextExemplar<'a>],
+    line: usize,
+    /// `le` in histograms, `quantile` in summaries.
+    bound_label: Option<&'static str>,
+}
+
+impl<'a> PageSample<'a> {
+    /// The labels, the metric name first. Bounds are spelled one way in all formats, as Prometheus 3 does: `le="1.0"`.
+    ///
+    /// # Errors
+    /// If [`PageSample::series`] is no series.
+    pub fn labels(&self) -> Result<Vec<TextLabel<'a>>, TextError> {
+        let mut line = Line::new(self.series, self.line);
+        let mut labels = line.series()?;
+        line.end()?;
+        let bound = labels
+            .iter_mut()
+            .find(|(name, _)| Some(&**name) == self.bound_label);
+        if let Some((_, text)) = bound
+            && let Ok(number) = text.parse()
+        {
+            *text = Cow::Owned(show_bound(number));
+        }
+        Ok(labels)
+    }
+}
+
+/// Takes what a page holds, in its order.
+pub trait PageReader {
+    /// A sample. An error ends the reading.
+    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError>;
+    /// What a metric is.
+    fn description(&mut self, description: TextDescription<'_>);
+}
+
+/// Reads a page.
+///
+/// # Errors
+/// At the first mistake. What the reader got until then must not be used.
+pub fn read_page(page: &[u8], format: PageFormat, reader: &mut dyn PageReader) -> Result<(), PageError> {
+    match format {
+        PageFormat::Text => read_text(page, false, reader),
+        PageFormat::OpenMetrics => read_text(page, true, reader),
+        PageFormat::Protobuf {
+            native_histograms,
+            classic_too,
+        } => protobuf::read(page, native_histograms, classic_too, reader),
+    }
+}
+
+fn read_text(page: &[u8], is_openmetrics: bool, reader: &mut dyn PageReader) -> Result<(), PageError> {
+    let wrong = |line, what| {
+        PageError::Text(TextError {
+            line,
+            column: 1,
+            what,
+        })
+    };
+    let text = std::str::from_utf8(page).map_err(|error| {
+        let lines = page[..error.valid_up_to()].split(|byte| *byte == b'\n');
+        wrong(lines.count(), "the line is not UTF-8")
+    })?;
+    let (mut number, mut has_ended, mut bound_label) = (0, false, None);
+    for text in text.trim_start_matches('\u{feff}').split('\n') {
+        number += 1;
+        let mut line = Line::new(text, number);
+        line.skip_blanks();
+        match line.peek() {
+            None => {}
+            Some(_) if has_ended => return Err(wrong(number, "text after # EOF")),
+            Some(b'#') if is_openmetrics && line.rest().trim_end() == "# EOF" => has_ended = true,
+            Some(b'#') => {
+                let Some(said) = description(&mut line) else {
+                    continue;
+                };
+                if let Says::Type(kind) = said.says {
+                    bound_label = bound_label_of(kind);
+                }
+                reader.description(said);
+            }
+            Some(_) => {
+                let series = line.unchecked_series()?;
+                let value = PageValue::Float(line.value()?);
+                let (timestamp_ms, exemplar) = behind_value(&mut line, is_openmetrics)?;
+                reader.sample(&PageSample {
+                    series,
+                    value,
+                    timestamp_ms,
+                    exemplars: exemplar.as_slice(),
+                    line: number,
+                    bound_label,
+                })?;
+            }
+        }
+    }
+    if is_openmetrics && !has_ended {
+        return Err(wrong(number, "the page doesn't end with # EOF"));
+    }
+    Ok(())
+}
+
+/// Timestamp and exemplar.
+fn behind_value<'a>(
+    line: &mut Line<'a>,
+    is_openmetrics: bool,
+) -> Result<(Option<i64>, Option<TextExemplar<'a>>), TextError> {
+    line.skip_blanks();
+    let timestamp_ms = match (is_openmetrics, line.peek()) {
+        (_, None) | (true, Some(b'#')) => None,
+        (true, _) => line.optional(parse_seconds, "the timestamp is not a number of seconds")?,
+        (false, _) => line.optional(
+            |text| text.parse().ok(),
+            "the timestamp is not an integer (milliseconds)",
+        )?,
+    };
+    line.skip_blanks();
+    let exemplar = (is_openmetrics && line.take(b'#'))
+        .then(|| exemplar(line))
+        .transpose()?;
+    line.end()?;
+    Ok((timestamp_ms, exemplar))
+}
+
+fn bound_label_of(kind: i32) -> Option<&'static str> {
+    match *super::METRIC_TYPES.get(usize::try_from(kind).ok()?)? {
+        "histogram" => Some("le"),
+        "summary" => Some("quantile"),
+        _ => None,
+    }
+}
+
+/// OpenMetrics's canonical number: Go's `%g`, and `.0` behind a whole number.
+fn show_bound(number: f64) -> String {
+    if number == 0.0 {
+        return "0.0".into();
+    }
+    if number.is_infinite() {
+        return if number > 0.0 { "+Inf" } else { "-Inf" }.into();
+    }
+    let scientific = format!("{number:e}");
+    let parts = scientific.split_once('e');
+    match parts.and_then(|(digits, exponent)| Some((digits, exponent.parse::<i32>().ok()?))) {
+        Some((digits, exponent)) if !(-4..6).contains(&exponent) => format!("{digits}e{exponent:+03}"),
+        _ => format!("{number:?}"),
+    }
+}

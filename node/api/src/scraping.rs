@@ -1,0 +1,21 @@
+//! What the cluster scrapes.
+
+use futures_util::future::BoxFuture;
+use quorate_proto::v1::ListTargetsResponse;
+
+use crate::ApiError;
+
+/// The jobs of tenants, and their targets.
+pub trait ScrapeApi: Send + Sync {
+    /// Replaces the jobs of a tenant by those in a configuration file of Prometheus, and returns their names.
+    fn apply(&self, tenant: String, yaml: String) -> BoxFuture<'_, Result<Vec<String>, ApiError>>;
+
+    /// What was applied, without its secrets. Empty: nothing.
+    fn config(&self, tenant: &str) -> Result<String, ApiError>;
+
+    /// The names of the jobs, sorted.
+    fn jobs(&self, tenant: &str) -> Vec<String>;
+
+    /// The targets, each with its last scrape on any node. Nodes that don't answer are among the problems.
+    fn targets<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, ListTargetsResponse>;
+}

@@ -1,0 +1,212 @@
+//! The agent: this machine's metrics and scraped ones go through a buffer on disk to a cluster.
+
+mod buffer;
+mod send;
+
+use std::future::ready;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use quorate_scrape::{Ground, Place, Refusal, ScrapeConfig, ScrapeOptions, Scraper, Stored};
+use quorate_series::Labels;
+use tokio::sync::{Notify, watch};
+use tokio::task::{JoinSet, block_in_place};
+use tokio::time::MissedTickBehavior;
+
+use crate::gather::Gatherer;
+use crate::points::Points;
+use crate::push::now_ms;
+use buffer::Buffer;
+pub use send::Receivers;
+
+/// Longest time that samples are only in memory.
+const FLUSH_INTERVAL: Duration = Duration::from_secs(1);
+/// Size at which they are written earlier.
+const FLUSH_BYTES: usize = 2 << 20;
+
+/// How an agent works.
+#[derive(Debug)]
+pub struct AgentOptions {
+    /// Where samples wait.
+    pub buffer_dir: PathBuf,
+    /// How much of them.
+    pub max_buffer_bytes: u64,
+    /// The label `instance` of this machine's metrics and the agent's own.
+    pub instance: String,
+    /// How often these are gathered.
+    pub interval: Duration,
+    /// Whether this machine's are.
+    pub gathers_host: bool,
+    /// The bounds of scraping.
+    pub scrape: ScrapeOptions,
+}
+
+/// A running agent. It needs a runtime with several threads.
+pub struct Agent {
+    outbox: Arc<Outbox>,
+    scraper: Scraper,
+    tasks: JoinSet<()>,
+}
+
+impl Agent {
+    /// Starts to gather, and to send what an earlier run has left. Fails if the buffer can't be opened.
+    pub fn start(options: AgentOptions, receivers: Receivers) -> io::Result<Agent> {
+        let outbox = Arc::new(Outbox {
+            buffer: Mutex::new(Buffer::open(&options.buffer_dir, options.max_buffer_bytes)?),
+            gathered: Mutex::default(),
+            flushed: Notify::new(),
+            refused: AtomicU64::new(0),
+        });
+        let scraper = Scraper::new(outbox.clone(), options.scrape.clone());
+        let mut tasks = JoinSet::new();
+        tasks.spawn(outbox.clone().keep_flushing());
+        tasks.spawn(outbox.clone().keep_sending(receivers));
+        tasks.spawn(outbox.clone().keep_gathering(options));
+        Ok(Agent {
+            outbox,
+            scraper,
+            tasks,
+        })
+    }
+
+    /// Replaces its jobs.
+    pub fn configure(&self, config: &ScrapeConfig) {
+        self.scraper.configure("", config);
+    }
+
+    /// What isn't sent yet stays in the buffer.
+    pub async fn stop(mut self) {
+        self.scraper.stop();
+        self.tasks.shutdown().await;
+        self.outbox.flush();
+    }
+}
+
+/// Samples on their way.
+struct Outbox {
+    /// Messages of protobuf one after the other are one message.
+    gathered: Mutex<Vec<u8>>,
+    buffer: Mutex<Buffer>,
+    flushed: Notify,
+    refused: AtomicU64,
+}
+
+impl Outbox {
+    fn add(&self, request: &[u8]) {
+        loop {
+            let mut gathered = self.gathered.lock();
+            if gathered.len() < FLUSH_BYTES {
+                return gathered.extend_from_slice(request);
+            }
+            drop(gathered);
+            self.flush();
+        }
+    }
+
+    fn with_buffer<T>(&self, work: impl FnOnce(&mut Buffer) -> T) -> T {
+        block_in_place(|| work(&mut self.buffer.lock()))
+    }
+
+    fn flush(&self) {
+        self.with_buffer(|buffer| {
+            let request = std::mem::take(&mut *self.gathered.lock());
+            if !request.is_empty() {
+                let packed = snap::raw::Encoder::new().compress_vec(&request);
+                buffer.push(packed.expect("snappy takes 4 GiB, and no page makes so much"));
+            }
+        });
+        self.flushed.notify_one();
+    }
+
+    async fn keep_flushing(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(FLUSH_INTERVAL).await;
+            self.flush();
+        }
+    }
+
+    /// One request at a time, the oldest first: nodes refuse samples far behind the newest of their series.
+    async fn keep_sending(self: Arc<Self>, mut receivers: Receivers) {
+        loop {
+            while let Some((number, request)) = self.with_buffer(Buffer::oldest) {
+                let is_taken = receivers.send(&request).await;
+                self.refused.fetch_add(u64::from(!is_taken), Ordering::Relaxed);
+                self.with_buffer(|buffer| buffer.remove(number));
+            }
+            self.flushed.notified().await;
+        }
+    }
+
+    async fn keep_gathering(self: Arc<Self>, options: AgentOptions) {
+        let (mut gatherer, mut before) = (Gatherer::new(options.instance.clone()), Points::default());
+        let mut ticks = tokio::time::interval(options.interval);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        loop {
+            ticks.tick().await;
+            let (now_ms, mut own) = (now_ms(), Points::default());
+            let (bytes, lost) = self.with_buffer(|buffer| (buffer.bytes, buffer.lost));
+            own.plain("quorate_agent_buffer_bytes", bytes as f64);
+            own.plain("quorate_agent_lost_requests_total", lost as f64);
+            own.plain(
+                "quorate_agent_refused_requests_total",
+                self.refused.load(Ordering::Relaxed) as f64,
+            );
+            let mut points = own.of_target("quorate-agent", &options.instance);
+            if options.gathers_host {
+                points.extend(gatherer.gather(&[], now_ms, options.interval).await);
+            }
+            points
+                .to_requests(&before, now_ms)
+                .all()
+                .iter()
+                .for_each(|request| self.add(request));
+            before = points;
+        }
+    }
+}
+
+/// An agent is alone: it owns every target for ever, and can't read what it has sent.
+impl Ground for Outbox {
+    fn now_ms(&self) -> i64 {
+        now_ms()
+    }
+
+    fn term(&self, _: &Place) -> Option<u64> {
+        Some(0)
+    }
+
+    fn changes(&self) -> watch::Receiver<()> {
+        watch::channel(()).1
+    }
+
+    fn stores_targets_whole(&self) -> bool {
+        true
+    }
+
+    fn admit(&self) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn store<'a>(
+        &'a self,
+        _: &'a Place,
+        request: &'a [u8],
+    ) -> BoxFuture<'a, Result<Option<Refusal>, String>> {
+        self.add(request);
+        Box::pin(ready(Ok(None)))
+    }
+
+    fn read<'a>(
+        &'a self,
+        _: &'a Place,
+        _: &'a Labels,
+        _: (i64, i64),
+    ) -> BoxFuture<'a, Result<Vec<Stored>, String>> {
+        Box::pin(ready(Ok(Vec::new())))
+    }
+}

@@ -1,0 +1,81 @@
+//! `targets` and `scrape_pools`: what the cluster scrapes, in Prometheus's shape.
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use quorate_api::{ApiError, off_worker};
+use quorate_proto::v1::{ScrapeJob, ScrapeTarget};
+use quorate_query::parse::format_duration;
+use quorate_series::show_time_ms;
+use serde_json::{Map, Value, json};
+
+use super::params::Params;
+use super::{App, heads, query, tenant};
+
+/// Go's time for "never".
+const NEVER: &str = "0001-01-01T00:00:00Z";
+
+pub(super) async fn pools(State(app): State<App>, request: Request) -> Response {
+    let jobs = tenant(request.extensions()).and_then(|tenant| Ok(app.backend.apis()?.scrape.jobs(&tenant)));
+    match jobs {
+        Ok(jobs) => query::constant(json!({"scrapePools": jobs}).to_string()),
+        Err(error) => query::failure(&error),
+    }
+}
+
+/// Problems of discovery and of nodes are its warnings.
+pub(super) async fn targets(State(app): State<App>, request: Request) -> Response {
+    let (head, _) = request.into_parts();
+    let answer = async {
+        let params = Params::new(&[], heads::query(&head))?;
+        let state = params.get("state").unwrap_or_default().to_ascii_lowercase();
+        let mut all = app
+            .backend
+            .apis()?
+            .scrape
+            .targets(&tenant(&head.extensions)?)
+            .await;
+        all.jobs
+            .retain(|job| params.get("scrapePool").is_none_or(|pool| pool == job.name));
+        let data = off_worker(!all.jobs.is_empty(), || data(&all.jobs, &state).to_string());
+        Ok(query::with_warnings(data, &all.problems))
+    };
+    answer
+        .await
+        .unwrap_or_else(|error: ApiError| query::failure(&error))
+}
+
+fn data(jobs: &[ScrapeJob], state: &str) -> Value {
+    let (mut active, mut dropped, mut counts) = (Vec::new(), Vec::new(), Map::new());
+    for job in jobs {
+        if state != "dropped" {
+            active.extend(job.targets.iter().map(|target| active_target(&job.name, target)));
+        }
+        if state != "active" {
+            dropped.extend(
+                job.dropped
+                    .iter()
+                    .map(|it| json!({"discoveredLabels": it.discovered_labels, "scrapePool": job.name})),
+            );
+            counts.insert(job.name.clone(), job.dropped_count.into());
+        }
+    }
+    json!({"activeTargets": active, "droppedTargets": dropped, "droppedTargetCounts": counts})
+}
+
+fn active_target(job: &str, target: &ScrapeTarget) -> Value {
+    let last = target.last.as_ref();
+    json!({
+        "discoveredLabels": target.discovered_labels,
+        "labels": target.labels,
+        "scrapePool": job,
+        "scrapeUrl": target.url,
+        "globalUrl": target.url,
+        "lastError": last.map_or("", |last| &last.error),
+        "lastScrape": last.map_or(NEVER.into(), |last| show_time_ms(last.time_ms)),
+        "lastScrapeDuration": last.map_or(0.0, |last| last.duration_seconds),
+        "health": last.map_or("unknown", |last| if last.up { "up" } else { "down" }),
+        "scrapeInterval": format_duration(target.interval_ms),
+        "scrapeTimeout": format_duration(target.timeout_ms),
+        "node": last.map(|last| last.node),
+    })
+}

@@ -1,0 +1,215 @@
+//! One entry of `scrape_configs`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_yaml::{Fields, Value};
+
+use super::Protocol;
+use crate::discovery::Source;
+use crate::http_client::HttpClient;
+use crate::keys::{Keys as _, Reading, parse_bytes, plain_text};
+use crate::relabel::Relabelling;
+
+/// The keys that a job takes from `global` unless it has its own. Fields have their names.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Settings {
+    interval_ms: Option<i64>,
+    timeout_ms: Option<i64>,
+    protocols: Vec<Protocol>,
+    validation_scheme: Option<&'static str>,
+    escaping_scheme: Option<&'static str>,
+    pub body_size_limit: Option<usize>,
+    pub sample_limit: Option<usize>,
+    pub target_limit: Option<usize>,
+    pub label_limit: Option<usize>,
+    pub label_name_length_limit: Option<usize>,
+    pub label_value_length_limit: Option<usize>,
+    pub keep_dropped_targets: Option<usize>,
+    pub scrape_native_histograms: bool,
+    pub always_scrape_classic_histograms: bool,
+    pub extra_scrape_metrics: bool,
+}
+
+impl Settings {
+    /// These, but for what `fields` says.
+    pub(super) fn read(&self, fields: &mut Fields<'_>) -> Settings {
+        let mut new = self.clone();
+        new.interval_ms = fields.duration_ms("scrape_interval").or(self.interval_ms);
+        let timeout_ms = fields.duration_ms("scrape_timeout");
+        if timeout_ms.is_some_and(|ms| ms > new.interval_ms()) {
+            fields.mistake("`scrape_timeout` is longer than `scrape_interval`");
+        }
+        new.timeout_ms = timeout_ms.or(Some(self.timeout_ms().min(new.interval_ms())));
+        let mut protocols = Vec::new();
+        for (node, name) in fields.texts("scrape_protocols") {
+            match Protocol::parse(name) {
+                Ok(known) if protocols.contains(&known) => {
+                    fields.mistakes().at(node, format!("{name} stands here twice"))
+                }
+                Ok(protocol) => protocols.push(protocol),
+                Err(what) => fields.mistakes().at(node, what),
+            }
+        }
+        if !protocols.is_empty() {
+            new.protocols = protocols;
+        }
+        new.validation_scheme = fields
+            .one_of("metric_name_validation_scheme", &["utf8", "legacy"])
+            .or(self.validation_scheme);
+        let schemes = ["allow-utf-8", "underscores", "dots", "values"];
+        new.escaping_scheme = fields
+            .one_of("metric_name_escaping_scheme", &schemes)
+            .or(self.escaping_scheme);
+        let body_size_limit = fields
+            .read("body_size_limit", parse_bytes)
+            .filter(|bytes| *bytes > 0);
+        new.body_size_limit = body_size_limit.or(self.body_size_limit);
+        for (key, limit) in [
+            ("sample_limit", &mut new.sample_limit),
+            ("target_limit", &mut new.target_limit),
+            ("label_limit", &mut new.label_limit),
+            ("label_name_length_limit", &mut new.label_name_length_limit),
+            ("label_value_length_limit", &mut new.label_value_length_limit),
+            ("keep_dropped_targets", &mut new.keep_dropped_targets),
+        ] {
+            *limit = fields.count(key).or(*limit);
+        }
+        // Its name in Prometheus 2.
+        new.always_scrape_classic_histograms |= fields.switch("scrape_classic_histograms") == Some(true);
+        for (key, is_on) in [
+            ("scrape_native_histograms", &mut new.scrape_native_histograms),
+            (
+                "always_scrape_classic_histograms",
+                &mut new.always_scrape_classic_histograms,
+            ),
+            ("extra_scrape_metrics", &mut new.extra_scrape_metrics),
+        ] {
+            *is_on = fields.switch(key).unwrap_or(*is_on);
+        }
+        for key in [
+            "convert_classic_histograms_to_nhcb",
+            "native_histogram_bucket_limit",
+            "native_histogram_min_bucket_factor",
+        ] {
+            fields.unsupported(key, "without it, histograms are stored as the target shows them");
+        }
+        new
+    }
+
+    pub(crate) fn interval_ms(&self) -> i64 {
+        self.interval_ms.unwrap_or(60_000)
+    }
+
+    pub(crate) fn timeout_ms(&self) -> i64 {
+        self.timeout_ms.unwrap_or(10_000)
+    }
+
+    /// Whether names may have only letters, digits and `_`.
+    pub(crate) fn has_legacy_names(&self) -> bool {
+        self.validation_scheme == Some("legacy")
+    }
+
+    fn accept(&self) -> String {
+        let usual = if self.has_legacy_names() {
+            "underscores"
+        } else {
+            "allow-utf-8"
+        };
+        let defaults = Protocol::defaults(self.scrape_native_histograms);
+        let protocols = if self.protocols.is_empty() {
+            &defaults
+        } else {
+            &self.protocols
+        };
+        Protocol::accept(protocols, self.escaping_scheme.unwrap_or(usual))
+    }
+}
+
+/// Targets that are found and scraped alike.
+pub(crate) struct Job {
+    pub name: String,
+    /// With its secrets.
+    pub text: String,
+    pub settings: Settings,
+    pub scheme: &'static str,
+    pub metrics_path: String,
+    pub params: BTreeMap<String, Vec<String>>,
+    /// The header `Accept`.
+    pub accept: String,
+    pub fallback: Option<Protocol>,
+    pub enable_compression: bool,
+    pub honor_labels: bool,
+    pub honor_timestamps: bool,
+    pub track_timestamps_staleness: bool,
+    pub relabelling: Relabelling,
+    pub metric_relabelling: Relabelling,
+    pub http: HttpClient,
+    pub sources: Vec<Arc<Source>>,
+}
+
+impl std::fmt::Debug for Job {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str(&self.name)
+    }
+}
+
+impl PartialEq for Job {
+    fn eq(&self, other: &Job) -> bool {
+        self.text == other.text && self.settings == other.settings
+    }
+}
+
+impl Job {
+    pub(super) fn read(mut fields: Fields<'_>, global: &Settings, reading: &Reading) -> Job {
+        let settings = global.read(&mut fields);
+        let relabelling = Relabelling::read(&mut fields, "relabel_configs");
+        let job = Job {
+            name: fields.text("job_name"),
+            text: plain_text(fields.node),
+            accept: settings.accept(),
+            settings,
+            scheme: fields.one_of("scheme", &["http", "https"]).unwrap_or("http"),
+            metrics_path: fields.text_or("metrics_path", "/metrics"),
+            params: params(&mut fields),
+            fallback: fields.read("fallback_scrape_protocol", Protocol::parse),
+            enable_compression: fields.switch("enable_compression").unwrap_or(true),
+            honor_labels: fields.switch("honor_labels").unwrap_or(false),
+            honor_timestamps: fields.switch("honor_timestamps").unwrap_or(true),
+            track_timestamps_staleness: fields.switch("track_timestamps_staleness").unwrap_or(false),
+            metric_relabelling: Relabelling::read(&mut fields, "metric_relabel_configs"),
+            http: HttpClient::read(&mut fields, reading),
+            sources: Source::read_all(&mut fields, reading, relabelling.is_empty()),
+            relabelling,
+        };
+        if job.name.is_empty() {
+            fields.mistake("a job needs a `job_name`");
+        }
+        let mistakes = fields.mistakes();
+        for (key, _) in fields.rest() {
+            let what = match key.name.ends_with("_sd_configs") {
+                true => format!(
+                    "`{}` is not supported; have a program list these targets for `http_sd_configs` or `file_sd_configs`",
+                    key.name
+                ),
+                false => format!("unknown key `{}`", key.name),
+            };
+            mistakes.at_key(key, what);
+        }
+        job
+    }
+}
+
+fn params(job: &mut Fields<'_>) -> BTreeMap<String, Vec<String>> {
+    let Some(node) = job.take("params") else {
+        return BTreeMap::new();
+    };
+    let mut fields = Fields::of(node, job.mistakes());
+    let Value::Mapping(entries) = &node.value else {
+        return BTreeMap::new();
+    };
+    entries
+        .iter()
+        .map(|(key, _)| (key.name.clone(), fields.strings(&key.name)))
+        .collect()
+}

@@ -1,0 +1,179 @@
+//! Prometheus's configuration file, as far as it is about scraping.
+
+mod job;
+mod protocol;
+
+use std::sync::Arc;
+
+use quorate_outgoing::MaskedUrl;
+use quorate_yaml::{Fields, Mistake, Mistakes, Node, Value};
+
+pub(crate) use job::Job;
+use job::Settings;
+pub(crate) use protocol::Protocol;
+
+use crate::keys::{Keys as _, Reading, plain_text, rewrite};
+
+const MASK: &str = "<secret>";
+/// Keys with secrets in or below them, in lower case. The last ones are common in `params`.
+const SECRET_KEYS: [&str; 12] = [
+    "password",
+    "credentials",
+    "bearer_token",
+    "client_secret",
+    "client_certificate_key",
+    "key",
+    "secrets",
+    "proxy_connect_header",
+    "token",
+    "access_token",
+    "api_key",
+    "apikey",
+];
+/// Sections that aren't about scraping, and what takes their place.
+const OTHER_SECTIONS: [(&str, &str); 8] = [
+    ("rule_files", "`quorate rules apply` takes these files"),
+    ("alerting", "`quorate alerts config apply` says who is told"),
+    ("remote_write", "samples go to the cluster"),
+    ("remote_read", "queries read the cluster"),
+    ("storage", "nodes have their own configuration"),
+    ("tracing", "nodes have their own configuration"),
+    ("runtime", "nodes have their own configuration"),
+    ("otlp", "nodes have their own configuration"),
+];
+
+/// The jobs of a tenant.
+#[derive(Debug, Default)]
+pub struct ScrapeConfig {
+    pub(crate) jobs: Vec<Arc<Job>>,
+    /// What the file says in vain.
+    pub warnings: Vec<Mistake>,
+    /// The patterns in `scrape_config_files`. Who has the files passes them to [`ScrapeConfig::include`].
+    pub includes: Vec<String>,
+    global: Settings,
+    global_text: String,
+}
+
+impl ScrapeConfig {
+    /// Reads a `prometheus.yml`. It fails with every mistake.
+    pub fn read(text: &str, reading: &Reading) -> Result<ScrapeConfig, Vec<Mistake>> {
+        Mistakes::gather(text, |root, mistakes| {
+            let mut config = ScrapeConfig::default();
+            let mut fields = Fields::of(root, mistakes);
+            if let Some(node) = fields.take("global") {
+                config.read_global(Fields::of(node, mistakes));
+            }
+            for (key, why) in OTHER_SECTIONS {
+                config.ignore(&mut fields, key, why);
+            }
+            config.includes = fields.strings("scrape_config_files");
+            config.read_jobs(fields, reading);
+            config
+        })
+    }
+
+    /// Adds the jobs of a file that has only `scrape_configs`.
+    pub fn include(mut self, text: &str, reading: &Reading) -> Result<ScrapeConfig, Vec<Mistake>> {
+        Mistakes::gather(text, |root, mistakes| {
+            self.read_jobs(Fields::of(root, mistakes), reading)
+        })?;
+        Ok(self)
+    }
+
+    /// The names of the jobs.
+    pub fn job_names(&self) -> Vec<String> {
+        self.jobs.iter().map(|job| job.name.clone()).collect()
+    }
+
+    /// One file that says the same, with its secrets and without other sections. Empty without jobs.
+    pub fn text(&self) -> String {
+        if self.jobs.is_empty() {
+            return String::new();
+        }
+        let indented = |text: &str| text.trim_end().replace('\n', "\n  ");
+        let mut out = match self.global_text.as_str() {
+            "" => "scrape_configs:\n".to_owned(),
+            global => format!("global:\n  {}\nscrape_configs:\n", indented(global)),
+        };
+        out.extend(self.jobs.iter().map(|job| format!("- {}\n", indented(&job.text))));
+        out
+    }
+
+    fn read_global(&mut self, mut fields: Fields<'_>) {
+        self.global_text = plain_text(fields.node);
+        self.global = Settings::default().read(&mut fields);
+        self.ignore(&mut fields, "external_labels", "`relabel_configs` adds labels");
+        self.ignore_failure_log(&mut fields);
+        for of_queries in ["evaluation_interval", "rule_query_offset", "query_log_file"] {
+            fields.take(of_queries);
+        }
+        fields.finish();
+    }
+
+    fn read_jobs(&mut self, mut file: Fields<'_>, reading: &Reading) {
+        let mistakes = file.mistakes();
+        for node in file.list("scrape_configs") {
+            rewrite(&mut node.clone(), &mut Vec::new(), &mut |_, node, text| {
+                if text.contains(MASK) {
+                    mistakes.at(
+                        node,
+                        format!("{MASK} only hides a secret; write the secret itself"),
+                    );
+                }
+                String::new()
+            });
+            let mut fields = Fields::of(node, mistakes);
+            self.ignore_failure_log(&mut fields);
+            let job = Job::read(fields, &self.global, reading);
+            if self.jobs.iter().any(|known| known.name == job.name) {
+                mistakes.at(node, format!("there is a job named {:?} already", job.name));
+            }
+            self.jobs.push(Arc::new(job));
+        }
+        file.finish();
+    }
+
+    fn ignore_failure_log(&mut self, fields: &mut Fields<'_>) {
+        self.ignore(fields, "scrape_failure_log_file", "failures are in the log");
+    }
+
+    fn ignore(&mut self, fields: &mut Fields<'_>, key: &str, why: &str) {
+        self.warnings.extend(fields.take(key).map(|node| Mistake {
+            line: node.line,
+            column: node.column,
+            what: format!("`{key}` is ignored: {why}"),
+        }));
+    }
+}
+
+/// The value, or the mask if the key's name says that it is a secret.
+pub(crate) fn shown<'a>(key: &str, value: &'a str) -> &'a str {
+    let is_secret = SECRET_KEYS.iter().any(|secret| secret.eq_ignore_ascii_case(key));
+    if is_secret && !value.is_empty() {
+        MASK
+    } else {
+        value
+    }
+}
+
+/// A configuration with `<secret>` in the place of passwords, tokens and keys.
+pub fn hide_secrets(text: &str) -> String {
+    let Some(mut root) = Node::parse(text)
+        .ok()
+        .filter(|root| !matches!(root.value, Value::Null))
+    else {
+        return String::new();
+    };
+    rewrite(&mut root, &mut Vec::new(), &mut |keys, _, text| {
+        let text = keys
+            .iter()
+            .fold(text, |text, key| shown(key.trim_start_matches("__param_"), text));
+        let is_url = text.contains("://") || keys.last().is_some_and(|key| key.ends_with("server"));
+        if is_url {
+            MaskedUrl::new(text).to_string()
+        } else {
+            text.to_owned()
+        }
+    });
+    quorate_yaml::write(&root, &|_| None)
+}

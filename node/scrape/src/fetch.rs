@@ -1,0 +1,93 @@
+//! Asks a target for its page.
+
+use std::borrow::Cow;
+use std::io::Read as _;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
+use quorate_ingest::PageFormat;
+
+use crate::config::Job;
+use crate::target::Target;
+
+/// What a target has answered.
+pub(crate) struct Page {
+    pub body: Bytes,
+    pub is_gzip: bool,
+    pub format: PageFormat,
+    pub max_bytes: usize,
+}
+
+pub(crate) async fn fetch(
+    job: &Job,
+    target: &Target,
+    timeout: Duration,
+    max_bytes: usize,
+) -> Result<Page, String> {
+    let max_bytes = job.settings.body_size_limit.unwrap_or(usize::MAX).min(max_bytes);
+    let seconds = (timeout.as_millis() as f64 / 1_000.0).to_string();
+    let headers = [
+        ("accept", &*job.accept),
+        (
+            "accept-encoding",
+            if job.enable_compression {
+                "gzip"
+            } else {
+                "identity"
+            },
+        ),
+        ("x-prometheus-scrape-timeout-seconds", &seconds),
+    ];
+    let answer = job.http.get(&target.url, &headers, timeout, max_bytes).await?;
+    let header = |name| {
+        answer
+            .headers
+            .get(name)
+            .and_then(|value| value.to_str().ok())
+            .unwrap_or_default()
+    };
+    let media_type = header(CONTENT_TYPE);
+    let format = format_of(job, media_type).or_else(|| format_of(job, job.fallback?.0)).ok_or_else(|| {
+        format!("the Content-Type \"{media_type:.100}\" is no format of metrics; if the page has metrics, give the job `fallback_scrape_protocol: PrometheusText0.0.4`")
+    })?;
+    Ok(Page {
+        is_gzip: header(CONTENT_ENCODING).eq_ignore_ascii_case("gzip"),
+        body: answer.body,
+        format,
+        max_bytes,
+    })
+}
+
+fn format_of(job: &Job, media_type: &str) -> Option<PageFormat> {
+    match media_type.split(';').next()?.trim().to_ascii_lowercase().as_str() {
+        "text/plain" => Some(PageFormat::Text),
+        "application/openmetrics-text" => Some(PageFormat::OpenMetrics),
+        "application/vnd.google.protobuf" => Some(PageFormat::Protobuf {
+            native_histograms: job.settings.scrape_native_histograms,
+            classic_too: job.settings.always_scrape_classic_histograms,
+        }),
+        _ => None,
+    }
+}
+
+impl Page {
+    pub(crate) fn unpacked(&self) -> Result<Cow<'_, [u8]>, String> {
+        if !self.is_gzip {
+            return Ok(Cow::Borrowed(&self.body));
+        }
+        let mut bytes = Vec::new();
+        let mut unpacking = flate2::bufread::MultiGzDecoder::new(&self.body[..])
+            .take((self.max_bytes as u64).saturating_add(1));
+        unpacking
+            .read_to_end(&mut bytes)
+            .map_err(|error| format!("the page is no valid gzip: {error}"))?;
+        if bytes.len() > self.max_bytes {
+            return Err(format!(
+                "the page is longer than {} bytes; see body_size_limit and scrape.max_body_bytes",
+                self.max_bytes
+            ));
+        }
+        Ok(Cow::Owned(bytes))
+    }
+}

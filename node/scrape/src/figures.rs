@@ -1,0 +1,52 @@
+//! What `/metrics` shows of scraping.
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+
+/// Counters of a scraper.
+#[derive(Debug, Default)]
+pub struct Figures {
+    pub(crate) owned: Gauge,
+    pub(crate) scrapes: Counter,
+    pub(crate) failures: Counter,
+    pub(crate) missed: Counter,
+    pub(crate) yielded: Counter,
+    pub(crate) discovery_failures: Counter,
+}
+
+impl Figures {
+    /// Adds them to the metrics of the process.
+    pub fn register(&self, registry: &mut Registry) {
+        registry.register(
+            "quorate_scrape_targets",
+            "Targets that this node scrapes",
+            self.owned.clone(),
+        );
+        for (name, help, counter) in [
+            ("quorate_scrapes", "Scrapes that were stored", &self.scrapes),
+            (
+                "quorate_scrape_failures",
+                "Stored scrapes whose target was down or over a limit",
+                &self.failures,
+            ),
+            (
+                "quorate_scrape_missed_slots",
+                "Slots that this node was too late for, or couldn't store",
+                &self.missed,
+            ),
+            (
+                "quorate_scrape_yielded_slots",
+                "Scrapes that were dropped because another node had the slot",
+                &self.yielded,
+            ),
+            (
+                "quorate_scrape_discovery_failures",
+                "Failed attempts to find targets",
+                &self.discovery_failures,
+            ),
+        ] {
+            registry.register(name, help, counter.clone());
+        }
+    }
+}

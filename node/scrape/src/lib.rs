@@ -1,0 +1,29 @@
+//! Scrapes targets as Prometheus's `scrape_configs` say.
+//!
+//! Every node has a [`Scraper`] with the same [`ScrapeConfig`]s, and finds the same targets. Its [`Ground`] says which
+//! of them it owns, and stores their samples. `slots.rs` says how a target changes its owner without a gap.
+
+mod config;
+mod discovery;
+mod fetch;
+mod figures;
+mod ground;
+mod http_client;
+mod keys;
+mod messages;
+mod pool;
+mod relabel;
+mod samples;
+mod scraper;
+mod slots;
+mod target;
+#[cfg(test)]
+mod tests;
+
+pub use config::{ScrapeConfig, hide_secrets};
+pub use figures::Figures;
+pub use ground::{Ground, Place, Refusal, ScrapeOptions, Stored};
+pub use keys::Reading;
+pub use messages::Requests;
+pub use quorate_yaml::Mistake;
+pub use scraper::{Scraper, add_scrapes};

@@ -1,0 +1,142 @@
+//! Samples as requests of remote write 1.0, which a node decodes quickest and an agent sends as they are.
+
+use prost::Message as _;
+use prost::encoding::{WireType, double, encode_key, encode_varint, encoded_len_varint, int64, message};
+use quorate_ingest::{BucketSpan, HistogramRef, PageValue, TextExemplar, WireCount};
+use quorate_proto::v1::{self, histogram};
+use quorate_series::labels::canonical_pairs;
+use quorate_series::{Labels, STALE_NAN_BITS};
+
+/// Size at which the next request begins. It is far below what nodes take, and few pages need a second one.
+const REQUEST_BYTES: usize = 4 << 20;
+
+/// Requests, to be stored in their order.
+#[derive(Debug, Default)]
+pub struct Requests {
+    requests: Vec<Vec<u8>>,
+    bytes: usize,
+    /// Kept for their memory.
+    series: Vec<u8>,
+    sample: Vec<u8>,
+}
+
+impl Requests {
+    /// Adds a number. Times are milliseconds since the Unix epoch.
+    pub fn float(&mut self, labels: &Labels, time_ms: i64, value: f64) {
+        self.sample(labels, time_ms, PageValue::Float(value), &[]);
+    }
+
+    /// Says that a series has ended.
+    pub(crate) fn stale_marker(&mut self, labels: &Labels, time_ms: i64) {
+        self.float(labels, time_ms, f64::from_bits(STALE_NAN_BITS));
+    }
+
+    pub(crate) fn sample(
+        &mut self,
+        labels: &Labels,
+        time_ms: i64,
+        value: PageValue<'_>,
+        exemplars: &[TextExemplar<'_>],
+    ) {
+        let mut series = std::mem::take(&mut self.series);
+        series.clear();
+        for pair in canonical_pairs(labels.as_bytes()) {
+            let length = |text: &[u8]| 1 + encoded_len_varint(text.len() as u64) + text.len();
+            begin(&mut series, 1, length(pair.name) + length(pair.value));
+            put(&mut series, 1, pair.name);
+            put(&mut series, 2, pair.value);
+        }
+        match value {
+            PageValue::Float(value) => {
+                // The generated message would leave -0 out.
+                self.sample.clear();
+                double::encode(1, &value, &mut self.sample);
+                int64::encode(2, &time_ms, &mut self.sample);
+                put(&mut series, 2, &self.sample);
+            }
+            PageValue::Histogram(value) => message::encode(4, &histogram(value, time_ms), &mut series),
+        }
+        for exemplar in exemplars {
+            let labels = exemplar.labels.iter().map(|(name, value)| v1::Label {
+                name: name.to_string(),
+                value: value.to_string(),
+            });
+            let exemplar = v1::Exemplar {
+                labels: labels.collect(),
+                value: exemplar.value,
+                timestamp: exemplar.timestamp_ms.unwrap_or(time_ms),
+            };
+            message::encode(3, &exemplar, &mut series);
+        }
+        self.add(1, &series);
+        self.series = series;
+    }
+
+    pub(crate) fn metadata(&mut self, metadata: &v1::MetricMetadata) {
+        self.add(3, &metadata.encode_to_vec());
+    }
+
+    /// What follows is stored only after all that came before.
+    pub(crate) fn begin_request(&mut self) {
+        self.requests.push(Vec::new());
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Each a `prometheus.WriteRequest`.
+    pub fn all(&self) -> &[Vec<u8>] {
+        &self.requests
+    }
+
+    fn add(&mut self, field: u32, message: &[u8]) {
+        if self
+            .requests
+            .last()
+            .is_none_or(|last| last.len() >= REQUEST_BYTES)
+        {
+            self.begin_request();
+        }
+        if let Some(last) = self.requests.last_mut() {
+            put(last, field, message);
+        }
+        self.bytes += message.len();
+    }
+}
+
+fn begin(out: &mut Vec<u8>, field: u32, length: usize) {
+    encode_key(field, WireType::LengthDelimited, out);
+    encode_varint(length as u64, out);
+}
+
+fn put(out: &mut Vec<u8>, field: u32, bytes: &[u8]) {
+    begin(out, field, bytes.len());
+    out.extend_from_slice(bytes);
+}
+
+fn histogram(value: &HistogramRef<'_>, timestamp: i64) -> v1::Histogram {
+    let span = |&BucketSpan { offset, length }: &BucketSpan| v1::BucketSpan { offset, length };
+    v1::Histogram {
+        count: Some(match value.count {
+            WireCount::Int(count) => histogram::Count::CountInt(count),
+            WireCount::Float(count) => histogram::Count::CountFloat(count),
+        }),
+        zero_count: Some(match value.zero_count {
+            WireCount::Int(count) => histogram::ZeroCount::ZeroCountInt(count),
+            WireCount::Float(count) => histogram::ZeroCount::ZeroCountFloat(count),
+        }),
+        sum: Some(value.sum),
+        schema: value.schema,
+        zero_threshold: value.zero_threshold,
+        negative_spans: value.negative_spans.iter().map(span).collect(),
+        negative_deltas: value.negative_deltas.into(),
+        negative_counts: value.negative_counts.into(),
+        positive_spans: value.positive_spans.iter().map(span).collect(),
+        positive_deltas: value.positive_deltas.into(),
+        positive_counts: value.positive_counts.into(),
+        reset_hint: value.reset_hint.cast_unsigned(),
+        custom_values: value.custom_values.into(),
+        timestamp,
+    }
+}

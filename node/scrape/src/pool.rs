@@ -1,0 +1,193 @@
+//! The targets of one job: follows discovery, and starts and ends their scraping.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use quorate_proto::v1::{LastScrape, ScrapeJob, ScrapeTarget};
+use quorate_series::Labels;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::config::Job;
+use crate::discovery::{Discovery, Finding};
+use crate::http_client::blocking;
+use crate::slots::{Orders, Shared, Slots};
+use crate::target::{Target, before_relabelling, show_labels};
+
+/// Dropped targets that are shown unless `keep_dropped_targets` says otherwise.
+const DROPPED_SHOWN: usize = 100;
+
+/// A job, and what finds its targets.
+#[derive(Clone)]
+pub(crate) struct Plan {
+    pub job: Arc<Job>,
+    pub discoveries: Vec<Arc<Discovery>>,
+}
+
+/// A running job. Its targets are removed when this is dropped.
+pub(crate) struct Pool {
+    pub plan: watch::Sender<Plan>,
+    members: Arc<Mutex<Arc<Members>>>,
+}
+
+#[derive(Default)]
+struct Members {
+    active: BTreeMap<Arc<Target>, Member>,
+    dropped: Vec<Labels>,
+    dropped_count: u64,
+    problems: Vec<String>,
+}
+
+struct Member {
+    found: Labels,
+    orders: watch::Sender<Orders>,
+    outcome: Arc<Mutex<Option<LastScrape>>>,
+}
+
+/// Starts the scraping of a tenant's targets.
+#[derive(Clone)]
+pub(crate) struct Starter {
+    pub shared: Arc<Shared>,
+    pub tenant: Arc<str>,
+    pub stop: CancellationToken,
+}
+
+impl Pool {
+    pub(crate) fn start(plan: Plan, starter: Starter) -> Pool {
+        let (plan, plans) = watch::channel(plan);
+        let members = Arc::default();
+        tokio::spawn(follow(plans, Arc::clone(&members), starter));
+        Pool { plan, members }
+    }
+
+    /// The targets, and why some may be missing. Without `details`, targets have only id and last scrape.
+    pub(crate) fn show(&self, details: bool) -> (ScrapeJob, Vec<String>) {
+        let (job, members) = (self.plan.borrow().job.clone(), self.members.lock().clone());
+        let discovered = |found| ScrapeTarget {
+            discovered_labels: show_labels(&before_relabelling(&job, found).build()),
+            ..ScrapeTarget::default()
+        };
+        let targets = members.active.iter().map(|(target, member)| {
+            let mut shown = ScrapeTarget::default();
+            if details {
+                shown = discovered(&member.found);
+                (shown.labels, shown.url) = (show_labels(&target.labels), target.shown_url.clone());
+                (shown.interval_ms, shown.timeout_ms) = (target.interval_ms, target.timeout_ms);
+            }
+            (shown.id, shown.last) = (target.id(), member.outcome.lock().clone());
+            shown
+        });
+        let shown = ScrapeJob {
+            name: job.name.clone(),
+            targets: targets.collect(),
+            dropped: members
+                .dropped
+                .iter()
+                .filter(|_| details)
+                .map(discovered)
+                .collect(),
+            dropped_count: members.dropped_count,
+        };
+        (shown, members.problems.clone())
+    }
+}
+
+async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members>>>, starter: Starter) {
+    // After a change, the old targets stay until all sources have answered: most will be found again.
+    let mut awaits_all = false;
+    loop {
+        let plan = plans.borrow_and_update().clone();
+        let mut sources: Vec<_> = plan
+            .discoveries
+            .iter()
+            .map(|discovery| discovery.findings())
+            .collect();
+        let findings: Vec<_> = sources
+            .iter_mut()
+            .filter_map(|source| source.borrow_and_update().clone())
+            .collect();
+        if !awaits_all || findings.len() == sources.len() {
+            let (old, starter, job) = (members.lock().clone(), starter.clone(), plan.job.clone());
+            let new = blocking(move || starter.members(&job, &findings, &old)).await;
+            *members.lock() = Arc::new(new);
+        }
+        let mut news: FuturesUnordered<_> = sources.iter_mut().map(watch::Receiver::changed).collect();
+        tokio::select! {
+            Some(Ok(())) = news.next() => {}
+            changed = plans.changed() => match changed {
+                Ok(()) => awaits_all = true,
+                Err(_) => return,
+            },
+        }
+    }
+}
+
+impl Starter {
+    /// The members that follow from the findings. Those that aren't in `old` are started.
+    fn members(&self, job: &Arc<Job>, findings: &[Arc<Finding>], old: &Members) -> Members {
+        let mut new = Members::default();
+        new.problems
+            .extend(findings.iter().filter_map(|finding| finding.problem.clone()));
+        let (mut targets, mut unusable) = (BTreeMap::new(), Vec::new());
+        for found in findings.iter().flat_map(|finding| &finding.targets) {
+            match Target::new(job, found) {
+                Ok(Some(target)) => {
+                    targets.entry(Arc::new(target)).or_insert(found);
+                }
+                Ok(None) => new.dropped.push(found.clone()),
+                Err(why) => unusable.push(why),
+            }
+        }
+        new.dropped_count = new.dropped.len() as u64;
+        new.dropped
+            .truncate(job.settings.keep_dropped_targets.unwrap_or(DROPPED_SHOWN));
+        new.problems.extend(
+            unusable
+                .first()
+                .map(|why| format!("{why} (targets that can't be used: {})", unusable.len())),
+        );
+        let (count, most) = (targets.len(), self.shared.options.max_targets_per_job);
+        if count > most {
+            new.problems.push(format!(
+                "of {count} targets, only scrape.max_targets_per_job={most} are scraped"
+            ));
+        }
+        let exceeded = job.settings.target_limit.filter(|limit| count > *limit);
+        let orders = Orders {
+            job: job.clone(),
+            refusal: exceeded.map(|limit| format!("target_limit exceeded: {count} > {limit}")),
+        };
+        for (target, found) in targets.into_iter().take(most) {
+            let (orders, outcome) = match old.active.get(&target) {
+                Some(known) => {
+                    known.orders.send_replace(orders.clone());
+                    (known.orders.clone(), known.outcome.clone())
+                }
+                None => {
+                    let ((orders, given), outcome) = (watch::channel(orders.clone()), Arc::default());
+                    let slots = Slots::new(
+                        self.shared.clone(),
+                        self.tenant.clone(),
+                        target.clone(),
+                        given,
+                        Arc::clone(&outcome),
+                    );
+                    tokio::spawn(self.stop.clone().run_until_cancelled_owned(slots.run()));
+                    (orders, outcome)
+                }
+            };
+            new.active.insert(
+                target,
+                Member {
+                    found: found.clone(),
+                    orders,
+                    outcome,
+                },
+            );
+        }
+        new
+    }
+}

@@ -1,0 +1,187 @@
+//! Prometheus's `relabel_config`.
+
+use quorate_series::regex::Replacement;
+use quorate_series::{GoRegex, LabelsBuilder};
+use quorate_yaml::Fields;
+
+use crate::keys::Keys as _;
+
+const ACTIONS: [&str; 11] = [
+    "replace",
+    "keep",
+    "drop",
+    "keepequal",
+    "dropequal",
+    "hashmod",
+    "labelmap",
+    "labeldrop",
+    "labelkeep",
+    "lowercase",
+    "uppercase",
+];
+
+/// Rules, in their order.
+#[derive(Debug, Default)]
+pub(crate) struct Relabelling(Vec<Rule>);
+
+#[derive(Debug)]
+struct Rule {
+    sources: Vec<String>,
+    separator: String,
+    regex: GoRegex,
+    target: String,
+    action: Action,
+}
+
+#[derive(Debug)]
+enum Action {
+    Replace {
+        name: Replacement,
+        value: Replacement,
+    },
+    /// Keeps what matches, or what doesn't.
+    KeepIfMatch(bool),
+    KeepIfEqual(bool),
+    KeepLabelsIfMatch(bool),
+    HashMod(u64),
+    LabelMap(Replacement),
+    Lowercase,
+    Uppercase,
+}
+
+impl Relabelling {
+    /// The rules under a key.
+    pub(crate) fn read(fields: &mut Fields<'_>, key: &str) -> Relabelling {
+        let mistakes = fields.mistakes();
+        let rules = fields.list(key).iter().filter_map(|node| {
+            Rule::read(Fields::of(node, mistakes))
+                .map_err(|what| mistakes.at(node, what))
+                .ok()
+        });
+        Relabelling(rules.collect())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Changes the labels. `false`: what they name is dropped.
+    pub(crate) fn apply(&self, labels: &mut LabelsBuilder) -> bool {
+        self.0.iter().all(|rule| rule.apply(labels))
+    }
+}
+
+impl Rule {
+    fn read(mut fields: Fields<'_>) -> Result<Rule, String> {
+        let name = fields.text_or("action", "replace").to_ascii_lowercase();
+        let sources = fields.strings("source_labels");
+        let separator = fields.text_or("separator", ";");
+        let pattern = fields.text_or("regex", "(.*)");
+        let target = fields.text("target_label");
+        let replacement = fields.text_or("replacement", "$1");
+        let modulus = fields.count("modulus");
+        fields.finish();
+
+        let regex = GoRegex::new_anchored(&pattern).map_err(|error| format!("`regex`: {error}"))?;
+        let template = |text: &str| {
+            regex
+                .replacement(text)
+                .map_err(|error| format!("`regex`: {error}"))
+        };
+        let action = match name.as_str() {
+            "replace" => Action::Replace {
+                name: template(&target)?,
+                value: template(&replacement)?,
+            },
+            "keep" | "drop" => Action::KeepIfMatch(name == "keep"),
+            "keepequal" | "dropequal" => Action::KeepIfEqual(name == "keepequal"),
+            "labelkeep" | "labeldrop" => Action::KeepLabelsIfMatch(name == "labelkeep"),
+            "hashmod" => Action::HashMod(modulus.ok_or("action hashmod needs a `modulus` above 0")? as u64),
+            "labelmap" => Action::LabelMap(template(&replacement)?),
+            "lowercase" => Action::Lowercase,
+            "uppercase" => Action::Uppercase,
+            _ => {
+                return Err(format!(
+                    "`action`: expected one of {}, found {name:?}",
+                    ACTIONS.join(", ")
+                ));
+            }
+        };
+        let has_more = separator != ";" || replacement != "$1" || modulus.is_some();
+        let wrong = match action {
+            Action::KeepLabelsIfMatch(_) if has_more || !sources.is_empty() || !target.is_empty() => {
+                Some("takes only `regex`")
+            }
+            Action::LabelMap(_) if replacement.is_empty() => Some("needs a `replacement`"),
+            Action::KeepIfMatch(_) | Action::KeepLabelsIfMatch(_) | Action::LabelMap(_) => None,
+            _ if target.is_empty() => Some("needs a `target_label`"),
+            Action::KeepIfEqual(_) if has_more || pattern != "(.*)" => {
+                Some("takes only `source_labels` and `target_label`")
+            }
+            Action::Lowercase | Action::Uppercase if replacement != "$1" => Some("takes no `replacement`"),
+            _ => None,
+        };
+        match wrong {
+            Some(wrong) => Err(format!("action {name} {wrong}")),
+            None => Ok(Rule {
+                sources,
+                separator,
+                regex,
+                target,
+                action,
+            }),
+        }
+    }
+
+    fn apply(&self, labels: &mut LabelsBuilder) -> bool {
+        let values: Vec<&str> = self
+            .sources
+            .iter()
+            .map(|name| labels.get(name).unwrap_or_default())
+            .collect();
+        let text = values.join(&self.separator);
+        match &self.action {
+            Action::KeepIfMatch(wanted) => return self.regex.is_match(&text) == *wanted,
+            Action::KeepIfEqual(wanted) => {
+                return (labels.get(&self.target).unwrap_or_default() == text) == *wanted;
+            }
+            Action::Replace { name, value } => {
+                if let Some(name) = name.of(&text) {
+                    labels.set(&name, &value.of(&text).unwrap_or_default());
+                }
+            }
+            Action::Lowercase => {
+                labels.set(&self.target, &text.to_lowercase());
+            }
+            Action::Uppercase => {
+                // Letter by letter, as in Go: ß stays.
+                let upper = |letter: char| {
+                    Some(letter.to_uppercase())
+                        .filter(|upper| upper.len() == 1)
+                        .and_then(Iterator::last)
+                        .unwrap_or(letter)
+                };
+                labels.set(&self.target, &text.chars().map(upper).collect::<String>());
+            }
+            Action::HashMod(modulus) => {
+                let last_eight_bytes = u128::from_be_bytes(md5::compute(&text).0) as u64;
+                labels.set(&self.target, &(last_eight_bytes % modulus).to_string());
+            }
+            Action::LabelMap(renamed) => {
+                for (name, value) in &labels.build() {
+                    if let Some(name) = renamed.of(name) {
+                        labels.set(&name, value);
+                    }
+                }
+            }
+            Action::KeepLabelsIfMatch(wanted) => {
+                for (name, _) in &labels.build() {
+                    if self.regex.is_match(name) != *wanted {
+                        labels.del(name);
+                    }
+                }
+            }
+        }
+        true
+    }
+}

@@ -1,0 +1,362 @@
+//! From a page to what is stored: labels of the target, relabelling, limits, stale markers, and the report.
+
+use std::sync::Arc;
+
+use hashbrown::{HashMap, HashSet};
+use quorate_ingest::{PageError, PageReader, PageSample, Says, TextDescription, read_page};
+use quorate_proto::v1::MetricMetadata;
+use quorate_series::{Labels, LabelsBuilder};
+
+use crate::config::Job;
+use crate::fetch::Page;
+use crate::ground::ScrapeOptions;
+use crate::messages::Requests;
+use crate::target::{NAME, Target};
+
+pub(crate) const UP: &str = "up";
+pub(crate) const DURATION: &str = "scrape_duration_seconds";
+pub(crate) const KEPT: &str = "scrape_samples_post_metric_relabeling";
+/// The series by which the scraper reports on a target. The last three need `extra_scrape_metrics`.
+const REPORT: [&str; 8] = [
+    UP,
+    DURATION,
+    "scrape_samples_scraped",
+    KEPT,
+    "scrape_series_added",
+    "scrape_timeout_seconds",
+    "scrape_sample_limit",
+    "scrape_body_size_bytes",
+];
+/// Metadata is stored again after this many pages.
+const PAGES_PER_DESCRIPTION: u64 = 100;
+/// Labels repeat in every series, so a page grows: to at most this many times `max_body_bytes`.
+const MAX_GROWTH: usize = 8;
+
+/// What one scrape has to store.
+#[derive(Default)]
+pub(crate) struct Scrape {
+    pub samples: Requests,
+    pub metadata: Requests,
+    /// The series that need a stale marker when they go.
+    pub live: HashSet<Labels>,
+    /// Whether some series have another `job` or `instance` than the target.
+    pub has_foreign_series: bool,
+    /// Why the target counts as down.
+    pub error: Option<String>,
+    pub scraped: usize,
+    kept: usize,
+    added: usize,
+    body_bytes: usize,
+}
+
+/// A series as the page spells it.
+struct Known {
+    /// `None`: it is dropped.
+    labels: Option<Labels>,
+    is_foreign: bool,
+    /// The last page that had it.
+    page: u64,
+}
+
+/// Reads the pages of one target. Relabelling is done once for each series.
+pub(crate) struct Sampler {
+    pub job: Arc<Job>,
+    target: Arc<Target>,
+    /// The labels of [`REPORT`].
+    pub report: Vec<Labels>,
+    known: HashMap<Box<str>, Known>,
+    pages: u64,
+    describes_next: bool,
+    /// A hash of the metadata that was stored last.
+    described: u64,
+}
+
+impl Sampler {
+    pub(crate) fn new(job: Arc<Job>, target: Arc<Target>) -> Sampler {
+        let names = if job.settings.extra_scrape_metrics {
+            &REPORT[..]
+        } else {
+            &REPORT[..5]
+        };
+        let report = names.iter().map(|name| target.series(name)).collect();
+        Sampler {
+            job,
+            target,
+            report,
+            known: HashMap::new(),
+            pages: 0,
+            describes_next: true,
+            described: 0,
+        }
+    }
+
+    /// The samples of a page, and stale markers for the series of `before` that it lacks. A page with any mistake has
+    /// no samples.
+    pub(crate) fn read(
+        &mut self,
+        page: Result<Page, String>,
+        time_ms: i64,
+        before: &HashSet<Labels>,
+        options: &ScrapeOptions,
+    ) -> Scrape {
+        self.pages += 1;
+        let mut reader = Reader {
+            sampler: self,
+            options,
+            time_ms,
+            before,
+            scrape: Scrape::default(),
+            family: None,
+            spelled_bytes: 0,
+        };
+        let error = page.and_then(|page| reader.read(&page)).err();
+        let mut scrape = reader.scrape;
+        if error.is_some() {
+            scrape = Scrape {
+                error,
+                scraped: scrape.scraped,
+                kept: scrape.kept,
+                ..Scrape::default()
+            };
+        }
+        self.known.retain(|_, known| known.page == self.pages);
+        self.spare_metadata(&mut scrape);
+        for ended in before.difference(&scrape.live) {
+            scrape.samples.stale_marker(ended, time_ms);
+            scrape.has_foreign_series |= !self.target.is_origin_of(ended);
+        }
+        scrape
+    }
+
+    /// Metadata goes to every shard, so it is read only after a page with new series, and stored if it has changed.
+    fn spare_metadata(&mut self, scrape: &mut Scrape) {
+        if self.describes_next {
+            let hash = xxhash_rust::xxh3::xxh3_64(&scrape.metadata.all().concat());
+            if std::mem::replace(&mut self.described, hash) == hash {
+                scrape.metadata = Requests::default();
+            }
+        }
+        self.describes_next = scrape.added > 0 || scrape.error.is_some();
+        if self.pages.is_multiple_of(PAGES_PER_DESCRIPTION) {
+            self.describe_again();
+        }
+    }
+
+    /// The next page brings its metadata along.
+    pub(crate) fn describe_again(&mut self) {
+        (self.describes_next, self.described) = (true, 0);
+    }
+
+    /// Adds the report, `up` last. The duration is stored before all else, as the claim.
+    pub(crate) fn add_report(&self, scrape: &mut Scrape, time_ms: i64) {
+        let values = [
+            Some(f64::from(scrape.error.is_none())),
+            None,
+            Some(scrape.scraped as f64),
+            Some(scrape.kept as f64),
+            Some(scrape.added as f64),
+            Some(self.target.timeout_ms as f64 / 1_000.0),
+            Some(self.job.settings.sample_limit.unwrap_or(0) as f64),
+            Some(scrape.body_bytes as f64),
+        ];
+        for (labels, value) in self.report.iter().zip(values).rev() {
+            if let Some(value) = value {
+                scrape.samples.float(labels, time_ms, value);
+            }
+        }
+    }
+
+    /// `None`: the series is dropped.
+    fn labels_of(&self, sample: &PageSample<'_>) -> Result<Option<Labels>, PageError> {
+        let mut labels = LabelsBuilder::new();
+        for (name, value) in sample.labels()? {
+            labels.set(&name, &value);
+        }
+        let mut displaced = Vec::new();
+        for (name, value) in &self.target.labels {
+            match labels.get(name) {
+                Some(_) if self.job.honor_labels => continue,
+                Some(own) => displaced.push((name.to_owned(), own.to_owned())),
+                None => {}
+            }
+            labels.set(name, value);
+        }
+        displaced.sort_by_key(|(name, _)| name.len());
+        for (mut name, value) in displaced {
+            while labels.get(&name).is_some() {
+                name.insert_str(0, "exported_");
+            }
+            labels.set(&name, &value);
+        }
+        if self.job.honor_labels {
+            // By `instance=""`, a Pushgateway or a federation says that a series has none.
+            for (name, _) in sample.labels()?.iter().filter(|(_, value)| value.is_empty()) {
+                labels.del(name);
+            }
+        }
+        let labels = self
+            .job
+            .metric_relabelling
+            .apply(&mut labels)
+            .then(|| labels.build());
+        // A target can't speak for its scraper.
+        let labels = labels.filter(|labels| !labels.is_empty() && !self.report.contains(labels));
+        labels
+            .iter()
+            .try_for_each(|labels| self.check(labels))
+            .map_err(PageError::Refused)?;
+        Ok(labels)
+    }
+
+    fn check(&self, labels: &Labels) -> Result<(), String> {
+        let settings = &self.job.settings;
+        let metric = labels
+            .get(NAME)
+            .ok_or("metric_relabel_configs leaves a series without a name")?;
+        let within = |key: &str, limit: Option<usize>, found: usize| match limit {
+            Some(limit) if found > limit => {
+                Err(format!("{key} exceeded by {metric:.200}: {found} > {limit}"))
+            }
+            _ => Ok(()),
+        };
+        within("label_limit", settings.label_limit, labels.len())?;
+        for (name, value) in labels {
+            within(
+                "label_name_length_limit",
+                settings.label_name_length_limit,
+                name.len(),
+            )?;
+            within(
+                "label_value_length_limit",
+                settings.label_value_length_limit,
+                value.len(),
+            )?;
+        }
+        let is_legacy = |name: &str, signs: &str| {
+            !name.starts_with(|first: char| first.is_ascii_digit())
+                && name
+                    .chars()
+                    .all(|it| it.is_ascii_alphanumeric() || signs.contains(it))
+        };
+        if settings.has_legacy_names()
+            && !(is_legacy(metric, "_:") && labels.iter().all(|(name, _)| is_legacy(name, "_")))
+        {
+            return Err(format!(
+                "{metric:.200} has a name that `metric_name_validation_scheme: legacy` doesn't allow"
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Reads one page.
+struct Reader<'a> {
+    sampler: &'a mut Sampler,
+    options: &'a ScrapeOptions,
+    time_ms: i64,
+    before: &'a HashSet<Labels>,
+    scrape: Scrape,
+    /// What was said of the current family. It is stored with the first sample that is kept.
+    family: Option<MetricMetadata>,
+    spelled_bytes: usize,
+}
+
+impl Reader<'_> {
+    fn read(&mut self, page: &Page) -> Result<(), String> {
+        let body = page.unpacked()?;
+        self.scrape.body_bytes = body.len();
+        self.scrape.live.reserve(self.before.len());
+        read_page(&body, page.format, self).map_err(|error| error.to_string())?;
+        match self.sampler.job.settings.sample_limit {
+            Some(limit) if self.scrape.kept > limit => {
+                Err(format!("sample_limit exceeded: {} > {limit}", self.scrape.kept))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn count(&mut self, sample: &PageSample<'_>) -> Result<(), String> {
+        let ScrapeOptions {
+            max_samples,
+            max_body_bytes,
+            ..
+        } = *self.options;
+        self.scrape.scraped += 1;
+        self.spelled_bytes += sample.series.len();
+        if self.scrape.scraped > max_samples {
+            return Err(format!(
+                "the page has more samples than scrape.max_samples={max_samples}"
+            ));
+        }
+        if self.scrape.samples.bytes().max(self.spelled_bytes) / MAX_GROWTH > max_body_bytes {
+            return Err(format!(
+                "with their labels, the samples take more than {MAX_GROWTH} times scrape.max_body_bytes"
+            ));
+        }
+        Ok(())
+    }
+}
+
+impl PageReader for Reader<'_> {
+    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError> {
+        self.count(sample).map_err(PageError::Refused)?;
+        let (sampler, scrape) = (&mut *self.sampler, &mut self.scrape);
+        let known = match sampler.known.get_mut(sample.series) {
+            Some(known) => known,
+            None => {
+                let labels = sampler.labels_of(sample)?;
+                let is_foreign = labels
+                    .as_ref()
+                    .is_some_and(|labels| !sampler.target.is_origin_of(labels));
+                scrape.added += usize::from(
+                    labels
+                        .as_ref()
+                        .is_some_and(|labels| !self.before.contains(labels)),
+                );
+                sampler.known.entry(sample.series.into()).or_insert(Known {
+                    labels,
+                    is_foreign,
+                    page: 0,
+                })
+            }
+        };
+        known.page = sampler.pages;
+        let Some(labels) = &known.labels else {
+            return Ok(());
+        };
+        scrape.kept += 1;
+        scrape.has_foreign_series |= known.is_foreign;
+        let own_ms = sample.timestamp_ms.filter(|_| sampler.job.honor_timestamps);
+        let is_tracked = own_ms.is_none() || sampler.job.track_timestamps_staleness;
+        let is_repeated = is_tracked && !scrape.live.insert(labels.clone());
+        if !is_repeated || own_ms.is_some() {
+            scrape.samples.sample(
+                labels,
+                own_ms.unwrap_or(self.time_ms),
+                sample.value,
+                sample.exemplars,
+            );
+        }
+        if let Some(family) = self.family.take() {
+            scrape.metadata.metadata(&family);
+        }
+        Ok(())
+    }
+
+    fn description(&mut self, said: TextDescription<'_>) {
+        if !self.sampler.describes_next {
+            return;
+        }
+        self.family
+            .take_if(|family| family.metric_family_name != said.family);
+        let family = self.family.get_or_insert_with(|| MetricMetadata {
+            metric_family_name: said.family.into(),
+            ..MetricMetadata::default()
+        });
+        match said.says {
+            Says::Type(kind) => family.r#type = kind,
+            Says::Help(help) => family.help = help.into(),
+            Says::Unit(unit) => family.unit = unit.into(),
+        }
+    }
+}

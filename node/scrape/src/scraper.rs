@@ -1,0 +1,155 @@
+//! The jobs of all tenants on one node.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use quorate_proto::v1::ListTargetsResponse;
+use tokio_util::sync::CancellationToken;
+
+use crate::config::ScrapeConfig;
+use crate::discovery::Discovery;
+use crate::figures::Figures;
+use crate::ground::{Ground, ScrapeOptions};
+use crate::pool::{Plan, Pool, Starter};
+use crate::slots::Shared;
+
+/// By the job's name.
+type Pools = BTreeMap<String, Arc<Pool>>;
+
+/// Finds the targets of all jobs, and scrapes those that its [`Ground`] gives it.
+pub struct Scraper {
+    shared: Arc<Shared>,
+    tenants: Mutex<HashMap<String, Pools>>,
+    stop: CancellationToken,
+}
+
+impl Scraper {
+    /// Without jobs.
+    pub fn new(ground: Arc<dyn Ground>, options: ScrapeOptions) -> Scraper {
+        Scraper {
+            shared: Arc::new(Shared::new(ground, options)),
+            tenants: Mutex::default(),
+            stop: CancellationToken::new(),
+        }
+    }
+
+    /// Replaces the jobs of a tenant. Targets that stay miss no slot.
+    pub fn configure(&self, tenant: &str, config: &ScrapeConfig) {
+        let mut tenants = self.tenants.lock();
+        let old = tenants.remove(tenant).unwrap_or_default();
+        // Jobs often ask the same Kubernetes for the same things.
+        let running = old
+            .values()
+            .flat_map(|pool| pool.plan.borrow().discoveries.clone());
+        let mut running: HashMap<_, _> = running
+            .map(|discovery| (discovery.text.clone(), discovery))
+            .collect();
+        for job in &config.jobs {
+            let discoveries = job.sources.iter().map(|source| {
+                let failures = self.shared.figures.discovery_failures.clone();
+                let start = || Discovery::start(source.clone(), self.shared.options.clone(), failures);
+                running.entry(source.text.clone()).or_insert_with(start).clone()
+            });
+            let plan = Plan {
+                job: job.clone(),
+                discoveries: discoveries.collect(),
+            };
+            let pool = match old.get(&job.name) {
+                Some(pool) => {
+                    if pool.plan.borrow().job != *job {
+                        pool.plan.send_replace(plan);
+                    }
+                    pool.clone()
+                }
+                None => {
+                    let starter = Starter {
+                        shared: self.shared.clone(),
+                        tenant: tenant.into(),
+                        stop: self.stop.clone(),
+                    };
+                    Arc::new(Pool::start(plan, starter))
+                }
+            };
+            tenants
+                .entry(tenant.into())
+                .or_default()
+                .insert(job.name.clone(), pool);
+        }
+    }
+
+    /// The names of a tenant's jobs, sorted.
+    pub fn jobs(&self, tenant: &str) -> Vec<String> {
+        self.tenants
+            .lock()
+            .get(tenant)
+            .into_iter()
+            .flat_map(Pools::keys)
+            .cloned()
+            .collect()
+    }
+
+    /// The targets of a tenant, with their last scrapes by this node. Without `details` there is only what
+    /// [`add_scrapes`] takes.
+    pub fn targets(&self, tenant: &str, details: bool) -> ListTargetsResponse {
+        let pools = self.tenants.lock().get(tenant).cloned().unwrap_or_default();
+        let (mut all, node) = (ListTargetsResponse::default(), self.shared.options.node);
+        for (name, pool) in pools {
+            let (job, problems) = pool.show(details);
+            all.jobs.push(job);
+            all.problems.extend(
+                problems
+                    .iter()
+                    .map(|problem| format!("node {node}, job {name}: {problem}")),
+            );
+        }
+        all
+    }
+
+    /// What it counts.
+    pub fn figures(&self) -> &Figures {
+        &self.shared.figures
+    }
+
+    /// Ends all scraping for good, without stale markers: the targets are still there.
+    pub fn stop(&self) {
+        self.stop.cancel();
+        self.tenants.lock().clear();
+    }
+}
+
+impl Drop for Scraper {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+/// Adds what another node knows: newer scrapes, and its problems.
+pub fn add_scrapes(all: &mut ListTargetsResponse, node: u64, theirs: ListTargetsResponse) {
+    all.problems.extend(theirs.problems);
+    let mut their_jobs: HashMap<_, _> = theirs
+        .jobs
+        .into_iter()
+        .map(|job| (job.name, job.targets))
+        .collect();
+    for job in &mut all.jobs {
+        let targets = their_jobs.remove(&job.name).unwrap_or_default();
+        let scrapes: HashMap<_, _> = targets
+            .into_iter()
+            .map(|target| (target.id, target.last))
+            .collect();
+        let mut unknown = 0;
+        for target in &mut job.targets {
+            match scrapes.get(&target.id) {
+                Some(Some(last)) if target.last.as_ref().is_none_or(|own| own.time_ms < last.time_ms) => {
+                    target.last = Some(last.clone())
+                }
+                Some(_) => {}
+                None => unknown += 1,
+            }
+        }
+        if unknown > 0 || scrapes.len() > job.targets.len() {
+            all.problems.push(format!("node {node}, job {}: it finds other targets than the node that was asked; if that lasts, compare their files and networks", job.name));
+        }
+    }
+}

@@ -1,0 +1,473 @@
+//! The life of one target on one node: each slot is stored once, whoever owns the target (SCR-1, SCR-2).
+//!
+//! Slots are the same on all nodes, and samples have the time of their slot. The owner fetches the page and then
+//! *claims* the slot by storing `scrape_duration_seconds`: the first value at a time stays, and who comes second is
+//! told. Then it stores the page, `up` last. So the stored series say all that a new owner has to know: `up` says
+//! which slot was the last, and the samples at that time say which series are alive.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hashbrown::{HashMap, HashSet};
+use parking_lot::Mutex;
+use quorate_fault::mutant;
+use quorate_proto::v1::LastScrape;
+use quorate_series::{Labels, STALE_NAN_BITS};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::config::Job;
+use crate::fetch::fetch;
+use crate::figures::Figures;
+use crate::ground::{Ground, Place, Refusal, ScrapeOptions, Stored};
+use crate::http_client::blocking;
+use crate::keys::duration;
+use crate::messages::Requests;
+use crate::samples::{DURATION, KEPT, Sampler, Scrape, UP};
+use crate::target::Target;
+
+const RETRY: Duration = Duration::from_millis(200);
+/// How long a write is tried, and an owner of a removed target is waited for.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// How far back the last slot is looked for, beyond some intervals. Queries look no further for a sample.
+const LOOKBACK_MS: i64 = 300_000;
+/// Reads at a time. They share `read.max_concurrent` with people.
+const MAX_READS: usize = 8;
+
+/// What all targets of a scraper share.
+pub(crate) struct Shared {
+    pub ground: Arc<dyn Ground>,
+    pub options: ScrapeOptions,
+    pub figures: Figures,
+    connections: Arc<Semaphore>,
+    reads: Semaphore,
+    /// One for each core: more would only hold more pages in memory.
+    parsers: Semaphore,
+    /// How many targets of a tenant have these labels.
+    namesakes: Mutex<HashMap<(Arc<str>, Labels), usize>>,
+}
+
+impl Shared {
+    pub(crate) fn new(ground: Arc<dyn Ground>, options: ScrapeOptions) -> Shared {
+        Shared {
+            connections: Arc::new(Semaphore::new(options.max_connections)),
+            ground,
+            options,
+            figures: Figures::default(),
+            reads: Semaphore::new(MAX_READS),
+            parsers: Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)),
+            namesakes: Mutex::default(),
+        }
+    }
+}
+
+/// How a target is to be scraped.
+#[derive(Clone)]
+pub(crate) struct Orders {
+    pub job: Arc<Job>,
+    /// Why it counts as down without being asked.
+    pub refusal: Option<String>,
+}
+
+/// A target on this node.
+pub(crate) struct Slots {
+    shared: Arc<Shared>,
+    target: Arc<Target>,
+    place: Place,
+    /// Closed when the target is removed.
+    orders: watch::Receiver<Orders>,
+    outcome: Arc<Mutex<Option<LastScrape>>>,
+    sampler: Option<Sampler>,
+    connection: Option<OwnedSemaphorePermit>,
+    /// The last slot that is known to be stored, and wasn't followed by stale markers.
+    last_ms: Option<i64>,
+    /// The series of that slot, if this node knows them.
+    live: Option<Arc<HashSet<Labels>>>,
+}
+
+impl Slots {
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        tenant: Arc<str>,
+        target: Arc<Target>,
+        orders: watch::Receiver<Orders>,
+        outcome: Arc<Mutex<Option<LastScrape>>>,
+    ) -> Slots {
+        let place = Place {
+            tenant,
+            claim: target.series(DURATION),
+        };
+        Slots {
+            shared,
+            target,
+            place,
+            orders,
+            outcome,
+            sampler: None,
+            connection: None,
+            last_ms: None,
+            live: None,
+        }
+    }
+
+    /// Scrapes whenever this node owns the target, until it is removed.
+    pub(crate) async fn run(mut self) {
+        let name = (self.place.tenant.clone(), self.target.labels.clone());
+        *self.shared.namesakes.lock().entry(name.clone()).or_default() += 1;
+        loop {
+            let term = tokio::select! {
+                biased;
+                () = self.removed() => break,
+                term = self.term_other_than(None) => term,
+            };
+            self.shared.figures.owned.inc();
+            // Boxed, as most targets only wait here.
+            Box::pin(self.scrape_during(term)).await;
+            self.shared.figures.owned.dec();
+            self.connection = None;
+            if self.term() != term {
+                if mutant!("stale_markers_at_handover") {
+                    Box::pin(self.end_series(term)).await;
+                }
+                (self.sampler, self.live) = (None, None);
+            }
+        }
+        self.shared
+            .namesakes
+            .lock()
+            .entry(name.clone())
+            .and_replace_entry_with(|_, count| (count > 1).then(|| count - 1));
+        self.sampler = None;
+        // As in Prometheus, it has two intervals to come back.
+        sleep(duration(2 * self.target.interval_ms)).await;
+        if let Ok(term) = timeout(PATIENCE, self.term_other_than(None)).await
+            && self.recall_last_slot(PATIENCE).await.is_ok()
+            && !self.shared.namesakes.lock().contains_key(&name)
+        {
+            Box::pin(self.end_series(term)).await;
+        }
+    }
+
+    async fn scrape_during(&mut self, term: Option<u64>) {
+        let interval_ms = self.target.interval_ms;
+        let current_ms = self.target.slot_ms(self.shared.ground.now_ms());
+        // In doubt the slot is open: the claim will tell.
+        let is_open = self.recall_last_slot(self.grace()).await.is_err()
+            || self.last_ms == Some(current_ms - interval_ms);
+        let mut slot_ms = if is_open {
+            current_ms
+        } else {
+            current_ms + interval_ms
+        };
+        loop {
+            tokio::select! {
+                biased;
+                () = self.removed() => return,
+                _ = self.term_other_than(term) => return,
+                () = sleep(duration((slot_ms - self.shared.ground.now_ms()).min(interval_ms))) => {}
+            }
+            let now_ms = self.shared.ground.now_ms();
+            if now_ms >= slot_ms {
+                // A slot that is over stays empty: what the target shows now wasn't true then.
+                let missed = (now_ms - slot_ms) / interval_ms;
+                self.shared.figures.missed.inc_by(missed.unsigned_abs());
+                slot_ms += missed * interval_ms;
+                self.fill(slot_ms, term).await;
+            }
+            // Also if the clock was set back.
+            slot_ms = self.target.slot_ms(now_ms) + interval_ms;
+        }
+    }
+
+    /// Scrapes for a slot, and notes how it went.
+    async fn fill(&mut self, slot_ms: i64, term: Option<u64>) {
+        let shared = self.shared.clone();
+        let mut outcome = LastScrape {
+            time_ms: slot_ms,
+            node: shared.options.node,
+            ..LastScrape::default()
+        };
+        match self.scrape_and_store(&mut outcome, term).await {
+            Ok(true) => {
+                shared.figures.scrapes.inc();
+                shared.figures.failures.inc_by(u64::from(!outcome.up));
+            }
+            Err(why) if self.term() == term => {
+                shared.figures.missed.inc();
+                outcome.error = format!("the scrape was not stored: {why}");
+            }
+            Ok(false) | Err(_) => {
+                shared.figures.yielded.inc();
+                return;
+            }
+        }
+        let mut last = self.outcome.lock();
+        if !outcome.error.is_empty() && last.as_ref().is_none_or(|last| last.error.is_empty()) {
+            tracing::warn!(
+                tenant = &*self.place.tenant,
+                url = self.target.shown_url,
+                error = outcome.error,
+                "a scrape failed"
+            );
+        }
+        *last = Some(outcome);
+    }
+
+    /// `false`: another node has stored the slot.
+    async fn scrape_and_store(
+        &mut self,
+        outcome: &mut LastScrape,
+        term: Option<u64>,
+    ) -> Result<bool, String> {
+        self.shared.ground.admit()?;
+        let (slot_ms, began) = (outcome.time_ms, Instant::now());
+        let scrape = self.scrape(slot_ms).await;
+        // Less than a microsecond of chance, so that two claims differ even where clocks are coarse.
+        outcome.duration_seconds =
+            (began.elapsed() + Duration::from_nanos(rand::random_range(0..1_000))).as_secs_f64();
+        (outcome.up, outcome.samples) = (scrape.error.is_none(), scrape.scraped as u64);
+
+        let mut claim = Requests::default();
+        claim.float(&self.place.claim, slot_ms, outcome.duration_seconds);
+        let is_second = self
+            .store(&claim, term)
+            .await?
+            .is_some_and(|refusal| refusal.is_conflict);
+        if is_second && !mutant!("two_scrapers_of_one_slot") && !self.is_abandoned(slot_ms, term).await? {
+            return Ok(false);
+        }
+        let refusal = self.store(&scrape.samples, term).await?;
+        (self.last_ms, self.live) = (Some(slot_ms), Some(Arc::new(scrape.live)));
+        outcome.error = scrape
+            .error
+            .or(refusal.map(|refusal| refusal.why))
+            .unwrap_or_default();
+        // It goes to other shards, which must not hold this target up.
+        let described = timeout(self.grace(), self.store(&scrape.metadata, term)).await;
+        if let (Err(_) | Ok(Err(_)), Some(sampler)) = (described, &mut self.sampler) {
+            sampler.describe_again();
+        }
+        Ok(true)
+    }
+
+    async fn scrape(&mut self, slot_ms: i64) -> Scrape {
+        let Orders { job, refusal } = self.orders.borrow().clone();
+        let sampler = self
+            .sampler
+            .take()
+            .filter(|sampler| Arc::ptr_eq(&sampler.job, &job));
+        let mut sampler = sampler.unwrap_or_else(|| Sampler::new(job.clone(), self.target.clone()));
+        // A target that uses all of its interval would else fall further behind with each slot.
+        let left_ms = slot_ms + self.target.interval_ms - self.shared.ground.now_ms();
+        let timeout_ms = self.target.timeout_ms;
+        let timeout_ms = if left_ms < timeout_ms * 9 / 10 {
+            timeout_ms * 9 / 10
+        } else {
+            timeout_ms
+        };
+        self.connection = self
+            .connection
+            .take()
+            .or_else(|| self.shared.connections.clone().try_acquire_owned().ok());
+        let page = async {
+            refusal.map_or(Ok(()), Err)?;
+            self.connection
+                .as_ref()
+                .ok_or("too many targets for the limit of open files; raise it (ulimit -n)")?;
+            fetch(
+                &job,
+                &self.target,
+                duration(timeout_ms),
+                self.shared.options.max_body_bytes,
+            )
+            .await
+        };
+        // The owner before may have stored its last slot only after this node looked.
+        let before_ms = slot_ms - self.target.interval_ms;
+        let (page, before) = tokio::join!(page, self.live_series(&sampler, before_ms, self.grace()));
+        let shared = self.shared.clone();
+        let _turn = self.shared.parsers.acquire().await;
+        let (sampler, scrape) = blocking(move || {
+            let mut scrape = sampler.read(page, slot_ms, &before, &shared.options);
+            if scrape.has_foreign_series || !shared.ground.stores_targets_whole() {
+                scrape.samples.begin_request();
+            }
+            sampler.add_report(&mut scrape, slot_ms);
+            (sampler, scrape)
+        })
+        .await;
+        self.sampler = Some(sampler);
+        scrape
+    }
+
+    /// Whether the node that claimed a slot has not stored it and never will, so that this one has to.
+    async fn is_abandoned(&mut self, slot_ms: i64, term: Option<u64>) -> Result<bool, String> {
+        let given_up = Instant::now() + self.grace();
+        loop {
+            sleep(RETRY).await;
+            let is_over = Instant::now() >= given_up;
+            self.recall_last_slot(PATIENCE).await?;
+            if self.last_ms >= Some(slot_ms) || self.term() != term {
+                return Ok(false);
+            }
+            if is_over {
+                return Ok(true);
+            }
+        }
+    }
+
+    /// How long the owner waits for another node's claim. That node gives up in half of this time.
+    fn grace(&self) -> Duration {
+        duration((self.target.interval_ms / 2).clamp(500, 4_000))
+    }
+
+    /// Stores stale markers in the slot after the last. Series of another `job` or `instance` get none: another
+    /// target may have taken them over.
+    async fn end_series(&self, term: Option<u64>) {
+        let Some(last_ms) = self.last_ms else { return };
+        let sampler = Sampler::new(self.orders.borrow().job.clone(), self.target.clone());
+        let live = self.live_series(&sampler, last_ms, PATIENCE).await;
+        let mut markers = Requests::default();
+        for series in live
+            .iter()
+            .chain(&sampler.report)
+            .filter(|series| self.target.is_origin_of(series))
+        {
+            markers.stale_marker(series, last_ms + self.target.interval_ms);
+        }
+        if let Err(error) = self.store(&markers, term).await {
+            tracing::warn!(
+                url = self.target.shown_url,
+                error,
+                "the series of a removed target got no stale markers"
+            );
+        }
+    }
+
+    async fn recall_last_slot(&mut self, limit: Duration) -> Result<(), String> {
+        let (up, now_ms) = (self.target.series(UP), self.shared.ground.now_ms());
+        let span_ms = (now_ms - 4 * self.target.interval_ms - LOOKBACK_MS, now_ms);
+        let found = self.read(&up, span_ms, limit).await?;
+        if let Some(last) = found.iter().find(|stored| stored.labels == up)
+            && Some(last.time_ms) != self.last_ms
+        {
+            (self.last_ms, self.live) = (is_alive(last).then_some(last.time_ms), None);
+        }
+        Ok(())
+    }
+
+    /// The series of the last slot up to this time, without the report. In doubt there are none: a series without its
+    /// marker ends some minutes late, but a wrong marker cuts a graph.
+    async fn live_series(&self, sampler: &Sampler, until_ms: i64, limit: Duration) -> Arc<HashSet<Labels>> {
+        if let Some(live) = &self.live {
+            return live.clone();
+        }
+        let origin = self
+            .target
+            .labels
+            .filter(|name| name == b"job" || name == b"instance");
+        let last_ms = self.last_ms.unwrap_or(until_ms);
+        let found = self
+            .read(&origin, (last_ms.min(until_ms), last_ms.max(until_ms)), limit)
+            .await
+            .unwrap_or_default();
+        let kept = self.target.series(KEPT);
+        let Some(kept) = found.iter().find(|stored| stored.labels == kept) else {
+            return Arc::default();
+        };
+        let of_slot = found
+            .iter()
+            .filter(|stored| stored.time_ms == kept.time_ms && is_alive(stored));
+        let live: HashSet<Labels> = of_slot
+            .map(|stored| stored.labels.clone())
+            .filter(|series| !sampler.report.contains(series))
+            .collect();
+        // If there are more than the page had, a rule or another target writes in the same millisecond.
+        if live.len() as f64 <= kept.value {
+            Arc::new(live)
+        } else {
+            Arc::default()
+        }
+    }
+
+    async fn read(
+        &self,
+        labels: &Labels,
+        span_ms: (i64, i64),
+        limit: Duration,
+    ) -> Result<Vec<Stored>, String> {
+        let read = || async {
+            let _turn = self.shared.reads.acquire().await;
+            self.shared.ground.read(&self.place, labels, span_ms).await
+        };
+        persist(limit, read).await
+    }
+
+    /// Stores requests in their order. Soon after the term has ended it gives up, as the next owner will finish.
+    async fn store(&self, requests: &Requests, term: Option<u64>) -> Result<Option<Refusal>, String> {
+        let all = async {
+            let mut first = None;
+            for request in requests.all() {
+                let refusal = persist(PATIENCE, || self.shared.ground.store(&self.place, request)).await?;
+                first = first.or(refusal);
+            }
+            Ok(first)
+        };
+        let replaced = async {
+            self.term_other_than(term).await;
+            sleep(self.grace() / 2).await;
+        };
+        tokio::select! {
+            biased;
+            () = replaced => Err("another node owns the target now".into()),
+            stored = all => stored,
+        }
+    }
+
+    fn term(&self) -> Option<u64> {
+        self.shared.ground.term(&self.place)
+    }
+
+    async fn term_other_than(&self, known: Option<u64>) -> Option<u64> {
+        let mut changes = self.shared.ground.changes();
+        loop {
+            let term = self.term();
+            if term != known {
+                return term;
+            }
+            if changes.changed().await.is_err() {
+                return std::future::pending().await;
+            }
+        }
+    }
+
+    async fn removed(&self) {
+        let mut orders = self.orders.clone();
+        while orders.changed().await.is_ok() {}
+    }
+}
+
+fn is_alive(stored: &Stored) -> bool {
+    stored.value.to_bits() != STALE_NAN_BITS
+}
+
+/// Tries until it works or the time is over.
+async fn persist<T, F: Future<Output = Result<T, String>>>(
+    limit: Duration,
+    attempt: impl Fn() -> F,
+) -> Result<T, String> {
+    let mut failure = None;
+    let attempts = async {
+        let mut pause = RETRY;
+        loop {
+            match attempt().await {
+                Ok(done) => return done,
+                Err(why) => failure = Some(why),
+            }
+            sleep(pause).await;
+            pause += RETRY;
+        }
+    };
+    let done = timeout(limit, attempts).await;
+    done.map_err(|_| failure.unwrap_or_else(|| format!("no answer within {limit:?}")))
+}

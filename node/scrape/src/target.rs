@@ -1,0 +1,141 @@
+//! From the labels that discovery found to what is scraped, and when.
+
+use quorate_query::parse::{format_duration, parse_duration};
+use quorate_series::{Labels, LabelsBuilder};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::config::{Job, shown};
+use crate::discovery::{ADDRESS, check_address};
+use crate::http_client::{escape_path, with_query};
+
+pub(crate) const NAME: &str = "__name__";
+const PARAM: &str = "__param_";
+const SCHEME: &str = "__scheme__";
+const PATH: &str = "__metrics_path__";
+const INTERVAL: &str = "__scrape_interval__";
+const TIMEOUT: &str = "__scrape_timeout__";
+
+/// Something to scrape.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Target {
+    pub url: String,
+    /// Without parameters that look like secrets.
+    pub shown_url: String,
+    /// What its series get.
+    pub labels: Labels,
+    pub interval_ms: i64,
+    pub timeout_ms: i64,
+}
+
+/// What discovery found, and what the job says where that is silent.
+pub(crate) fn before_relabelling(job: &Job, found: &Labels) -> LabelsBuilder {
+    let mut labels = LabelsBuilder::from(found);
+    let mut suggest = |name: &str, value: &str| {
+        if labels.get(name).is_none() {
+            labels.set(name, value);
+        }
+    };
+    suggest("job", &job.name);
+    suggest(SCHEME, job.scheme);
+    suggest(PATH, &job.metrics_path);
+    suggest(INTERVAL, &format_duration(job.settings.interval_ms()));
+    suggest(TIMEOUT, &format_duration(job.settings.timeout_ms()));
+    for (name, values) in &job.params {
+        suggest(
+            &format!("{PARAM}{name}"),
+            values.first().map_or("", String::as_str),
+        );
+    }
+    labels
+}
+
+/// Labels for people.
+pub(crate) fn show_labels(labels: &Labels) -> std::collections::HashMap<String, String> {
+    let pairs = labels.iter().map(|(name, value)| {
+        let value = name
+            .strip_prefix(PARAM)
+            .map_or(value, |param| shown(param, value));
+        (name.to_owned(), value.to_owned())
+    });
+    pairs.collect()
+}
+
+impl Target {
+    /// `None`: relabelling drops it.
+    pub(crate) fn new(job: &Job, found: &Labels) -> Result<Option<Target>, String> {
+        let mut labels = before_relabelling(job, found);
+        if !job.relabelling.apply(&mut labels) {
+            return Ok(None);
+        }
+        let address = labels.get(ADDRESS).unwrap_or_default().to_owned();
+        check_address(&address)?;
+        if labels.get("instance").is_none() {
+            labels.set("instance", &address);
+        }
+        let labels = labels.build();
+        let get = |name| labels.get(name).unwrap_or_default();
+        let duration_ms = |name| {
+            let ms = parse_duration(get(name)).ok().filter(|ms| *ms > 0);
+            ms.ok_or_else(|| {
+                format!(
+                    "{address}: {name} is {:?}; expected a duration like 15s",
+                    get(name)
+                )
+            })
+        };
+        let (interval_ms, timeout_ms) = (duration_ms(INTERVAL)?, duration_ms(TIMEOUT)?);
+        if timeout_ms > interval_ms {
+            return Err(format!("{address}: {TIMEOUT} is longer than {INTERVAL}"));
+        }
+        let (scheme, path) = (get(SCHEME).to_ascii_lowercase(), get(PATH));
+        if scheme != "http" && scheme != "https" {
+            return Err(format!(
+                "{address}: {SCHEME} is {scheme:?}; expected http or https"
+            ));
+        }
+        let mut params = job.params.clone();
+        for (name, value) in &labels {
+            if let Some(name) = name.strip_prefix(PARAM) {
+                let values = params.entry(name.to_owned()).or_default();
+                values.splice(..values.len().min(1), [value.to_owned()]);
+            }
+        }
+        let pairs = params
+            .iter()
+            .flat_map(|(name, values)| values.iter().map(move |value| (&**name, &**value)));
+        let base = format!(
+            "{scheme}://{address}/{}",
+            escape_path(path.strip_prefix('/').unwrap_or(path))
+        );
+        Ok(Some(Target {
+            url: with_query(&base, pairs.clone()),
+            shown_url: with_query(&base, pairs.map(|(name, value)| (name, shown(name, value)))),
+            labels: labels.filter(|name| !name.starts_with(b"__")),
+            interval_ms,
+            timeout_ms,
+        }))
+    }
+
+    /// The same on all nodes and in all versions, as the slots follow from it.
+    pub(crate) fn id(&self) -> u64 {
+        xxh3_64(&[self.labels.as_bytes(), self.shown_url.as_bytes()].concat())
+    }
+
+    /// When the slot began that holds this time. Targets are spread over the interval.
+    pub(crate) fn slot_ms(&self, time_ms: i64) -> i64 {
+        let offset_ms = (self.id() % self.interval_ms.unsigned_abs()).cast_signed();
+        time_ms - (time_ms - offset_ms).rem_euclid(self.interval_ms)
+    }
+
+    /// The series of this name that has only the target's labels.
+    pub(crate) fn series(&self, name: &str) -> Labels {
+        LabelsBuilder::from(&self.labels).set(NAME, name).build()
+    }
+
+    /// Whether a series says that it is from here. `honor_labels` and relabelling can make others.
+    pub(crate) fn is_origin_of(&self, series: &Labels) -> bool {
+        ["job", "instance"]
+            .iter()
+            .all(|name| series.get(name) == self.labels.get(name))
+    }
+}

@@ -1,0 +1,82 @@
+use std::io::Read as _;
+
+use quorate_ingest::PageFormat;
+use quorate_series::STALE_NAN_BITS;
+
+use super::*;
+use crate::fetch::Page;
+use crate::samples::{Sampler, Scrape};
+
+/// What is stored of the last of these pages, and why it failed.
+fn scrape(keys: &str, pages: &[&str]) -> (String, String) {
+    let job = read(keys).unwrap().jobs.remove(0);
+    let (mut sampler, mut scrape) = (Sampler::new(job.clone(), target(&job)), Scrape::default());
+    for page in pages {
+        let mut body = Vec::new();
+        flate2::read::GzEncoder::new(page.as_bytes(), flate2::Compression::fast())
+            .read_to_end(&mut body)
+            .unwrap();
+        let page = Page {
+            body: body.into(),
+            is_gzip: true,
+            format: PageFormat::Text,
+            max_bytes: 100,
+        };
+        scrape = sampler.read(Ok(page), 9, &scrape.live, &OPTIONS);
+    }
+    let samples = decode(&scrape.samples.all().concat()).into_iter().map(|it| {
+        let value = if it.value.to_bits() == STALE_NAN_BITS {
+            "stale".into()
+        } else {
+            it.value.to_string()
+        };
+        format!("{}={value}@{}", it.labels.get("__name__").unwrap(), it.time_ms)
+    });
+    (
+        samples.collect::<Vec<_>>().join(" "),
+        scrape.error.unwrap_or_default(),
+    )
+}
+
+#[test]
+fn series_that_go_get_one_marker() {
+    for (keys, pages, stored) in [
+        ("", &["a 1\nb 2", "a -0"][..], "a=-0@9 b=stale@9"),
+        ("", &["a 1", "", ""], ""),
+        ("", &["a{b=\"1\",c=\"2\"} 1", "a{c=\"2\",b=\"1\"} 2"], "a=2@9"),
+        ("", &["a 1\na{} 2\nup 0\nb 1 5\nb 2 6"], "a=1@9 b=1@5 b=2@6"),
+        ("", &["a 1 5", ""], ""),
+        ("track_timestamps_staleness: true", &["a 1 5", ""], "a=stale@9"),
+        ("honor_timestamps: false", &["a 1 5"], "a=1@9"),
+    ] {
+        assert_eq!(scrape(keys, pages), (stored.into(), String::new()), "{pages:?}");
+    }
+}
+
+#[test]
+fn a_page_over_a_limit_counts_as_empty() {
+    for (keys, page, said) in [
+        ("sample_limit: 1", "a 1\nb 1", "sample_limit exceeded: 2 > 1"),
+        ("label_limit: 3", "a{b=\"c\"} 1", "label_limit"),
+        (
+            "label_name_length_limit: 8",
+            "a{very_long=\"c\"} 1",
+            "label_name_length_limit",
+        ),
+        (
+            "label_value_length_limit: 9",
+            "a_long_name 1",
+            "label_value_length_limit",
+        ),
+        ("metric_name_validation_scheme: legacy", "{\"a.b\"} 1", "legacy"),
+        ("", &"a 1\n".repeat(11), "scrape.max_samples"),
+        ("", &"\n".repeat(101), "longer than 100 bytes"),
+        ("", "a 1\nb x", "line 2"),
+    ] {
+        let (stored, error) = scrape(keys, &["a 1", page]);
+        assert!(
+            stored == "a=stale@9" && error.contains(said),
+            "{keys}: {stored} {error}"
+        );
+    }
+}

@@ -1,0 +1,50 @@
+//! `quorate agent` while no node takes its samples, and afterwards.
+
+use std::process::{Child, Stdio};
+
+use super::*;
+
+/// It is killed when this is dropped.
+struct Agent(Child);
+
+impl Drop for Agent {
+    fn drop(&mut self) {
+        let _ended = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+#[test]
+fn what_a_killed_agent_has_buffered_arrives() {
+    let server = serve(|path, _| match path {
+        "/metrics" => (200, "text/plain", "page 1".into()),
+        _ => (503, "text/plain", String::new()),
+    });
+    let node = Node::start(&[]);
+    node.write("jobs.yml", &format!("scrape_configs: [{{job_name: j, scrape_interval: 1s, static_configs: [{{targets: ['{server}']}}]}}]"));
+    let start = |flags: String| {
+        let words = format!("agent --buffer-dir buffer --interval 1h --instance here {flags}");
+        Agent(
+            quorate()
+                .args(words.split(' '))
+                .current_dir(&node.dir)
+                .stderr(Stdio::null())
+                .spawn()
+                .unwrap(),
+        )
+    };
+    let files = || std::fs::read_dir(node.dir.path().join("buffer")).map_or(0, Iterator::count);
+    let agent = start(format!("--url http://{server} --scrape jobs.yml"));
+    // The lock, the host, one that may be unfinished, and two scrapes even if each lies in two files.
+    wait_for("a filled buffer", || (files() >= 7).then_some(()));
+    drop(agent);
+
+    let _agent = start(format!("--url http://{server},http://{} --no-host", node.http()));
+    wait_for("an empty buffer", || (files() == 1).then_some(()));
+    for holds in [
+        "count_over_time(up{job='j'}[1h]) >= 2",
+        "count_over_time(page[1h]) == sum_over_time(up[1h])",
+        "node_load1{job='node', instance='here'}",
+    ] {
+        assert_eq!(query(node.http(), holds).len(), 1, "{holds}");
+    }
+}

@@ -1,0 +1,157 @@
+//! Scraping as people use it: commands, discovery, the agent, and the same targets scraped by a real Prometheus.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod agent;
+mod beside_prometheus;
+mod discovery;
+#[path = "../support/mod.rs"]
+mod support;
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use support::{Cluster, data, quorate, wait_for};
+
+/// Status, `Content-Type` and body.
+type Answer = (u16, &'static str, String);
+
+/// Starts a server on loopback, and returns its address. `answer` gets the path and the whole head of a request.
+fn serve(answer: impl Fn(&str, &str) -> Answer + Send + Sync + 'static) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (address, answer) = (listener.local_addr().unwrap().to_string(), Arc::new(answer));
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let answer = answer.clone();
+            std::thread::spawn(move || {
+                let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+                let head = lines
+                    .take_while(|line| !line.is_empty())
+                    .collect::<Vec<_>>()
+                    .join("\n");
+                let (status, kind, body) = answer(head.split([' ', '?']).nth(1)?, &head);
+                let length = body.len();
+                write!(stream, "HTTP/1.1 {status} \r\nconnection: close\r\ncontent-type: {kind}\r\ncontent-length: {length}\r\n\r\n{body}").ok()
+            });
+        }
+    });
+    address
+}
+
+/// One node, which reads files in its folder.
+struct Node {
+    cluster: Cluster,
+    dir: tempfile::TempDir,
+}
+
+impl Node {
+    fn start(settings: &[(&str, &str)]) -> Node {
+        Node::start_in(tempfile::tempdir().unwrap(), settings)
+    }
+
+    fn start_in(dir: tempfile::TempDir, settings: &[(&str, &str)]) -> Node {
+        let own = [("QUORATE_SCRAPE_FOLDERS", dir.path().to_str().unwrap())];
+        Node {
+            cluster: Cluster::start_with(&dir.path().join("cluster"), 1, &[settings, &own].concat()),
+            dir,
+        }
+    }
+
+    fn http(&self) -> &str {
+        self.cluster.http(0)
+    }
+
+    /// No reader sees half of it.
+    fn write(&self, name: &str, text: &str) {
+        std::fs::write(self.dir.path().join("new"), text).unwrap();
+        std::fs::rename(self.dir.path().join("new"), self.dir.path().join(name)).unwrap();
+    }
+
+    /// What a command prints, if it succeeds or not.
+    fn run(&self, words: &str) -> Result<String, String> {
+        let output = quorate()
+            .args(words.split(' '))
+            .env("QUORATE_ENDPOINT", self.cluster.grpc(0))
+            .current_dir(&self.dir)
+            .output()
+            .unwrap();
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        if output.status.success() {
+            Ok(said)
+        } else {
+            Err(said)
+        }
+    }
+
+    fn apply(&self, config: &str) {
+        self.write("prometheus.yml", config);
+        self.run("scrape apply prometheus.yml").unwrap();
+    }
+
+    fn await_words(&self, command: &str, words: &str) {
+        wait_for(&format!("{words:?} from {command}"), || {
+            std::thread::sleep(std::time::Duration::from_millis(200));
+            self.run(command).ok().filter(|said| said.contains(words))
+        });
+    }
+}
+
+fn query(address: &str, query: &str) -> Vec<Value> {
+    serde_json::from_value(data(address, "/api/v1/query", &[("query", query)])["result"].take()).unwrap()
+}
+
+#[test]
+fn a_configuration_is_applied_shown_kept_and_deleted() {
+    let target = serve(|_, head| match head.contains("Bearer hush") {
+        true => (200, "text/plain", "answer 42\n".into()),
+        false => (401, "text/plain", String::new()),
+    });
+    let node = Node::start(&[]);
+    let job = |name: &str, keys: &str| {
+        format!(
+            "scrape_configs:\n- {{job_name: {name}, {keys}, static_configs: [{{targets: ['{target}']}}]}}\n"
+        )
+    };
+    node.write("more.yml", &job("locked_out", "bearer_token_file: token"));
+    node.write("token", "wrong");
+    let head = "global: {scrape_interval: 1s}\nrule_files: [a]\nscrape_config_files: [mo*.yml]\n";
+    node.write(
+        "good.yml",
+        &format!("{head}{}", job("let_in", "bearer_token: hush")),
+    );
+    let said = node.run("check scrape good.yml").unwrap();
+    assert!(
+        said.contains("let_in, locked_out") && said.contains("`rule_files` is ignored"),
+        "{said}"
+    );
+    node.run("scrape apply good.yml --tenant a").unwrap();
+    node.await_words("scrape targets --tenant a --failing --json", "HTTP status 401");
+    node.await_words("scrape targets --tenant a", "1 up, 1 down");
+
+    node.write("bad.yml", &job("outside", "bearer_token_file: ../no-such-token"));
+    let said = node.run("scrape apply bad.yml --tenant a").unwrap_err();
+    assert!(
+        said.contains("2:42: ") && said.contains("scrape.folders"),
+        "{said}"
+    );
+    let said = node.run("scrape show --tenant a").unwrap();
+    assert!(said.contains("let_in") && !said.contains("hush"), "{said}");
+    assert!(node.run("audit").unwrap().contains("scrape"));
+    assert!(
+        node.run("scrape show")
+            .unwrap_err()
+            .contains("nothing is scraped")
+    );
+    assert!(query(node.http(), "answer").is_empty());
+
+    node.write("token", "hush\n");
+    let Node { cluster, dir } = node;
+    cluster.stop();
+    let node = Node::start_in(dir, &[]);
+    node.await_words("query --tenant a answer", "locked_out");
+    node.run("scrape delete --tenant a").unwrap();
+    node.await_words("query --tenant a absent(up{job='let_in'})", "let_in");
+}
