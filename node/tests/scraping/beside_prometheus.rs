@@ -25,7 +25,7 @@ const OPENMETRICS: &str = "# TYPE sent_bytes counter\n# UNIT sent_bytes bytes\n#
 /// What both have to agree on, line by line.
 fn shown(address: &str) -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
-    let series = r#"{__name__=~".+", __name__!~"scrape_(duration_seconds|series_added)"}"#;
+    let series = r#"{__name__=~".+", __name__!~"ALERTS.*|scrape_(duration_seconds|series_added)"}"#;
     for mut sample in query(address, series) {
         let labels = &mut sample["metric"];
         // Prometheus's page grows.

@@ -14,7 +14,7 @@ scrape_configs:
     static_configs: *targets
     params: {module: [a, b c]}
     relabel_configs:
-      - {source_labels: [zone], target_label: __param_module}
+      - {source_labels: [zone], target_label: __param_zone}
       - {source_labels: [zone, none, job], separator: /, target_label: instance}
       - {source_labels: [zone], regex: '(?P<word>.*)-(\d)', target_label: 'n_${2}', replacement: '$word$2_x$$'}
       - {source_labels: [zone], regex: Stra, target_label: not_anchored, replacement: x}
@@ -27,7 +27,7 @@ scrape_configs:
       - {source_labels: [__name__], regex: took.*, action: drop}
       - {source_labels: [code], regex: "|2..", action: keep}
       - {action: labeldrop, regex: exported_.*}
-      - {source_labels: [path], target_label: copy}
+      - {source_labels: [code], target_label: copy}
   - job_name: compared
     static_configs: *targets
     metric_relabel_configs:

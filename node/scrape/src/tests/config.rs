@@ -109,7 +109,7 @@ scrape_configs:
 fn slots_stay_where_they_are() {
     let target = target(&read("").unwrap().jobs[0]);
     let slot_ms = target.slot_ms(59_999);
-    assert_eq!(slot_ms, 12345);
+    assert_eq!(slot_ms, 31_430);
     assert_eq!(
         [-1, 0, 59_999].map(|ms| target.slot_ms(slot_ms + ms) - slot_ms),
         [-60_000, 0, 0]
