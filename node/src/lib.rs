@@ -5,7 +5,6 @@ mod cluster_api;
 #[deny(clippy::print_stdout, clippy::print_stderr)]
 pub mod command_line;
 mod database;
-mod figures;
 pub mod grpc;
 pub mod node;
 #[deny(clippy::print_stdout, clippy::print_stderr)]

@@ -21,7 +21,7 @@ const ROUNDS_PER_DESCRIPTION: u32 = 240;
 /// When a node has just started, its shards elect leaders first.
 const ELECTIONS: Duration = Duration::from_secs(2);
 /// Longest that a round may take: the next one has newer values.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What is stored, where, and how often.
 pub(crate) struct OwnMetrics {
@@ -83,7 +83,7 @@ impl OwnMetrics {
         .map_err(|error| (samples_in(&text), error))?;
         let caller = Caller {
             tenant: DEFAULT_TENANT.into(),
-            deadline: Instant::now() + self.every.min(PATIENCE),
+            deadline: Instant::now() + self.every.min(WRITE_TIMEOUT),
         };
         let outcome = self.write.store(PROTOCOL, &caller, &batch).await;
         let stored = outcome.report.stored.saturating_add(outcome.report.duplicates);

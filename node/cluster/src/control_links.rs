@@ -19,7 +19,7 @@ use super::transport::{failed, opened_soon};
 /// Messages that wait for a peer's connection; more are refused as unreachable.
 const QUEUE: usize = 1_024;
 /// Messages in one gRPC message.
-const TOGETHER: usize = 256;
+const MAX_BUNDLED_MESSAGES: usize = 256;
 
 /// The links to all peers.
 pub(super) struct ControlLinks(Exchanges<ControlRequest, ControlReply>);
@@ -39,7 +39,7 @@ impl ControlLinks {
         timeout: Duration,
     ) -> Result<Bytes, NetworkError> {
         let open = |peers: &Peers, channel: Channel, requests: ReceiverStream<ControlRequest>| {
-            let requests = requests.ready_chunks(TOGETHER);
+            let requests = requests.ready_chunks(MAX_BUNDLED_MESSAGES);
             let request = peers.request(requests.map(|requests| ControlRequests { requests }), None);
             async move { opened_soon(RaftClient::new(channel).control(request)).await }
         };

@@ -17,7 +17,7 @@ use super::formation::hello;
 use super::peers::Peers;
 use crate::memory::MemoryBudget;
 
-const CHECK: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// After the disk fell below its reserve, a node still takes this many bytes of commands until space is free again:
 /// those that were on their way. If they were left out, they would block the entry with which a new leader's term
 /// begins, and then `linearizable` reads.
@@ -168,7 +168,7 @@ pub async fn watch_disk(gate: Arc<Gate>, dir: PathBuf, reserve_bytes: u64, stop:
         }
         tokio::select! {
             () = stop.cancelled() => return,
-            () = tokio::time::sleep(CHECK) => {}
+            () = tokio::time::sleep(CHECK_INTERVAL) => {}
         }
     }
 }
@@ -216,7 +216,7 @@ pub async fn watch_clock(gate: Arc<Gate>, peers: Arc<Peers>, stop: CancellationT
         }
         tokio::select! {
             () = stop.cancelled() => return,
-            () = tokio::time::sleep(CHECK) => {}
+            () = tokio::time::sleep(CHECK_INTERVAL) => {}
         }
     }
 }

@@ -16,7 +16,7 @@ use super::{CurrentView, Gate, Peers};
 /// Tries of a part that wait for the local replica to hear of a leader before other nodes are asked:
 /// about one election. An election that goes on is over sooner than that; a replica that is cut off from
 /// its group, while this node reaches the rest of it, never hears of one.
-const PATIENCE: u32 = 10;
+const LOCAL_TRIES: u32 = 10;
 
 /// How long a node that was guessed may take for a part, when the local replica has lost its quorum.
 const GUESS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -125,7 +125,7 @@ impl Leaders {
             }
             match self.local_knowledge(shard) {
                 Some(node) if node != self.peers.own() => return Some((Leader::Remote(node), None)),
-                _ if attempt < PATIENCE => return None,
+                _ if attempt < LOCAL_TRIES => return None,
                 _ => {}
             }
         }

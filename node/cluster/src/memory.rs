@@ -11,7 +11,7 @@ use quorate_proto::ErrorCode;
 use tokio_util::sync::CancellationToken;
 
 /// How often the resident memory is read: one small file of /proc.
-const CHECK: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// Writes are taken again below this share of the budget, so that a node does not go to and fro.
 const RESUME_PERCENT: u64 = 90;
 /// From this share on, shards are flushed before their time.
@@ -122,7 +122,7 @@ pub async fn watch_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) {
         }
         tokio::select! {
             () = stop.cancelled() => return,
-            () = tokio::time::sleep(CHECK) => {}
+            () = tokio::time::sleep(CHECK_INTERVAL) => {}
         }
     }
 }

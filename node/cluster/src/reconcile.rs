@@ -24,7 +24,7 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Leadership goes to the preferred node only after it was reachable for so long, so that a node that
 /// flaps does not take every group with it.
-const STEADY: Duration = Duration::from_secs(5);
+const MIN_REACHABLE_TIME: Duration = Duration::from_secs(5);
 
 /// Keeps the groups that this node leads as they are wanted.
 pub struct Reconciler {
@@ -111,7 +111,7 @@ impl Reconciler {
             let steady = |node: u64| {
                 steady_since
                     .get(&node)
-                    .is_some_and(|at: &Instant| at.elapsed() >= STEADY)
+                    .is_some_and(|at: &Instant| at.elapsed() >= MIN_REACHABLE_TIME)
             };
             if self.gate.check().is_err() {
                 self.hand_over().await;

@@ -9,7 +9,7 @@ use tonic_health::server::HealthReporter;
 
 use super::Frontend;
 
-const CHECK: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Frontend {
     /// Keeps the status of the whole server and of the public services up to date. Never ends.
@@ -28,7 +28,7 @@ impl Frontend {
                 }
                 reported = Some(ready);
             }
-            tokio::time::sleep(CHECK).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
 

@@ -24,7 +24,7 @@ use super::caller::caller;
 use super::{Frontend, Inside, histogram};
 
 /// Longest query when the request sets no time; the node's own limit caps it further.
-const MOST: Duration = Duration::from_secs(600);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
 /// Messages with at least this many series are put together where nobody waits: some milliseconds.
 const MANY_SERIES: usize = 1_000;
 /// Messages of a stream that wait for a slow client.
@@ -44,7 +44,7 @@ impl QueryService {
         let inside = self.0.gate.enter()?;
         let read = read.unwrap_or_default();
         let most = if read.timeout_ms == 0 {
-            MOST
+            DEFAULT_TIMEOUT
         } else {
             Duration::from_millis(read.timeout_ms)
         };

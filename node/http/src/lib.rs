@@ -211,30 +211,7 @@ impl App {
             )
             .merge(self.about_the_node())
             .merge(self.about_alerts())
-            .route(
-                "/api/v1/admin/tsdb/delete_series",
-                self.observed(
-                    "delete_series",
-                    Need::Tenant(Role::Admin),
-                    post(query::delete_series).put(query::delete_series),
-                ),
-            )
-            .route(
-                "/api/v1/admin/tsdb/clean_tombstones",
-                self.observed(
-                    "clean_tombstones",
-                    Need::Tenant(Role::Admin),
-                    post(query::clean_tombstones).put(query::clean_tombstones),
-                ),
-            )
-            .route(
-                "/api/v1/status/cardinality",
-                self.observed("cardinality", READ, get(status::cardinality)),
-            )
-            .route(
-                "/api/v1/status/tsdb",
-                self.observed("tsdb_status", READ, get(status::tsdb)),
-            )
+            .merge(self.about_stored_series())
             .route(
                 "/-/healthy",
                 self.observed("healthy", Need::Nothing, get(admin::healthy)),
@@ -259,6 +236,35 @@ impl App {
             .method_not_allowed_fallback(admin::wrong_method)
             .layer(middleware::from_fn_with_state(self.clone(), origins::allow))
             .with_state(self.clone())
+    }
+
+    /// Deleting series, and counting them.
+    fn about_stored_series(&self) -> Router<App> {
+        Router::new()
+            .route(
+                "/api/v1/admin/tsdb/delete_series",
+                self.observed(
+                    "delete_series",
+                    Need::Tenant(Role::Admin),
+                    post(query::delete_series).put(query::delete_series),
+                ),
+            )
+            .route(
+                "/api/v1/admin/tsdb/clean_tombstones",
+                self.observed(
+                    "clean_tombstones",
+                    Need::Tenant(Role::Admin),
+                    post(query::clean_tombstones).put(query::clean_tombstones),
+                ),
+            )
+            .route(
+                "/api/v1/status/cardinality",
+                self.observed("cardinality", READ, get(status::cardinality)),
+            )
+            .route(
+                "/api/v1/status/tsdb",
+                self.observed("tsdb_status", READ, get(status::tsdb)),
+            )
     }
 
     /// What pages and clients ask about a Prometheus before they trust it. There are no targets here, which is a valid

@@ -117,7 +117,7 @@ impl Reader {
     }
 
     /// Asks leaders for read indexes.
-    pub fn indexes(&self) -> &ReadIndexes {
+    pub fn indexes(&self) -> &Arc<ReadIndexes> {
         &self.indexes
     }
 
@@ -137,7 +137,7 @@ impl Reader {
     }
 
     /// Ages of the local replicas.
-    pub fn freshness(&self) -> &Freshness {
+    pub fn freshness(&self) -> &Arc<Freshness> {
         &self.freshness
     }
 

@@ -18,7 +18,7 @@ use tokio::sync::Mutex;
 use tonic::{Code, Status};
 
 /// How long the others may take to answer.
-const PATIENCE: Duration = Duration::from_secs(1);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// For how long an answer is given again: many may look at the same time.
 const FRESH: Duration = Duration::from_secs(1);
 
@@ -112,14 +112,14 @@ impl Reports {
         let channel = self.peers.channel(node, Purpose::Read);
         let channel = channel.map_err(|status| status.message().to_owned())?;
         let mut client = PeerClient::new(channel);
-        let call = client.report(self.peers.request(ReportRequest {}, Some(PATIENCE)));
-        match tokio::time::timeout(PATIENCE, call).await {
+        let call = client.report(self.peers.request(ReportRequest {}, Some(REPORT_TIMEOUT)));
+        match tokio::time::timeout(REPORT_TIMEOUT, call).await {
             Ok(Ok(answer)) => {
                 self.peers.answered(node);
                 Ok(received(answer.into_inner()))
             }
             Ok(Err(status)) => Err(why_silent(&status)),
-            Err(_) => Err(format!("no answer within {PATIENCE:?}")),
+            Err(_) => Err(format!("no answer within {REPORT_TIMEOUT:?}")),
         }
     }
 }
@@ -127,7 +127,7 @@ impl Reports {
 fn why_silent(status: &Status) -> String {
     match status.code() {
         Code::Unimplemented => "it runs an older version, which doesn't tell how it stands".into(),
-        Code::DeadlineExceeded | Code::Cancelled => format!("no answer within {PATIENCE:?}"),
+        Code::DeadlineExceeded | Code::Cancelled => format!("no answer within {REPORT_TIMEOUT:?}"),
         // What a connection failed by stands behind it.
         _ => match std::error::Error::source(status) {
             Some(_) => "it can't be reached".into(),

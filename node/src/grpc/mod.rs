@@ -29,9 +29,8 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic::transport::Server;
 
-use crate::node::Node;
-
 pub(crate) use dial::connect;
+pub use peer::ForPeers;
 
 /// How long a stopping server waits for open connections.
 const DRAIN: Duration = Duration::from_millis(200);
@@ -48,7 +47,7 @@ pub struct Cells {
     /// Filled when the log is open.
     pub log: Arc<OnceLock<RaftLog>>,
     /// Filled when the node is up.
-    pub node: Arc<OnceLock<Arc<Node>>>,
+    pub node: Arc<OnceLock<Arc<ForPeers>>>,
     /// The public services.
     pub public: Frontend,
     /// Whether this node may take writes, and entries of its peers.
@@ -58,7 +57,7 @@ pub struct Cells {
 }
 
 impl Cells {
-    fn node(&self) -> Result<Arc<Node>, Status> {
+    fn node(&self) -> Result<Arc<ForPeers>, Status> {
         self.node
             .get()
             .cloned()

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::Stream;
 use quorate_cluster::meta::{META_GROUP, decode_command};
-use quorate_cluster::propose_error;
+use quorate_cluster::{CurrentView, Leaders, MetaReplica, propose_error};
 use quorate_proto::internal::peer_server::Peer;
 use quorate_proto::internal::{
     EvaluatePartRequest, EvaluatePartResponse, ForwardRequest, ForwardResponse, FoundRequest, FoundResponse,
@@ -16,21 +16,33 @@ use quorate_proto::internal::{
     VouchRequest, VouchResponse, WatchCallRequest, WatchCallResponse,
 };
 use quorate_proto::{ErrorCode, status};
-use quorate_read::{serve_changes, serve_extras, serve_part, serve_shard};
-use quorate_write::serve_forwarded;
+use quorate_read::{Reader, serve_changes, serve_extras, serve_part, serve_shard};
+use quorate_watch::Watch;
+use quorate_write::{Batchers, ShardCommands, serve_forwarded};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Cells;
-use crate::cluster_api::sent;
-use crate::node::Node;
+use crate::cluster_api::{Reports, sent};
 
 /// Forwarded parts of one peer that are worked on at a time; more wait in its stream.
 const FORWARDS_IN_FLIGHT: usize = 512;
 /// Messages of a shard read that wait for a slow peer.
 const READ_QUEUE: usize = 4;
+
+/// The parts of a node that answer other nodes.
+pub struct ForPeers {
+    pub(crate) view: Arc<CurrentView>,
+    pub(crate) meta: MetaReplica,
+    pub(crate) leaders: Arc<Leaders>,
+    pub(crate) batchers: Arc<Batchers>,
+    pub(crate) commands: Arc<ShardCommands>,
+    pub(crate) reader: Arc<Reader>,
+    pub(crate) watch: Arc<Watch>,
+    pub(crate) reports: Arc<Reports>,
+}
 
 /// The service.
 pub(super) struct PeerService {
@@ -39,7 +51,7 @@ pub(super) struct PeerService {
 }
 
 impl PeerService {
-    fn node(&self, metadata: &MetadataMap) -> Result<Arc<Node>, Status> {
+    fn node(&self, metadata: &MetadataMap) -> Result<Arc<ForPeers>, Status> {
         self.cells.peers.caller(metadata)?;
         self.cells.node()
     }
@@ -98,7 +110,7 @@ impl Peer for PeerService {
                 };
                 let (node, replies) = (node.clone(), replies.clone());
                 tokio::spawn(async move {
-                    let reply = serve_forwarded(node.leaders(), node.batchers(), node.view(), part).await;
+                    let reply = serve_forwarded(&node.leaders, &node.batchers, &node.view, part).await;
                     // The peer may have gone; its part is stored all the same.
                     let _ = replies.send(Ok(reply)).await;
                     drop(turn);
@@ -113,7 +125,7 @@ impl Peer for PeerService {
         request: Request<ShardCommandRequest>,
     ) -> Result<Response<ShardCommandResponse>, Status> {
         let node = self.node(request.metadata())?;
-        Ok(Response::new(node.commands().serve(request.into_inner()).await))
+        Ok(Response::new(node.commands.serve(request.into_inner()).await))
     }
 
     async fn read_index(
@@ -122,7 +134,7 @@ impl Peer for PeerService {
     ) -> Result<Response<ReadIndexResponse>, Status> {
         let node = self.node(request.metadata())?;
         Ok(Response::new(
-            node.reader().indexes().answer(request.into_inner()).await,
+            node.reader.indexes().answer(request.into_inner()).await,
         ))
     }
 
@@ -135,7 +147,7 @@ impl Peer for PeerService {
         let node = self.node(request.metadata())?;
         let (out, replies) = mpsc::channel(READ_QUEUE);
         tokio::spawn(serve_shard(
-            node.reader().clone(),
+            node.reader.clone(),
             self.cells.peers.own(),
             request.into_inner(),
             out,
@@ -151,7 +163,7 @@ impl Peer for PeerService {
     ) -> Result<Response<Self::EvaluatePartStream>, Status> {
         let node = self.node(request.metadata())?;
         let (out, replies) = mpsc::channel(READ_QUEUE);
-        tokio::spawn(serve_part(node.reader().clone(), request.into_inner(), out));
+        tokio::spawn(serve_part(node.reader.clone(), request.into_inner(), out));
         Ok(Response::new(Box::pin(ReceiverStream::new(replies))))
     }
 
@@ -160,7 +172,7 @@ impl Peer for PeerService {
         request: Request<ReadChangesRequest>,
     ) -> Result<Response<ReadChangesResponse>, Status> {
         let node = self.node(request.metadata())?;
-        let answer = serve_changes(node.reader(), request.into_inner()).await;
+        let answer = serve_changes(&node.reader, request.into_inner()).await;
         answer.map(Response::new).map_err(|e| status(e.code, e.message))
     }
 
@@ -169,12 +181,12 @@ impl Peer for PeerService {
         request: Request<WatchCallRequest>,
     ) -> Result<Response<WatchCallResponse>, Status> {
         let node = self.node(request.metadata())?;
-        Ok(Response::new(node.watch().serve(request.into_inner()).await))
+        Ok(Response::new(node.watch.serve(request.into_inner()).await))
     }
 
     async fn report(&self, request: Request<ReportRequest>) -> Result<Response<ReportResponse>, Status> {
         let node = self.node(request.metadata())?;
-        Ok(Response::new(sent(node.reports().own())))
+        Ok(Response::new(sent(node.reports.own())))
     }
 
     type ReadExtrasStream = Replies<ReadExtrasResponse>;
@@ -186,7 +198,7 @@ impl Peer for PeerService {
         let node = self.node(request.metadata())?;
         let (out, replies) = mpsc::channel(READ_QUEUE);
         tokio::spawn(serve_extras(
-            node.reader().clone(),
+            node.reader.clone(),
             self.cells.peers.own(),
             request.into_inner(),
             out,
@@ -196,8 +208,8 @@ impl Peer for PeerService {
 }
 
 /// Proposes a command of a peer to the meta group, if this node leads it.
-async fn meta_command(node: &Node, request: MetaRequest) -> MetaResponse {
-    let meta = node.meta();
+async fn meta_command(node: &ForPeers, request: MetaRequest) -> MetaResponse {
+    let meta = &node.meta;
     let wait = Duration::from_millis(request.timeout_ms.into());
     // Refused before the log, as every replica would have to.
     if let Err(what) = decode_command(&request.command) {
@@ -214,7 +226,7 @@ async fn meta_command(node: &Node, request: MetaRequest) -> MetaResponse {
         },
         Err(error) => {
             let leader = meta.group.status().leader;
-            let node_of = |replica| node.view().get()?.node_of(META_GROUP, replica);
+            let node_of = |replica| node.view.get()?.node_of(META_GROUP, replica);
             let code = propose_error(&error).code;
             refused(code, error.to_string(), leader.and_then(node_of))
         }

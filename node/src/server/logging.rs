@@ -16,7 +16,7 @@ use super::targets;
 
 /// How long a line waits for a reader that is behind. Shorter than an election, which a node that stands
 /// still would cause.
-const PATIENCE: Timespec = Timespec {
+const READER_TIMEOUT: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 100_000_000,
 };
@@ -65,7 +65,7 @@ impl<W: Write + AsFd> Log<W> {
     fn put(&mut self, line: &[u8]) -> io::Result<()> {
         let patience = match DEAF.load(Ordering::Relaxed) {
             true => Timespec::default(),
-            false => PATIENCE,
+            false => READER_TIMEOUT,
         };
         for piece in line.chunks(PIECE_BYTES) {
             let mut wanted = [PollFd::new(&self.0, PollFlags::OUT)];

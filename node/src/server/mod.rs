@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 pub use self::core::{Core, Start};
 pub use tasks::{Kind, Tasks, until};
 
-use quorate_config::Loaded;
+use quorate_config::{Config, Loaded};
 use quorate_http::{App, Backend, HttpLimits, serve};
 use quorate_metrics::{Metrics, VERSION};
 use shutdown::Shutdown;
@@ -57,21 +57,7 @@ where
     let tls = Arc::new(Tls::open(&config)?);
     let provider = Provider::open(&config)?;
     let listeners = Listeners::bind(&config).await?;
-    tracing::info!(
-        version = VERSION,
-        node = config.node_id,
-        http = %listeners.http_address,
-        grpc = %listeners.grpc_address,
-        data_dir = %config.data_dir.display(),
-        "starting"
-    );
-
-    if !FAST_CHECKSUMS {
-        tracing::warn!(
-            "this program was built without SSE4.2 and PCLMUL, so checksums take up to a quarter of its CPU time; the \
-             README says how to install it with them"
-        );
-    }
+    log_start(&config, &listeners);
 
     let tasks = Tasks::new();
     let metrics = Metrics::new(&config);
@@ -144,5 +130,23 @@ where
         End::Failure(reason) => Err(anyhow::anyhow!(reason)),
         End::Signal(_) if unfinished.is_empty() => Ok(()),
         End::Signal(_) => Err(anyhow::anyhow!("not finished in time: {}", unfinished.join(", "))),
+    }
+}
+
+fn log_start(config: &Config, listeners: &Listeners) {
+    tracing::info!(
+        version = VERSION,
+        node = config.node_id,
+        http = %listeners.http_address,
+        grpc = %listeners.grpc_address,
+        data_dir = %config.data_dir.display(),
+        "starting"
+    );
+
+    if !FAST_CHECKSUMS {
+        tracing::warn!(
+            "this program was built without SSE4.2 and PCLMUL, so checksums take up to a quarter of its CPU time; the \
+             README says how to install it with them"
+        );
     }
 }

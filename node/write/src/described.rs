@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use parking_lot::{RwLock, RwLockReadGuard};
 
 /// A family's metadata is looked at again after one to two of these periods.
-const REST: Duration = Duration::from_secs(60);
+const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The most families remembered in each half.
-const MOST: usize = 100_000;
+const MAX_FAMILIES: usize = 100_000;
 
 /// A set of families, by hash of tenant and name, that forgets.
 pub struct DescribedFamilies {
@@ -37,13 +37,13 @@ impl DescribedFamilies {
     /// What is remembered at `now`.
     pub(super) fn at(&self, now: Instant) -> RwLockReadGuard<'_, State> {
         let state = self.state.read();
-        if now.saturating_duration_since(state.since) < REST {
+        if now.saturating_duration_since(state.since) < RECHECK_INTERVAL {
             return state;
         }
         drop(state);
         let mut state = self.state.write();
         // Another thread may have been here meanwhile.
-        if now.saturating_duration_since(state.since) >= REST {
+        if now.saturating_duration_since(state.since) >= RECHECK_INTERVAL {
             state.turn_over(now);
         }
         parking_lot::RwLockWriteGuard::downgrade(state)
@@ -56,7 +56,7 @@ impl DescribedFamilies {
         }
         let mut state = self.state.write();
         for family in families {
-            if state.young.len() >= MOST {
+            if state.young.len() >= MAX_FAMILIES {
                 state.turn_over(now);
             }
             state.young.insert(family);
@@ -84,11 +84,11 @@ mod tests {
         let start = Instant::now();
         let described = DescribedFamilies::new(start);
         described.insert(HashSet::from([1, 2]), start);
-        assert!(described.at(start + REST / 2).contains(1));
-        assert!(!described.at(start + REST / 2).contains(3));
-        assert!(described.at(start + REST).contains(2));
-        described.insert(HashSet::from([1]), start + REST);
-        let later = described.at(start + REST * 2);
+        assert!(described.at(start + RECHECK_INTERVAL / 2).contains(1));
+        assert!(!described.at(start + RECHECK_INTERVAL / 2).contains(3));
+        assert!(described.at(start + RECHECK_INTERVAL).contains(2));
+        described.insert(HashSet::from([1]), start + RECHECK_INTERVAL);
+        let later = described.at(start + RECHECK_INTERVAL * 2);
         assert!(later.contains(1) && !later.contains(2));
     }
 
@@ -96,11 +96,11 @@ mod tests {
     fn so_many_are_remembered() {
         let start = Instant::now();
         let described = DescribedFamilies::new(start);
-        for from in [0, MOST as u128, 2 * MOST as u128] {
-            described.insert((from..from + MOST as u128).collect(), start);
+        for from in [0, MAX_FAMILIES as u128, 2 * MAX_FAMILIES as u128] {
+            described.insert((from..from + MAX_FAMILIES as u128).collect(), start);
         }
         let state = described.at(start);
-        assert!(state.young.len() + state.old.len() <= 2 * MOST);
-        assert!(state.contains(3 * MOST as u128 - 1) && !state.contains(0));
+        assert!(state.young.len() + state.old.len() <= 2 * MAX_FAMILIES);
+        assert!(state.contains(3 * MAX_FAMILIES as u128 - 1) && !state.contains(0));
     }
 }

@@ -9,14 +9,14 @@ use quorate_replica::Group;
 use quorate_storage::{ExtraCounts, ShardStats};
 use quorate_write::InvalidExtras;
 
-use crate::node::Node;
+use super::Node;
 
 /// Reads metrics of a node while it lives.
-pub(crate) struct NodeFigures(Weak<Node>);
+pub(super) struct NodeFigures(Weak<Node>);
 
 impl NodeFigures {
     /// Does not keep the node alive.
-    pub(crate) fn new(node: &Arc<Node>) -> NodeFigures {
+    pub(super) fn new(node: &Arc<Node>) -> NodeFigures {
         NodeFigures(Arc::downgrade(node))
     }
 }
@@ -34,8 +34,8 @@ impl FigureSource for NodeFigures {
         };
         let (mut reads, mut retired_series) = (0, 0);
         let mut extras = ExtraFigures::default();
-        let mut groups = vec![group_figures(&node, &node.meta().group)];
-        for replica in node.shards().all() {
+        let mut groups = vec![group_figures(&node, &node.groups.meta.group)];
+        for replica in node.groups.shards.all() {
             let stats = replica.storage().stats();
             let mut figures = group_figures(&node, replica.group());
             figures.flushed_index = replica.storage().durable().position.map_or(0, |p| p.index);
@@ -44,13 +44,13 @@ impl FigureSource for NodeFigures {
             figures.generations = stats.generations;
             figures.stored_samples = stats.flushed_samples;
             figures.stored_bytes = stats.flushed_bytes;
-            figures.queue_depth = node.batchers().depth(replica.id()) as u64;
+            figures.queue_depth = node.batchers.depth(replica.id()) as u64;
             reads += replica.reads();
             retired_series += stats.retired_series;
             extras.add(&stats);
             groups.push(figures);
         }
-        let log = node.log().stats();
+        let log = node.groups.log.stats();
         let buckets = log.sync.buckets.iter().map(|&(bound_us, count)| {
             let bound = if bound_us == u64::MAX {
                 f64::INFINITY
@@ -77,7 +77,7 @@ impl FigureSource for NodeFigures {
                     (
                         "quorate_erased_replicas",
                         "Replicas that left this node and were erased from its disk",
-                        node.shards().erased(),
+                        node.groups.shards.erased(),
                     ),
                     (
                         "quorate_retired_series",
@@ -87,13 +87,13 @@ impl FigureSource for NodeFigures {
                     (
                         "quorate_start_timestamps_dropped",
                         "Start timestamps in requests to this node that were refused as samples are",
-                        node.write().dropped_starts(),
+                        node.write.dropped_starts(),
                     ),
                 ])
-                .chain(node.compaction().counters())
+                .chain(node.compaction.counters())
                 .chain(extras.counters())
                 .collect(),
-            by_reason: extras.dropped(node.write().invalid_extras()).into(),
+            by_reason: extras.dropped(node.write.invalid_extras()).into(),
         }
     }
 }
@@ -103,17 +103,17 @@ fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64);
         (
             "quorate_format_level",
             "Formats that the cluster writes; differs from that of new clusters until an upgrade is finalized",
-            node.view().get().map_or(0, |view| view.level).into(),
+            node.groups.view.get().map_or(0, |view| view.level).into(),
         ),
         (
             "quorate_memory_budget_bytes",
             "Resident memory above which writes are refused",
-            node.memory().bytes() as f64,
+            node.groups.memory.bytes() as f64,
         ),
         (
             "quorate_memory_shedding",
             "1 while writes are refused because the memory budget is used up",
-            f64::from(u8::from(node.memory().sheds())),
+            f64::from(u8::from(node.groups.memory.sheds())),
         ),
         (
             "quorate_log_queued_operations",
@@ -128,12 +128,12 @@ fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64);
         (
             "quorate_cached_series",
             "Series whose ids are remembered",
-            node.write().cached_series() as f64,
+            node.write.cached_series() as f64,
         ),
         (
             "quorate_clock_skew_seconds",
             "How far this clock is ahead of the cluster's median",
-            node.gate().skew_ms() as f64 / 1e3,
+            node.groups.gate.skew_ms() as f64 / 1e3,
         ),
         (
             "quorate_disk_stalled",
@@ -143,7 +143,7 @@ fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64);
         (
             "quorate_disk_reserve_reached",
             "1 while free disk space is below the reserve",
-            f64::from(u8::from(node.gate().disk_low())),
+            f64::from(u8::from(node.groups.gate.disk_low())),
         ),
     ]
 }
@@ -237,8 +237,8 @@ impl ExtraFigures {
 fn group_figures(node: &Node, group: &Group) -> GroupFigures {
     let status = group.status();
     let leader_node = status.leader.and_then(|leader| {
-        let known = node.view().get()?.node_of(group.group(), leader);
-        known.or((leader == group.replica()).then(|| node.peers().own()))
+        let known = node.groups.view.get()?.node_of(group.group(), leader);
+        known.or((leader == group.replica()).then(|| node.groups.peers.own()))
     });
     GroupFigures {
         group: group.group(),

@@ -1,5 +1,8 @@
 //! The node itself: everything between the frontends and the disk, put together.
 
+mod figures;
+mod groups;
+
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -8,48 +11,38 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_api::{Apis, Clock, Readiness, SystemClock};
 use quorate_cluster as cluster;
-use quorate_cluster::memory::{MemoryBudget, watch_memory};
-use quorate_cluster::meta::{MetaState, WATCH_GROUP};
+use quorate_cluster::memory::watch_memory;
+use quorate_cluster::meta::WATCH_GROUP;
 use quorate_cluster::{
-    Binding, CurrentView, DataDir, Db, Gate, GroupKind, Identity, Leaders, LevelKeeper, MetaReplica,
-    OtherGroups, Peers, Reconciler, Supervisor, SupervisorParts, Transport,
+    Binding, CurrentView, DataDir, Gate, GroupKind, Identity, Leaders, LevelKeeper, OtherGroups, Peers,
+    Reconciler, Supervisor, SupervisorParts,
 };
 use quorate_config::Config;
 use quorate_grpc::{Frontend, PublicGate};
 use quorate_metrics::Metrics;
-use quorate_raft_log::{GroupConfig, Hooks, RocksDevice};
+use quorate_raft_log::GroupConfig;
 use quorate_read::{Freshness, Queries, ReadIndexes, Reader};
-use quorate_replica::{CompactionStats, FlushPolicy, RaftLog, Shards, flush_and_purge, run_flushes};
-use quorate_storage::Store;
+use quorate_replica::{CompactionStats, FlushPolicy, flush_and_purge, run_flushes};
 use quorate_watch::Watch;
 use quorate_write::{Admin, Batchers, Forwarder, Quotas, ShardCommands, WriteFrontend, WritePath};
-use tokio::sync::{mpsc, watch};
-use tokio_util::sync::CancellationToken;
 
 use crate::bootstrap::bootstrap;
 use crate::cluster_api::{Administration, Credentials, Reports, follow_tokens};
 use crate::grpc;
 use crate::own_metrics::OwnMetrics;
 use crate::server::{Core, Kind, Start, Tasks, until};
-use crate::{database, settings};
+use crate::settings;
+use groups::Groups;
 
 /// A running node.
-pub struct Node {
-    peers: Arc<Peers>,
-    view: Arc<CurrentView>,
-    shards: Arc<Shards>,
-    leaders: Arc<Leaders>,
+struct Node {
+    groups: Groups,
     batchers: Arc<Batchers>,
     reader: Arc<Reader>,
     queries: Queries,
     write: Arc<WriteFrontend>,
-    memory: Arc<MemoryBudget>,
     commands: Arc<ShardCommands>,
     admin: Arc<Admin>,
-    log: RaftLog,
-    db: Arc<Db>,
-    meta: MetaReplica,
-    gate: Arc<Gate>,
     reconciler: Arc<Reconciler>,
     others: Arc<OtherGroups>,
     watch: Arc<Watch>,
@@ -130,7 +123,7 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
     }
     let node = Node::open(&config, identity, &binding, &cells, readiness, &metrics, &tasks).await?;
     // The cells are empty: this function runs once.
-    let _ = cells.node.set(node.clone());
+    let _ = cells.node.set(Arc::new(node.for_peers()));
     let _ = cells.public.apis.set(node.apis());
     node.opened().await;
     tracing::info!(
@@ -145,18 +138,6 @@ fn essential(tasks: &Tasks, name: &'static str, work: impl Future<Output = ()> +
     tasks.spawn(name, Kind::Essential, move |stop| until(stop, work));
 }
 
-/// Opens the logs of all groups. The node stops if one of them fails.
-fn open_log(config: &Config, db: &Arc<Db>, network: Transport, tasks: &Tasks) -> anyhow::Result<RaftLog> {
-    let (hooks, stopped_group) = hooks();
-    tasks.spawn("group watch", Kind::Essential, move |stop| {
-        group_watch(stopped_group, stop)
-    });
-    let device = Arc::new(RocksDevice::new(db.clone())?);
-    let log =
-        quorate_raft_log::RaftLog::open(device, Arc::new(network), settings::log_options(config), hooks)?;
-    Ok(Arc::new(log))
-}
-
 impl Node {
     async fn open(
         config: &Arc<Config>,
@@ -167,51 +148,61 @@ impl Node {
         metrics: &Arc<Metrics>,
         tasks: &Tasks,
     ) -> anyhow::Result<Arc<Node>> {
-        let peers = cells.peers.clone();
-        let memory = MemoryBudget::new(config.memory.budget_bytes.0);
-        let (db, store) = database::open(config, binding, memory.bytes()).await?;
-        let view = Arc::new(CurrentView::default());
-        let network = Transport::new(peers.clone(), view.clone(), identity.meta_replicas.clone());
-        let log = open_log(config, &db, network, tasks)?;
-        // The cell is empty: this function runs once.
-        let _ = cells.log.set(log.clone());
-        let gate = cells.gate.clone();
-        gate.follow_log(log.stalled());
-        gate.follow_memory(memory.clone());
-        let shards: Arc<Shards> = Arc::default();
+        let (groups, meta_states) = Groups::open(config, &identity, binding, cells, tasks).await?;
+        let node = Arc::new(Node::assemble(config, groups, cells, readiness, metrics));
+        let stop = tasks.stopping().clone();
+        essential(
+            tasks,
+            "tokens",
+            follow_tokens(meta_states.clone(), cells.access.clone()),
+        );
+        let supervisor = node.supervisor(settings::group_config(config));
+        essential(tasks, "supervisor", supervisor.run(meta_states, stop.clone()));
+        let (shards, indexes) = (node.groups.shards.clone(), node.reader.indexes().clone());
+        essential(
+            tasks,
+            "freshness",
+            node.reader.freshness().clone().run(shards, indexes, stop),
+        );
+        node.run_in_background(config, identity, tasks)?;
+        metrics.collect_from(Arc::new(figures::NodeFigures::new(&node)));
+        metrics.register(|registry| node.queries.register(registry));
+        metrics.register(|registry| node.watch.figures().register(registry));
+        if !config.own_metrics_interval.is_zero() {
+            let own_metrics = OwnMetrics {
+                metrics: metrics.clone(),
+                write: node.write.clone(),
+                clock: cells.clock.clone(),
+                instance: config.advertised_http().to_string(),
+                every: config.own_metrics_interval,
+            };
+            essential(tasks, "own metrics", own_metrics.run());
+        }
+        Ok(node)
+    }
+
+    /// Puts the ways of samples, queries and alerts on top of the groups. Nothing runs yet.
+    fn assemble(
+        config: &Config,
+        groups: Groups,
+        cells: &grpc::Cells,
+        readiness: Arc<Readiness>,
+        metrics: &Arc<Metrics>,
+    ) -> Node {
+        let Groups {
+            peers,
+            view,
+            shards,
+            leaders,
+            memory,
+            db,
+            meta,
+            gate,
+            ..
+        } = &groups;
         let batchers = Arc::new(Batchers::new(settings::batch_limits(&config.write), gate.clone()));
-        let leaders = Leaders::new(
-            shards.clone(),
-            view.clone(),
-            peers.clone(),
-            gate.clone(),
-            settings::forward_policy(config),
-        );
-        let leaders = Arc::new(leaders);
-        let (states, meta_states) = watch::channel(Arc::new(MetaState::default()));
-        let group_config = settings::group_config(config);
-        let meta = meta_replica(&log, db.clone(), &identity, states, group_config.clone()).await?;
-        let reported = cluster::report_leader(meta.group.group(), meta.group.watch(), view.clone());
-        tokio::spawn(reported);
-        let indexes = Arc::new(ReadIndexes::new(shards.clone(), leaders.clone(), peers.clone()));
-        let freshness = Arc::new(Freshness::default());
-        let reader = Reader::new(
-            shards.clone(),
-            view.clone(),
-            peers.clone(),
-            indexes.clone(),
-            freshness.clone(),
-            settings::reader_options(config),
-        );
-        let quotas = Quotas::new(view.clone(), meta.clone(), peers.clone(), gate.clone());
-        let commands = ShardCommands::new(
-            shards.clone(),
-            leaders.clone(),
-            peers.clone(),
-            gate.clone(),
-            quotas,
-        );
-        let commands = Arc::new(commands);
+        let reader = reader(config, &groups);
+        let commands = shard_commands(&groups);
         let write = WritePath::new(
             view.clone(),
             commands.clone(),
@@ -220,7 +211,7 @@ impl Node {
             settings::write_options(config),
             rand::random(),
         );
-        let clock: Arc<dyn Clock> = Arc::new(SystemClock);
+        let clock = cells.clock.clone();
         let options = settings::watch_options(config);
         let watch = Arc::new(Watch::new(
             db.clone(),
@@ -262,23 +253,14 @@ impl Node {
             pending: pending.clone(),
             last: Default::default(),
         });
-        let node = Arc::new(Node {
+        Node {
             write: Arc::new(WriteFrontend::new(write, metrics.clone(), memory.clone())),
             admin,
             commands,
-            memory,
             queries: Queries::new(reader.clone(), settings::query_limits(config)),
             public: cells.public.gate.clone(),
-            peers,
-            view,
-            shards: shards.clone(),
-            leaders,
             batchers,
             reader,
-            log,
-            db,
-            meta,
-            gate,
             reconciler,
             others,
             watch,
@@ -289,44 +271,21 @@ impl Node {
             readiness,
             write_timeout: config.write.request_timeout,
             has_certificates: config.certificates_dir.is_some(),
-        });
-        let stop = tasks.stopping().clone();
-        essential(
-            tasks,
-            "tokens",
-            follow_tokens(meta_states.clone(), cells.access.clone()),
-        );
-        let supervisor = node.supervisor(store, group_config);
-        essential(tasks, "supervisor", supervisor.run(meta_states, stop.clone()));
-        essential(tasks, "freshness", freshness.run(shards, indexes, stop));
-        node.run_in_background(config, identity, tasks)?;
-        metrics.collect_from(Arc::new(crate::figures::NodeFigures::new(&node)));
-        metrics.register(|registry| node.queries.register(registry));
-        metrics.register(|registry| node.watch.figures().register(registry));
-        if !config.own_metrics_interval.is_zero() {
-            let own_metrics = OwnMetrics {
-                metrics: metrics.clone(),
-                write: node.write.clone(),
-                clock: cells.clock.clone(),
-                instance: config.advertised_http().to_string(),
-                every: config.own_metrics_interval,
-            };
-            essential(tasks, "own metrics", own_metrics.run());
+            groups,
         }
-        Ok(node)
     }
 
     /// Opens the replicas that the placement gives to this node.
-    fn supervisor(&self, store: Arc<Store>, group_config: GroupConfig) -> Supervisor {
+    fn supervisor(&self, group_config: GroupConfig) -> Supervisor {
         Supervisor::new(SupervisorParts {
-            log: self.log.clone(),
-            store,
-            shards: self.shards.clone(),
+            log: self.groups.log.clone(),
+            store: self.groups.store.clone(),
+            shards: self.groups.shards.clone(),
             others: self.others.clone(),
-            peers: self.peers.clone(),
-            view: self.view.clone(),
+            peers: self.groups.peers.clone(),
+            view: self.groups.view.clone(),
             readiness: self.readiness.clone(),
-            meta: self.meta.clone(),
+            meta: self.groups.meta.clone(),
             group_config,
         })
     }
@@ -338,16 +297,26 @@ impl Node {
         identity: Identity,
         tasks: &Tasks,
     ) -> anyhow::Result<()> {
-        let (group, machine) = (self.meta.group.clone(), self.meta.machine.clone());
-        let bootstrapping = bootstrap(group, machine, self.peers.clone(), config.clone(), identity);
+        let (group, machine) = (self.groups.meta.group.clone(), self.groups.meta.machine.clone());
+        let bootstrapping = bootstrap(
+            group,
+            machine,
+            self.groups.peers.clone(),
+            config.clone(),
+            identity,
+        );
         tasks.spawn("bootstrap", Kind::Passing, move |stop| until(stop, bootstrapping));
         let stop = tasks.stopping().clone();
-        let (peers, gate, memory) = (self.peers.clone(), self.gate.clone(), self.memory.clone());
+        let (peers, gate, memory) = (
+            self.groups.peers.clone(),
+            self.groups.gate.clone(),
+            self.groups.memory.clone(),
+        );
         essential(tasks, "reconciler", self.reconciler.clone().run(stop.clone()));
         let own = peers
             .info(peers.own())
             .context("this node is not in its own peer table")?;
-        let (view, meta) = (self.view.clone(), self.meta.clone());
+        let (view, meta) = (self.groups.view.clone(), self.groups.meta.clone());
         essential(
             tasks,
             "announcements",
@@ -358,7 +327,11 @@ impl Node {
             log_bytes: config.flush.log_bytes.0,
             compaction_rate: config.flush.compaction_rate.0,
         };
-        let (shards, log, compaction) = (self.shards.clone(), self.log.clone(), self.compaction.clone());
+        let (shards, log, compaction) = (
+            self.groups.shards.clone(),
+            self.groups.log.clone(),
+            self.compaction.clone(),
+        );
         let is_tight = {
             let memory = memory.clone();
             move || memory.is_tight()
@@ -396,12 +369,12 @@ impl Node {
     async fn opened(&self) {
         let mut every = tokio::time::interval(Duration::from_millis(20));
         loop {
-            let all_open = self.view.get().is_some_and(|view| {
-                let own = self.peers.own();
+            let all_open = self.groups.view.get().is_some_and(|view| {
+                let own = self.groups.peers.own();
                 let mut held = view
                     .shards()
                     .filter(|s| view.groups.get(s).is_some_and(|g| g.on(own).is_some()));
-                held.all(|shard| self.shards.get(shard).is_some())
+                held.all(|shard| self.groups.shards.get(shard).is_some())
             });
             if all_open {
                 return;
@@ -410,79 +383,18 @@ impl Node {
         }
     }
 
-    /// Nodes and their addresses.
-    pub fn peers(&self) -> &Arc<Peers> {
-        &self.peers
-    }
-
-    /// Ring and placement.
-    pub fn view(&self) -> &Arc<CurrentView> {
-        &self.view
-    }
-
-    /// How this node stands, and the others.
-    pub(crate) fn reports(&self) -> &Arc<Reports> {
-        &self.reports
-    }
-
-    /// What the merging of flushes did.
-    pub fn compaction(&self) -> &CompactionStats {
-        &self.compaction
-    }
-
-    /// Local shard replicas.
-    pub fn shards(&self) -> &Arc<Shards> {
-        &self.shards
-    }
-
-    /// The leaders of all shards.
-    pub fn leaders(&self) -> &Arc<Leaders> {
-        &self.leaders
-    }
-
-    /// Batches what is written to shards led here.
-    pub fn batchers(&self) -> &Batchers {
-        &self.batchers
-    }
-
-    /// Reads shards.
-    pub fn reader(&self) -> &Arc<Reader> {
-        &self.reader
-    }
-
-    /// Takes writes.
-    pub fn write(&self) -> &Arc<WriteFrontend> {
-        &self.write
-    }
-
-    /// What memory this node may use.
-    pub fn memory(&self) -> &Arc<MemoryBudget> {
-        &self.memory
-    }
-
-    /// Sends commands to shards.
-    pub fn commands(&self) -> &Arc<ShardCommands> {
-        &self.commands
-    }
-
-    /// The one log.
-    pub fn log(&self) -> &RaftLog {
-        &self.log
-    }
-
-    /// The local replica of the meta group.
-    pub fn meta(&self) -> &MetaReplica {
-        &self.meta
-    }
-
-    /// Rules, alerts and notifications.
-    pub fn watch(&self) -> &Arc<Watch> {
-        &self.watch
-    }
-
-    /// Whether this node may take writes.
-    pub fn gate(&self) -> &Arc<Gate> {
-        &self.gate
+    /// What answers the other nodes.
+    fn for_peers(&self) -> grpc::ForPeers {
+        grpc::ForPeers {
+            view: self.groups.view.clone(),
+            meta: self.groups.meta.clone(),
+            leaders: self.groups.leaders.clone(),
+            batchers: self.batchers.clone(),
+            commands: self.commands.clone(),
+            reader: self.reader.clone(),
+            watch: self.watch.clone(),
+            reports: self.reports.clone(),
+        }
     }
 
     fn led(&self) -> Vec<String> {
@@ -500,10 +412,10 @@ impl Core for Node {
             admin: self.admin.clone(),
             pending: self.pending.clone(),
             cluster: Arc::new(Administration {
-                peers: self.peers.clone(),
-                view: self.view.clone(),
-                shards: self.shards.clone(),
-                leaders: self.leaders.clone(),
+                peers: self.groups.peers.clone(),
+                view: self.groups.view.clone(),
+                shards: self.groups.shards.clone(),
+                leaders: self.groups.leaders.clone(),
                 reconciler: self.reconciler.clone(),
                 commands: self.commands.clone(),
                 level: self.level.clone(),
@@ -511,9 +423,9 @@ impl Core for Node {
                 timeout: self.write_timeout,
             }),
             access: Arc::new(Credentials {
-                peers: self.peers.clone(),
-                view: self.view.clone(),
-                meta: self.meta.clone(),
+                peers: self.groups.peers.clone(),
+                view: self.groups.view.clone(),
+                meta: self.groups.meta.clone(),
                 has_certificates: self.has_certificates,
             }),
             watch: self.watch.clone(),
@@ -521,7 +433,7 @@ impl Core for Node {
     }
 
     fn stop_taking(&self) -> BoxFuture<'_, ()> {
-        async { tokio::join!(self.public.close(), cluster::say_goodbye(&self.peers)) }
+        async { tokio::join!(self.public.close(), cluster::say_goodbye(&self.groups.peers)) }
             .map(drop)
             .boxed()
     }
@@ -532,12 +444,12 @@ impl Core for Node {
 
     fn flush(&self) -> BoxFuture<'_, Result<(), String>> {
         async move {
-            self.gate.stop();
-            for replica in self.shards.all() {
-                flush_and_purge(&replica, &self.log).await;
+            self.groups.gate.stop();
+            for replica in self.groups.shards.all() {
+                flush_and_purge(&replica, &self.groups.log).await;
             }
             self.watch.flush().await;
-            cluster::flush_meta(&self.meta).await;
+            cluster::flush_meta(&self.groups.meta).await;
             Ok(())
         }
         .boxed()
@@ -545,9 +457,9 @@ impl Core for Node {
 
     fn close(&self) -> BoxFuture<'_, Result<(), String>> {
         async move {
-            self.log.shutdown().await;
+            self.groups.log.shutdown().await;
             // RocksDB's threads must not outlive its statics: the process exits soon after this.
-            let db = self.db.clone();
+            let db = self.groups.db.clone();
             let stopped = tokio::task::spawn_blocking(move || db.cancel_all_background_work(true)).await;
             stopped.map_err(|e| e.to_string())
         }
@@ -559,6 +471,30 @@ impl Core for Node {
         pending.extend(self.led());
         pending
     }
+}
+
+fn reader(config: &Config, groups: &Groups) -> Arc<Reader> {
+    let (shards, peers) = (groups.shards.clone(), groups.peers.clone());
+    let indexes = Arc::new(ReadIndexes::new(
+        shards.clone(),
+        groups.leaders.clone(),
+        peers.clone(),
+    ));
+    let freshness = Arc::new(Freshness::default());
+    let options = settings::reader_options(config);
+    Reader::new(shards, groups.view.clone(), peers, indexes, freshness, options)
+}
+
+fn shard_commands(groups: &Groups) -> Arc<ShardCommands> {
+    let (peers, gate) = (groups.peers.clone(), groups.gate.clone());
+    let quotas = Quotas::new(
+        groups.view.clone(),
+        groups.meta.clone(),
+        peers.clone(),
+        gate.clone(),
+    );
+    let (shards, leaders) = (groups.shards.clone(), groups.leaders.clone());
+    Arc::new(ShardCommands::new(shards, leaders, peers, gate, quotas))
 }
 
 /// What keeps this node from being ready. A single leaderless shard does not: it would empty every load balancer at
@@ -576,53 +512,4 @@ fn pending(readiness: &Readiness, gate: &Gate, view: &CurrentView, leaders: &Lea
         pending.push("no shard has a leader that is followed by a majority".into());
     }
     pending
-}
-
-/// Hooks that abort when the log can't be written, and tell when a group stopped because of an error.
-fn hooks() -> (Hooks, mpsc::UnboundedReceiver<String>) {
-    let (tell, stopped) = mpsc::unbounded_channel();
-    let on_group_fatal = move |group, replica, reason: &str| {
-        // When the node is stopping, the receiver may be gone.
-        let _ = tell.send(format!("replica {replica} of group {group} stopped: {reason}"));
-    };
-    (
-        Hooks {
-            on_group_fatal: Arc::new(on_group_fatal),
-            ..Hooks::default()
-        },
-        stopped,
-    )
-}
-
-/// Fails when a group fails. Its memory can't be trusted then; a restart reads what is on disk.
-async fn group_watch(
-    mut stopped: mpsc::UnboundedReceiver<String>,
-    stop: CancellationToken,
-) -> anyhow::Result<()> {
-    tokio::select! {
-        () = stop.cancelled() => Ok(()),
-        Some(reason) = stopped.recv() => anyhow::bail!(reason),
-    }
-}
-
-async fn meta_replica(
-    log: &RaftLog,
-    db: Arc<Db>,
-    identity: &Identity,
-    states: watch::Sender<Arc<MetaState>>,
-    config: GroupConfig,
-) -> anyhow::Result<MetaReplica> {
-    let replica = identity
-        .meta_replica
-        .with_context(|| format!("the node is bound but has no meta replica. {}", cluster::REJOIN))?;
-    cluster::open_meta(
-        log,
-        db,
-        replica,
-        &identity.meta_replicas,
-        identity.node_id,
-        states,
-        config,
-    )
-    .await
 }

@@ -1,0 +1,143 @@
+//! The lower half of a node: its database, the log in it, and the Raft groups on that log.
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use quorate_cluster as cluster;
+use quorate_cluster::memory::MemoryBudget;
+use quorate_cluster::meta::MetaState;
+use quorate_cluster::{Binding, CurrentView, Db, Gate, Identity, Leaders, MetaReplica, Peers, Transport};
+use quorate_config::Config;
+use quorate_raft_log::{GroupConfig, Hooks, RocksDevice};
+use quorate_replica::{RaftLog, Shards};
+use quorate_storage::Store;
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
+
+use crate::server::{Kind, Tasks};
+use crate::{database, grpc, settings};
+
+/// The groups of a node, and what they stand on.
+pub(super) struct Groups {
+    pub memory: Arc<MemoryBudget>,
+    pub db: Arc<Db>,
+    pub store: Arc<Store>,
+    pub log: RaftLog,
+    pub gate: Arc<Gate>,
+    pub peers: Arc<Peers>,
+    pub view: Arc<CurrentView>,
+    pub meta: MetaReplica,
+    pub shards: Arc<Shards>,
+    pub leaders: Arc<Leaders>,
+}
+
+impl Groups {
+    /// Opens the database, the log and the meta group. The states of that group say which other replicas to open.
+    pub(super) async fn open(
+        config: &Config,
+        identity: &Identity,
+        binding: &Arc<Binding>,
+        cells: &grpc::Cells,
+        tasks: &Tasks,
+    ) -> anyhow::Result<(Groups, watch::Receiver<Arc<MetaState>>)> {
+        let peers = cells.peers.clone();
+        let memory = MemoryBudget::new(config.memory.budget_bytes.0);
+        let (db, store) = database::open(config, binding, memory.bytes()).await?;
+        let view = Arc::new(CurrentView::default());
+        let network = Transport::new(peers.clone(), view.clone(), identity.meta_replicas.clone());
+        let log = open_log(config, &db, network, tasks)?;
+        // The cell is empty: this function runs once.
+        let _ = cells.log.set(log.clone());
+        let gate = cells.gate.clone();
+        gate.follow_log(log.stalled());
+        gate.follow_memory(memory.clone());
+        let shards: Arc<Shards> = Arc::default();
+        let leaders = Leaders::new(
+            shards.clone(),
+            view.clone(),
+            peers.clone(),
+            gate.clone(),
+            settings::forward_policy(config),
+        );
+        let leaders = Arc::new(leaders);
+        let (states, meta_states) = watch::channel(Arc::new(MetaState::default()));
+        let group_config = settings::group_config(config);
+        let meta = meta_replica(&log, db.clone(), identity, states, group_config).await?;
+        let reported = cluster::report_leader(meta.group.group(), meta.group.watch(), view.clone());
+        tokio::spawn(reported);
+        let groups = Groups {
+            memory,
+            db,
+            store,
+            log,
+            gate,
+            peers,
+            view,
+            meta,
+            shards,
+            leaders,
+        };
+        Ok((groups, meta_states))
+    }
+}
+
+/// Opens the logs of all groups. The node stops if one of them fails.
+fn open_log(config: &Config, db: &Arc<Db>, network: Transport, tasks: &Tasks) -> anyhow::Result<RaftLog> {
+    let (hooks, stopped_group) = hooks();
+    tasks.spawn("group watch", Kind::Essential, move |stop| {
+        group_watch(stopped_group, stop)
+    });
+    let device = Arc::new(RocksDevice::new(db.clone())?);
+    let log =
+        quorate_raft_log::RaftLog::open(device, Arc::new(network), settings::log_options(config), hooks)?;
+    Ok(Arc::new(log))
+}
+
+/// Hooks that abort when the log can't be written, and tell when a group stopped because of an error.
+fn hooks() -> (Hooks, mpsc::UnboundedReceiver<String>) {
+    let (tell, stopped) = mpsc::unbounded_channel();
+    let on_group_fatal = move |group, replica, reason: &str| {
+        // When the node is stopping, the receiver may be gone.
+        let _ = tell.send(format!("replica {replica} of group {group} stopped: {reason}"));
+    };
+    (
+        Hooks {
+            on_group_fatal: Arc::new(on_group_fatal),
+            ..Hooks::default()
+        },
+        stopped,
+    )
+}
+
+/// Fails when a group fails. Its memory can't be trusted then; a restart reads what is on disk.
+async fn group_watch(
+    mut stopped: mpsc::UnboundedReceiver<String>,
+    stop: CancellationToken,
+) -> anyhow::Result<()> {
+    tokio::select! {
+        () = stop.cancelled() => Ok(()),
+        Some(reason) = stopped.recv() => anyhow::bail!(reason),
+    }
+}
+
+async fn meta_replica(
+    log: &RaftLog,
+    db: Arc<Db>,
+    identity: &Identity,
+    states: watch::Sender<Arc<MetaState>>,
+    config: GroupConfig,
+) -> anyhow::Result<MetaReplica> {
+    let replica = identity
+        .meta_replica
+        .with_context(|| format!("the node is bound but has no meta replica. {}", cluster::REJOIN))?;
+    cluster::open_meta(
+        log,
+        db,
+        replica,
+        &identity.meta_replicas,
+        identity.node_id,
+        states,
+        config,
+    )
+    .await
+}
