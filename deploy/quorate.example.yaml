@@ -247,6 +247,8 @@ alerting:
   max_events: 10000
   # Most rule groups that are evaluated at a time.
   max_concurrent: 16
+  # A node that reaches no majority for this long sends the alert `QuorateNoMajority` by itself. 0s: never.
+  no_majority_after: 0s
 
 # Memory.
 memory:

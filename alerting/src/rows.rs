@@ -37,6 +37,11 @@ impl<K: Ord + Clone, V: PartialEq> Rows<K, V> {
         self.rows.iter()
     }
 
+    /// Some rows in order.
+    pub fn range(&self, keys: std::ops::Range<K>) -> impl Iterator<Item = (&K, &V)> {
+        self.rows.range(keys)
+    }
+
     /// How many there are.
     pub fn len(&self) -> usize {
         self.rows.len()

@@ -1,10 +1,45 @@
 //! Texts that rules and notifications write alike.
 
 use base64::Engine as _;
+use quorate_series::regex::Search;
 
 use crate::go::format_significant;
+use crate::template::Value;
 
 pub(crate) use crate::template::escape_query;
+
+/// Calls a function that templates of rules and of notifications both have. `None`: it is none of these.
+pub(crate) fn function(name: &str, arguments: &[Value]) -> Option<Result<Value, String>> {
+    use Value::{Html, Text};
+    let search = |pattern: &str| Search::new(pattern).map_err(|error| error.to_string());
+    Some(match (name, arguments) {
+        ("title", [Text(text) | Html(text)]) => Ok(title(text).into()),
+        ("toUpper", [Text(text) | Html(text)]) => Ok(text.to_uppercase().into()),
+        ("toLower", [Text(text) | Html(text)]) => Ok(text.to_lowercase().into()),
+        ("safeHtml", [Text(text) | Html(text)]) => Ok(Html(text.clone())),
+        ("humanizeDuration", [seconds]) => to_float(seconds).map(|seconds| humanize_duration(seconds).into()),
+        ("match", [Text(pattern), Text(text)]) => {
+            search(pattern).map(|search| Value::Bool(search.is_match(text)))
+        }
+        ("reReplaceAll", [Text(pattern), Text(template), Text(text)]) => {
+            search(pattern).map(|search| search.replace_all(text, template).into())
+        }
+        _ => return None,
+    })
+}
+
+/// An argument as a number; a duration in seconds.
+pub(crate) fn to_float(value: &Value) -> Result<f64, String> {
+    match value {
+        Value::Float(number) => Ok(*number),
+        Value::Int(number) => Ok(*number as f64),
+        Value::Duration(nanoseconds) => Ok(*nanoseconds as f64 / 1e9),
+        Value::Text(text) => text
+            .parse()
+            .map_err(|_| format!("can't convert {text:?} to float")),
+        other => Err(format!("can't convert {} to float", other.type_name())),
+    }
+}
 
 /// Go's `strings.Title`: a capital at the beginning of each word.
 pub(crate) fn title(text: &str) -> String {

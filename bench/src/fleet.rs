@@ -416,16 +416,20 @@ fn host_shapes() -> Vec<Shape> {
     shapes
 }
 
+/// The labels `cluster` and `instance` of a host.
+pub fn names(host: usize) -> (String, String) {
+    let region = ["eu-central", "eu-west", "us-east"][host % 3];
+    let instance = format!("node-{host:05}.{region}.example.com:9100");
+    (format!("{region}-{}", host % 7), instance)
+}
+
 /// Label fields of a `prometheus.TimeSeries`, sorted by name.
 fn encode_labels(host: usize, shape: &Shape) -> Vec<u8> {
-    let region = ["eu-central", "eu-west", "us-east"]
-        .get(host % 3)
-        .copied()
-        .unwrap_or_default();
+    let (cluster, instance) = names(host);
     let mut labels = vec![
         ("__name__", shape.metric.clone()),
-        ("cluster", format!("{region}-{}", host % 7)),
-        ("instance", format!("node-{host:05}.{region}.example.com:9100")),
+        ("cluster", cluster),
+        ("instance", instance),
         ("job", "node".to_owned()),
     ];
     labels.extend(shape.labels.iter().cloned());

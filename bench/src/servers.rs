@@ -163,7 +163,7 @@ impl Product {
             }
             Product::Prometheus => {
                 let config = directory.join("prometheus.yml");
-                std::fs::write(&config, "global: {}\n")?;
+                std::fs::write(&config, "rule_files: [rules-*.yml]\n")?;
                 command.arg(format!("--config.file={}", config.display()));
                 command.arg(format!("--storage.tsdb.path={}", data.display()));
                 command.arg(format!("--web.listen-address={address}"));
@@ -223,16 +223,21 @@ impl Running {
         self.pids.iter().map(|pid| measure::cpu_seconds(*pid)).sum()
     }
 
-    /// The value of a figure at `/metrics`, summed up over all processes.
+    /// The value of a figure at `/metrics`, summed up over all processes and labels.
     pub fn figure(&self, name: &str) -> Result<f64> {
         let mut sum = 0.0;
         for target in &self.targets {
             let url = format!("http://{target}/metrics");
             let text = ureq::get(&url).call()?.body_mut().read_to_string()?;
-            let found = text
-                .lines()
-                .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-            sum += found.with_context(|| format!("no {name}"))?.parse::<f64>()?;
+            let found = text.lines().filter_map(|line| {
+                line.strip_prefix(name)
+                    .filter(|rest| rest.starts_with([' ', '{']))
+            });
+            let values: Vec<&str> = found.filter_map(|rest| rest.rsplit(' ').next()).collect();
+            ensure!(!values.is_empty(), "no {name}");
+            for value in values {
+                sum += value.parse::<f64>()?;
+            }
         }
         Ok(sum)
     }
@@ -247,6 +252,21 @@ impl Running {
         result
             .map(|series| Ok(series["value"][1].as_str().context("no value")?.parse()?))
             .collect()
+    }
+
+    /// Has it evaluate rule groups, each as Prometheus's rule files have it.
+    pub fn apply_rules(&self, product: Product, groups: &[serde_json::Value]) -> Result<()> {
+        if product == Product::Prometheus {
+            let file = serde_json::json!({ "groups": groups });
+            std::fs::write(self.directory.with_file_name("rules-1.yml"), file.to_string())?;
+            return signal(self.main.id(), Signal::HUP);
+        }
+        let target = self.targets.first().context("no target")?;
+        for group in groups {
+            ureq::post(format!("http://{target}/prometheus/config/v1/rules/bench"))
+                .send(group.to_string())?;
+        }
+        Ok(())
     }
 
     /// Ends all its processes at once, as a crash would.

@@ -50,6 +50,7 @@ impl FigureSource for NodeFigures {
             extras.add(&stats);
             groups.push(figures);
         }
+        groups.extend(node.watch().group().map(|group| group_figures(&node, group)));
         let log = node.log().stats();
         let buckets = log.sync.buckets.iter().map(|&(bound_us, count)| {
             let bound = if bound_us == u64::MAX {

@@ -62,6 +62,7 @@ pub(crate) fn watch_options(config: &Config) -> WatchOptions {
         max_silences: alerting.max_silences as usize,
         max_events: alerting.max_events as usize,
         max_concurrent: alerting.max_concurrent as usize,
+        no_majority_after: Some(alerting.no_majority_after).filter(|after| !after.is_zero()),
         folder: config.data_dir.clone(),
         seed: seed(config).unwrap_or_else(|error| {
             tracing::error!(

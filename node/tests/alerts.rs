@@ -1,5 +1,4 @@
-//! Rules, alerts and notifications, by the ways that people use: files, commands, a Prometheus, amtool, a real mail
-//! server.
+//! Rules, alerts and notifications, by the ways that people use: files, commands, amtool.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -175,7 +174,10 @@ fn an_alert_is_told_once_and_its_end_too() {
     write(&cluster, "disk_free{disk=\"a\"} 50");
     wait_for("the end", || (hook.told().len() == 2).then_some(()));
     assert_eq!(hook.told()[1].0, "resolved");
-    let events = printed(&at(&cluster, &["alerts", "history", "--json"]));
+    let events = wait_for("its record", || {
+        Some(printed(&at(&cluster, &["alerts", "history", "--json"])))
+            .filter(|events| events.lines().count() >= 4)
+    });
     let kinds: Vec<String> = events
         .lines()
         .map(|line| {
@@ -224,5 +226,41 @@ fn amtool_and_prometheus_find_an_alertmanager() {
     assert_eq!(amtool(&["alert", "query", "-o", "json"]).trim(), "[]");
     amtool(&["silence", "expire", id.trim()]);
     assert!(amtool(&["alert", "query"]).contains("Mine"));
+    cluster.stop();
+}
+
+#[test]
+fn rules_see_those_before_them_and_keep_their_alerts_when_they_move() {
+    let tmp = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start(tmp.path(), 1);
+    let apply_rules = |rules: &str| {
+        let other = "{name: other, interval: 1s, rules: [{record: ticks, expr: vector(time())}]}";
+        let text = format!("groups: [{{name: g, interval: 1s, rules: [{rules}]}}, {other}]");
+        apply(&cluster, tmp.path(), "rules.yml", &text, &["rules", "apply"]);
+    };
+    let value = |query: &str| {
+        data(cluster.http(0), "/api/v1/query", &[("query", query)])["result"][0]["value"][1].clone()
+    };
+    let alerts = || data(cluster.http(0), "/api/v1/alerts", &[])["alerts"].clone();
+    let alert = "{alert: Stays, expr: vector(1), annotations: {text: '{{ query \"gap\" | len }}'}}";
+    apply_rules(&format!(
+        "{{record: a, expr: vector(time())}}, {{record: gap, expr: time() - a}}, {{record: lag, expr: a - b}}, \
+         {{record: b, expr: vector(time())}}, {{record: wrong, expr: '{{__name__=~\"a|b\"}}'}}, {alert}"
+    ));
+    wait_for("some ticks", || {
+        value("count_over_time(lag[1h]) > 2").is_string().then_some(())
+    });
+    assert_eq!(value("max_over_time(gap[1h])"), "0");
+    assert_eq!(value("max_over_time(lag[1h]) > bool 0"), "1");
+    let rules = data(cluster.http(0), "/api/v1/rules", &[]);
+    assert_eq!(rules["groups"][0]["rules"][4]["health"], "err", "{rules}");
+    let before = alerts();
+    assert_eq!(before[0]["annotations"]["text"], "1");
+
+    apply_rules(alert);
+    wait_for("the end of what is recorded no more", || {
+        (alerts()[0]["annotations"]["text"] == "0").then_some(())
+    });
+    assert_eq!(alerts()[0]["activeAt"], before[0]["activeAt"]);
     cluster.stop();
 }

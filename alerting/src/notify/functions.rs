@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use jiff::tz::TimeZone;
-use quorate_series::regex::Search;
 
 use crate::go::format_time;
 use crate::template::{Functions, ListKind, Map, MapKind, Value};
@@ -45,6 +44,9 @@ impl Functions for NotifyFunctions {
     }
 
     fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
+        if let Some(result) = text::function(name, arguments) {
+            return result;
+        }
         match (name, arguments) {
             ("now", []) => Ok(Value::time_ms(self.now_ms)),
             ("list" | "stringSlice", items) => Ok(plain(items.to_vec())),
@@ -56,14 +58,6 @@ impl Functions for NotifyFunctions {
                 let texts: Vec<String> = list.items.iter().map(ToString::to_string).collect();
                 Ok(Value::from(texts.join(between)))
             }
-            ("match", [Value::Text(pattern), Value::Text(text)]) => {
-                let search = Search::new(pattern).map_err(|error| error.to_string())?;
-                Ok(Value::Bool(search.is_match(text)))
-            }
-            ("reReplaceAll", [Value::Text(pattern), Value::Text(template), Value::Text(text)]) => {
-                let search = Search::new(pattern).map_err(|error| error.to_string())?;
-                Ok(Value::from(search.replace_all(text, template)))
-            }
             ("date", [Value::Text(layout), Value::Time(time)]) => Ok(Value::from(format_time(time, layout))),
             ("tz", [Value::Text(name), Value::Time(time)]) => {
                 let zone = TimeZone::get(name).map_err(|error| error.to_string())?;
@@ -72,12 +66,6 @@ impl Functions for NotifyFunctions {
             ("since", [Value::Time(time)]) => {
                 let since_ms = self.now_ms - time.timestamp().as_millisecond();
                 Ok(Value::Duration(since_ms.saturating_mul(1_000_000)))
-            }
-            ("humanizeDuration", [Value::Duration(nanoseconds) | Value::Int(nanoseconds)]) => {
-                Ok(Value::from(text::humanize_duration(*nanoseconds as f64 / 1e9)))
-            }
-            ("humanizeDuration", [Value::Float(seconds)]) => {
-                Ok(Value::from(text::humanize_duration(*seconds)))
             }
             ("toJson", [value]) => Ok(Value::from(to_json(value).to_string())),
             (_, [Value::Text(text) | Value::Html(text)]) => of_text(name, text),
@@ -109,11 +97,8 @@ fn dict(pairs: &[Value]) -> Result<Value, String> {
 
 fn of_text(name: &str, text: &str) -> Result<Value, String> {
     Ok(Value::from(match name {
-        "title" => text::title(text),
-        "toUpper" => text.to_uppercase(),
-        "toLower" => text.to_lowercase(),
         "trimSpace" => text.trim().to_owned(),
-        "safeHtml" | "safeUrl" => return Ok(Value::Html(text.into())),
+        "safeUrl" => return Ok(Value::Html(text.into())),
         "urlUnescape" => unescape(text)?,
         "base64encode" => text::base64(text.as_bytes()),
         "base64decode" => text::from_base64(text).ok_or("illegal base64 data")?,

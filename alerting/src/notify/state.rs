@@ -606,8 +606,9 @@ impl Notifications {
     pub fn texts(receiver: &str, alert: &Alert, integration: &Integration, context: Context<'_>) -> String {
         let message = Message {
             receiver,
-            group_key: "{}:{}",
-            group_labels: &Labels::empty(),
+            // Receivers that keep incidents tell them apart by it.
+            group_key: &format!("{{}}:{}", show_labels(&alert.labels)),
+            group_labels: &alert.labels,
             alerts: vec![alert],
             external_url: context.external_url,
             now_ms: context.now_ms,

@@ -336,3 +336,18 @@ fn all_mistakes_of_a_configuration_are_told() {
         assert!(told.contains(part), "{part}\n{told}");
     }
 }
+
+#[test]
+fn retry_after_is_seconds_or_a_date() {
+    let later = || Verdict::Later("busy".into());
+    let after = |seconds| Verdict::RetryAfter("busy".into(), std::time::Duration::from_secs(seconds));
+    assert_eq!(later().retry_after("7", START), after(7));
+    assert_eq!(
+        later().retry_after("Tue, 14 Nov 2023 22:14:00 GMT", START),
+        after(40)
+    );
+    for useless in ["", "-1", "NaN", "1e99", "soon", "Tue, 14 Nov 2023 22:00:00 GMT"] {
+        assert_eq!(later().retry_after(useless, START), later(), "{useless}");
+    }
+    assert_eq!(Verdict::Delivered.retry_after("7", START), Verdict::Delivered);
+}

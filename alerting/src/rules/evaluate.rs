@@ -93,6 +93,7 @@ pub struct Compiled {
     for_ms: i64,
     keep_firing_for_ms: i64,
     limit: u64,
+    asks: bool,
     labels: Vec<(String, Text)>,
     annotations: Vec<(String, Text)>,
 }
@@ -133,7 +134,17 @@ impl Compiled {
             let texts = texts.iter().map(|(name, value)| (name.clone(), text(value)));
             texts.collect::<Vec<_>>()
         };
+        let asks = |text: &String| {
+            let mut actions = text.split("{{").skip(1);
+            actions.any(|action| {
+                action
+                    .rsplit_once("}}")
+                    .map_or(action, |(code, _)| code)
+                    .contains("query")
+            })
+        };
         Compiled {
+            asks: labels.values().chain(rule.annotations.values()).any(asks),
             kind: rule.kind,
             name: rule.name.clone(),
             for_ms: rule.for_ms,
@@ -146,8 +157,7 @@ impl Compiled {
 
     /// Whether its texts may ask further queries.
     pub fn asks(&self) -> bool {
-        let mut texts = self.labels.iter().chain(&self.annotations);
-        texts.any(|(_, text)| matches!(text, Text::Template(_)))
+        self.asks
     }
 
     /// Turns the result of the expression at `time_ms` into samples and alerts. `before` are the alerts of the last

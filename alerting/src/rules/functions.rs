@@ -3,7 +3,6 @@
 use jiff::Timestamp;
 use quorate_query::parse::parse_duration;
 use quorate_query::value::VectorSample;
-use quorate_series::regex::Search;
 
 use crate::go::{format_significant, show_time};
 use crate::template::{Functions, ListKind, MapKind, Value};
@@ -84,6 +83,9 @@ impl Functions for RuleFunctions<'_> {
                 .into(),
             ));
         }
+        if let Some(result) = text::function(name, arguments) {
+            return result;
+        }
         match (name, arguments) {
             ("now", []) => Ok(Value::Float(self.time_ms as f64 / 1_000.0)),
             ("externalURL", []) => Ok(Value::from(self.external_url)),
@@ -104,19 +106,11 @@ impl Functions for RuleFunctions<'_> {
             (_, [Value::Text(one)]) if text_function(name, one).is_some() => {
                 Ok(text_function(name, one).unwrap_or(Value::Nil))
             }
-            ("match", [Value::Text(pattern), Value::Text(text)]) => {
-                let search = Search::new(pattern).map_err(|error| error.to_string())?;
-                Ok(Value::Bool(search.is_match(text)))
-            }
-            ("reReplaceAll", [Value::Text(pattern), Value::Text(template), Value::Text(text)]) => {
-                let search = Search::new(pattern).map_err(|error| error.to_string())?;
-                Ok(Value::from(search.replace_all(text, template)))
-            }
             ("parseDuration", [Value::Text(duration)]) => {
                 let millis = parse_duration(duration).map_err(|error| error.to_string())?;
                 Ok(Value::Float(millis as f64 / 1_000.0))
             }
-            (_, [number]) => number_function(name, to_float(number)?),
+            (_, [number]) => number_function(name, text::to_float(number)?),
             _ => Err(format!("wrong arguments: got {}", arguments.len())),
         }
     }
@@ -158,15 +152,11 @@ fn label_of(sample: &Value, name: &str) -> Value {
 fn text_function(name: &str, one: &str) -> Option<Value> {
     let link = |tab| format!("/graph?g0.expr={}&g0.tab={tab}", text::escape_query(one));
     Some(Value::from(match name {
-        "title" => text::title(one),
-        "toUpper" => one.to_uppercase(),
-        "toLower" => one.to_lowercase(),
         "urlQueryEscape" => text::escape_query(one),
         "graphLink" => link(0),
         "tableLink" => link(1),
         "stripPort" => split_port(one).map_or(one, |(host, _)| host).to_owned(),
         "stripDomain" => strip_domain(one),
-        "safeHtml" => return Some(Value::Html(one.into())),
         _ => return None,
     }))
 }
@@ -180,7 +170,6 @@ fn number_function(name: &str, number: f64) -> Result<Value, String> {
     Ok(Value::from(match name {
         "humanize" => humanize(number),
         "humanize1024" => humanize_1024(number),
-        "humanizeDuration" => text::humanize_duration(number),
         "humanizePercentage" => format!("{}%", format_significant(number * 100.0, 4)),
         "humanizeTimestamp" if !number.is_finite() => format_significant(number, 4),
         "humanizeTimestamp" => show_time(&moment()?),
@@ -188,18 +177,6 @@ fn number_function(name: &str, number: f64) -> Result<Value, String> {
         "toDuration" => return Ok(Value::Duration((number * 1e9) as i64)),
         _ => return Err("wrong arguments".to_owned()),
     }))
-}
-
-fn to_float(value: &Value) -> Result<f64, String> {
-    match value {
-        Value::Float(number) => Ok(*number),
-        Value::Int(number) => Ok(*number as f64),
-        Value::Duration(nanoseconds) => Ok(*nanoseconds as f64 / 1e9),
-        Value::Text(text) => text
-            .parse()
-            .map_err(|_| format!("can't convert {text:?} to float")),
-        other => Err(format!("can't convert {} to float", other.type_name())),
-    }
 }
 
 fn humanize(number: f64) -> String {

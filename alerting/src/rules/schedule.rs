@@ -1,6 +1,9 @@
 //! When a group is evaluated: at its interval's multiples, moved by a hash of its name, so that not all groups come at
 //! once.
 
+/// Ticks are moved by whole seconds: groups of the same second share their reads, writes and commits.
+const STEP_MS: u64 = 1_000;
+
 /// By how much the ticks of a group are moved. `name` should name it in the whole cluster.
 pub fn offset_ms(name: &str, interval_ms: i64) -> i64 {
     // FNV-1a: specified, and the same in every version.
@@ -9,7 +12,7 @@ pub fn offset_ms(name: &str, interval_ms: i64) -> i64 {
         hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
     }
     let interval = interval_ms.max(1).unsigned_abs();
-    i64::try_from(hash % interval).unwrap_or_default()
+    i64::try_from(hash % interval / STEP_MS * STEP_MS).unwrap_or_default()
 }
 
 /// The first tick after `after_ms`.
@@ -26,7 +29,7 @@ mod tests {
     #[test]
     fn ticks_follow_each_other() {
         let offset = offset_ms("team/alerts", 15_000);
-        assert!((0..15_000).contains(&offset));
+        assert!((0..15_000).contains(&offset) && offset % 1_000 == 0);
         let first = next_tick(1_000_000, 15_000, offset);
         assert!(first > 1_000_000 && first <= 1_015_000);
         assert_eq!(next_tick(first, 15_000, offset), first + 15_000);

@@ -18,6 +18,7 @@ mod overview;
 pub mod parsing;
 mod query;
 mod readiness;
+mod rule_queries;
 mod watching;
 mod worker;
 mod write;
@@ -45,6 +46,7 @@ pub use query::{
     RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport, SAMPLES_PER_PART, ShardRead,
 };
 pub use readiness::Readiness;
+pub use rule_queries::{ParsedQuery, RuleAnswer, RuleQueries, RuleQuery};
 pub use watching::{
     NotifySource, Tested, ToldAlert, WatchAnswer, WatchApi, WatchRequest, WatchedGroup, WatchedRule,
 };

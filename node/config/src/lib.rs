@@ -303,6 +303,8 @@ section! {
         pub max_events: u32 = 10_000,
         /// Most rule groups that are evaluated at a time.
         pub max_concurrent: u32 = 16,
+        /// A node that reaches no majority for this long sends the alert `QuorateNoMajority` by itself. 0s: never.
+        pub no_majority_after: Duration = Duration::ZERO,
     }
 }
 

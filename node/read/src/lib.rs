@@ -18,6 +18,7 @@ mod reader;
 mod remote;
 mod remote_changes;
 mod remote_extras;
+mod rules;
 mod session;
 mod source;
 

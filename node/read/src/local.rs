@@ -42,6 +42,14 @@ pub(super) async fn fresh_enough(
     remaining: Duration,
 ) -> Result<(), ApiError> {
     match promise {
+        Promise::Linearizable
+            if replica
+                .group()
+                .applied()
+                .is_some_and(|at| at.index >= min_applied) =>
+        {
+            Ok(())
+        }
         Promise::Linearizable => {
             let wait = remaining.min(CATCH_UP);
             let waited = replica.group().wait_applied(min_applied, wait).await;

@@ -10,8 +10,8 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use prometheus_client::registry::Registry;
 use quorate_api::{
-    Answer, ApiError, Caller, ExemplarParams, InstantParams, MetaParams, MetadataParams, QueryApi, QueryCost,
-    RangeParams, RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, parsing,
+    Answer, ApiError, Caller, ExemplarParams, InstantParams, MetaParams, MetadataParams, ParsedQuery,
+    QueryApi, QueryCost, RangeParams, RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, parsing,
 };
 use quorate_cluster::View;
 use quorate_proto::ErrorCode;
@@ -24,7 +24,6 @@ use tokio::sync::Semaphore;
 use super::activity::{Activity, Turn, aborted, on_a_thread};
 use super::cache::{AnswerCache, Asked};
 use super::extras;
-use super::parts::ParsedQuery;
 use super::pinning::shards_of;
 use super::raw;
 use super::reader::{Reader, ShardQuery};
@@ -54,6 +53,26 @@ pub struct QueryLimits {
     pub features: Features,
     /// Most bytes that answers of range queries are kept in, 0 for none.
     pub cache_bytes: u64,
+}
+
+impl QueryLimits {
+    /// As the engine takes them.
+    pub(super) fn options(
+        self,
+        threads: usize,
+        abort: &(dyn Fn() -> Option<Abort> + Sync),
+    ) -> EvalOptions<'_> {
+        EvalOptions {
+            lookback_ms: self.lookback_ms,
+            max_samples: self.max_samples,
+            max_memory_bytes: self.max_memory_bytes,
+            delayed_name_removal: self.features.delayed_name_removal,
+            use_start_timestamps: self.features.use_start_timestamps,
+            threads,
+            abort,
+            ..EvalOptions::default()
+        }
+    }
 }
 
 /// Answers queries. Clones share everything.
@@ -152,6 +171,9 @@ impl Queries {
         let mut touched = BTreeSet::new();
         for matchers in selectors {
             touched.extend(shards_of(&view.ring, &all, &caller.tenant, matchers));
+            if touched.len() == all.len() {
+                break;
+            }
         }
         let (tenant, promise) = (caller.tenant.clone(), self.promise(read));
         let shards = touched.into_iter().collect();
@@ -207,13 +229,7 @@ impl Queries {
         on_a_thread(turn, deadline, move |abort| {
             let options = EvalOptions {
                 lookback_ms: lookback_ms.unwrap_or(limits.lookback_ms),
-                max_samples: limits.max_samples,
-                max_memory_bytes: limits.max_memory_bytes,
-                delayed_name_removal: limits.features.delayed_name_removal,
-                use_start_timestamps: limits.features.use_start_timestamps,
-                threads,
-                abort,
-                ..EvalOptions::default()
+                ..limits.options(threads, abort)
             };
             let prepared = arrived.elapsed().saturating_sub(queued);
             let started = Instant::now();

@@ -93,6 +93,21 @@ impl Session {
         })
     }
 
+    /// The reads of another query that was asked at the same moment, with the same read indexes.
+    pub(super) fn another(&self, deadline: Instant) -> Session {
+        Session {
+            tenant: self.tenant.clone(),
+            promise: self.promise,
+            deadline,
+            partial: self.partial,
+            shards: self.shards.clone(),
+            missing: Mutex::new(self.missing.lock().clone()),
+            min_applied: Mutex::new(self.min_applied.lock().clone()),
+            done: Mutex::default(),
+            received_bytes: self.received_bytes.clone(),
+        }
+    }
+
     /// The shards that the query may touch.
     pub fn shards(&self) -> &[u32] {
         &self.shards

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use quorate_api::ApiError;
+use quorate_api::{ApiError, ParsedQuery};
 use quorate_cluster::View;
 use quorate_query::part::{PartAnswer, PartRequest};
 use quorate_query::source::{SampleColumns, SelectRequest, SeriesCursor, Source, SourceError};
@@ -16,7 +16,7 @@ use tokio::runtime::Handle;
 use super::activity::aborted;
 use super::cache::{Changing, Places};
 use super::local::storage_error;
-use super::parts::{self, ParsedQuery};
+use super::parts;
 use super::pinning::shards_of;
 use super::reader::{Reader, ShardQuery};
 use super::session::Session;

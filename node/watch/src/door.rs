@@ -35,6 +35,8 @@ pub(crate) enum Ask {
         /// `None`: it arrived.
         failure: Option<(Fate, String)>,
     },
+    /// Of a new leader: succeeds if no notification is on its way from this node.
+    IsQuiet,
 }
 
 impl Ask {
@@ -98,8 +100,29 @@ impl Watch {
         }
     }
 
+    /// Waits until no other node can be sending: each says so, or its process is gone. Once this node's lead is
+    /// confirmed, none of them begins an attempt.
+    pub(crate) async fn others_are_quiet(&self) {
+        for node in self.neighbours.holders() {
+            while self
+                .ask_node(node, &Ask::IsQuiet, Instant::now() + FRESH_WITHIN)
+                .await
+                .is_err()
+                && !self.neighbours.is_gone(node).await
+            {
+                tokio::time::sleep(RETRY).await;
+            }
+        }
+    }
+
     /// Answers here, if this node can.
     async fn answer(&self, ask: &Ask) -> Result<WatchAnswer, Failure> {
+        if matches!(ask, Ask::IsQuiet) {
+            return match self.sending.lock().is_empty() {
+                true => Ok(WatchAnswer::Done),
+                false => Err(ApiError::new(ErrorCode::Overloaded, "notifications are on their way").into()),
+            };
+        }
         let here = self.replica.borrow().clone();
         let Some((table, log)) = here else {
             let error = ApiError::new(ErrorCode::NotLeader, "this node holds no rules and alerts");

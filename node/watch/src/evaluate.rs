@@ -1,61 +1,60 @@
-//! Evaluates the rules of a group at one tick.
+//! Evaluates a bundle of rule groups, each at its tick. They go through their stages together, with one read and one
+//! write for each stage.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::collections::HashSet;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
 use quorate_alerting::rules::{
-    ActiveAlert, Compiled, GroupContext, RuleError, RuleGroup, RuleKind, RuleResult, STALE, series_of_alerts,
+    ActiveAlert, Evaluation, GroupContext, RuleError, RuleGroup, RuleKind, RuleResult, STALE,
+    series_of_alerts,
 };
-use quorate_api::{ApiError, Caller, InstantParams, QueryApi, ReadOptions, WriteApi, off_worker};
-use quorate_ingest::{BucketSpan, HistogramRef, WireCount};
+use quorate_api::{ApiError, ParsedQuery, RuleAnswer, RuleQueries, RuleQuery, off_worker};
 use quorate_query::value::{Value, VectorSample};
 use quorate_series::Labels;
-use quorate_series::histogram::{Histogram, Span};
 use tokio::runtime::Handle;
 
-use crate::ground::Series;
+use crate::ground::Recorder;
+use crate::plan::{Planned, plan};
+use crate::tenant::GroupName;
 
-/// Name of the way by which rules write, in metrics.
-const PROTOCOL: &str = "rules";
+/// A query may take as long as the interval of its group, and at least this long.
+const MIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A rule group that is ready to be evaluated.
-#[derive(Debug)]
-pub(crate) struct CompiledGroup {
-    pub(crate) rules: Vec<(String, RuleKind, String, Compiled)>,
+/// The series that a rule wrote at a tick.
+pub(crate) type Written = Arc<[Labels]>;
+
+/// A rule group until it is changed.
+pub(crate) struct Version {
+    pub(crate) name: GroupName,
+    pub(crate) group: RuleGroup,
+    pub(crate) interval_ms: i64,
+    /// How far queries and samples lie before the tick.
+    pub(crate) offset_ms: i64,
+    /// Made at the first evaluation, so that the leader's loop doesn't wait for it.
+    pub(crate) plan: OnceLock<Vec<Planned>>,
 }
 
-impl CompiledGroup {
-    pub(crate) fn new(group: &RuleGroup) -> CompiledGroup {
-        let rules = group.rules.iter();
-        CompiledGroup {
-            rules: rules
-                .map(|rule| {
-                    let compiled = Compiled::new(group, rule);
-                    (rule.name.clone(), rule.kind, rule.expr.clone(), compiled)
-                })
-                .collect(),
+impl Version {
+    fn query(&self, query: Arc<ParsedQuery>, time_ms: i64) -> RuleQuery {
+        let timeout = Duration::from_millis(self.interval_ms.unsigned_abs()).max(MIN_TIMEOUT);
+        RuleQuery {
+            query,
+            time_ms,
+            timeout,
         }
     }
 }
 
 /// One evaluation of a group.
 pub(crate) struct Job {
-    pub(crate) tenant: Arc<str>,
-    pub(crate) group: Arc<CompiledGroup>,
+    pub(crate) version: Arc<Version>,
     /// Unix milliseconds.
     pub(crate) tick_ms: i64,
-    /// How far queries and samples lie before the tick, milliseconds.
-    pub(crate) offset_ms: i64,
     /// The tick before, if there was one.
     pub(crate) last_tick_ms: Option<i64>,
-    /// Of each rule, the alerts of the last tick.
-    pub(crate) before: Vec<Vec<ActiveAlert>>,
-    /// Of each rule, the series that it wrote at the last tick; `None` if this node didn't evaluate it.
-    pub(crate) written: Option<Vec<BTreeSet<Labels>>>,
-    pub(crate) deadline: Instant,
+    /// What each rule made at the tick before; after the evaluation, at this one.
+    pub(crate) rules: Vec<RuleDone>,
 }
 
 /// What a rule made.
@@ -64,272 +63,167 @@ pub(crate) struct RuleDone {
     pub(crate) error: String,
     pub(crate) took: Duration,
     pub(crate) alerts: Vec<ActiveAlert>,
-    pub(crate) written: BTreeSet<Labels>,
+    /// `None` if this node didn't evaluate it.
+    pub(crate) written: Option<Written>,
+}
+
+/// A rule of a job.
+struct Step<'a> {
+    version: &'a Version,
+    planned: &'a Planned,
+    query: &'a Arc<ParsedQuery>,
+    tick_ms: i64,
+    /// The tick before, if what it recorded has to be worked out again: series that ended since get their end.
+    recall_ms: Option<i64>,
+    done: &'a mut RuleDone,
+}
+
+impl Step<'_> {
+    fn queries(&self) -> impl Iterator<Item = RuleQuery> {
+        let ticks = self.recall_ms.into_iter().chain([self.tick_ms]);
+        ticks.map(|tick_ms| {
+            self.version
+                .query(self.query.clone(), tick_ms - self.version.offset_ms)
+        })
+    }
 }
 
 /// Evaluates rules.
 #[derive(Clone)]
 pub(crate) struct Evaluator {
-    pub(crate) series: Arc<dyn Series>,
+    pub(crate) queries: Arc<dyn RuleQueries>,
+    pub(crate) recorder: Arc<dyn Recorder>,
     pub(crate) external_url: Arc<str>,
 }
 
-/// Reads and writes series as users do.
-pub(crate) struct Cluster {
-    pub(crate) query: Arc<dyn QueryApi>,
-    pub(crate) write: Arc<dyn WriteApi>,
-}
-
 impl Evaluator {
-    /// Evaluates all rules in order; each sees what those before it wrote. An error means that the cluster couldn't
-    /// answer: then the tick doesn't count, and is evaluated again.
-    pub(crate) async fn run(&self, mut job: Job) -> Result<Vec<RuleDone>, ApiError> {
-        let caller = Caller {
-            tenant: job.tenant.clone(),
-            deadline: job.deadline,
-        };
-        let written = match job.written.take() {
-            Some(written) => written,
-            None => self.written_before(&caller, &job).await?,
-        };
-        let mut done: Vec<RuleDone> = Vec::with_capacity(job.group.rules.len());
-        let mut unwritten: Vec<RuleResult> = Vec::new();
-        for (at, (_, _, expr, compiled)) in job.group.rules.iter().enumerate() {
-            if !unwritten.is_empty() && may_read(expr, &job.group, at) {
-                self.write(&caller, &job, &mut unwritten).await?;
-            }
-            let before = job.before.get(at).map(Vec::as_slice).unwrap_or_default();
-            let last = written.get(at).cloned().unwrap_or_default();
-            let started = Instant::now();
-            let evaluated = self.evaluate(&caller, &job, expr, compiled, before).await?;
-            let rule = match evaluated {
-                Ok((samples, alerts)) => {
-                    let written: BTreeSet<Labels> =
-                        samples.iter().map(|sample| sample.labels.clone()).collect();
-                    unwritten.extend(last.difference(&written).map(|labels| RuleResult {
-                        labels: labels.clone(),
-                        value: STALE,
-                        histogram: None,
-                    }));
-                    unwritten.extend(samples);
-                    RuleDone {
-                        error: String::new(),
-                        took: started.elapsed(),
-                        alerts,
-                        written,
+    /// An error means that the cluster couldn't answer: then the ticks don't count, and are evaluated again.
+    pub(crate) async fn run(&self, tenant: &Arc<str>, jobs: &mut [Job]) -> Result<(), ApiError> {
+        let any_new = jobs.iter().any(|job| job.version.plan.get().is_none());
+        let mut steps = off_worker(any_new, || self.steps(jobs));
+        while let Some(first) = steps.first() {
+            let end = steps.partition_point(|step| step.planned.stage == first.planned.stage);
+            let queries = steps.iter().take(end).flat_map(Step::queries).collect();
+            let mut answers = self
+                .queries
+                .evaluate_all(tenant.clone(), queries)
+                .await?
+                .into_iter();
+            let mut samples = Vec::new();
+            off_worker(true, || {
+                for step in steps.drain(..end) {
+                    let recalled = step.recall_ms.and_then(|_| answers.next());
+                    if let Some(answer) = answers.next() {
+                        self.finish(tenant, step, recalled, answer, &mut samples);
                     }
                 }
-                Err((error, alerts)) => RuleDone {
-                    error,
-                    took: started.elapsed(),
-                    alerts,
-                    written: last,
-                },
-            };
-            done.push(rule);
+            });
+            self.recorder.write(tenant.clone(), samples).await?;
         }
-        self.write(&caller, &job, &mut unwritten).await?;
-        Ok(done)
+        Ok(())
     }
 
-    /// What the last tick wrote, worked out again, so that series that ended meanwhile get their end.
-    async fn written_before(&self, caller: &Caller, job: &Job) -> Result<Vec<BTreeSet<Labels>>, ApiError> {
-        let mut all = Vec::with_capacity(job.group.rules.len());
-        for (at, (_, kind, expr, compiled)) in job.group.rules.iter().enumerate() {
-            let before = job.before.get(at).map(Vec::as_slice).unwrap_or_default();
-            let written = match (kind, job.last_tick_ms) {
-                (RuleKind::Alerting, _) => series_of_alerts(before).collect(),
-                (RuleKind::Recording, None) => BTreeSet::new(),
-                (RuleKind::Recording, Some(last_tick_ms)) => {
-                    match self
-                        .series
-                        .instant(caller, expr, last_tick_ms - job.offset_ms)
-                        .await
-                    {
-                        Ok(value) => {
-                            let evaluated = compiled.evaluate(
-                                last_tick_ms,
-                                value,
-                                &[],
-                                &|_| Ok(Vec::new()),
-                                GroupContext::default(),
-                            );
-                            let samples = evaluated.map(|evaluated| evaluated.samples).unwrap_or_default();
-                            samples.into_iter().map(|sample| sample.labels).collect()
-                        }
-                        Err(error) if error.code.retryable() => return Err(error),
-                        Err(_) => BTreeSet::new(),
-                    }
+    /// All rules, by stage.
+    fn steps<'a>(&self, jobs: &'a mut [Job]) -> Vec<Step<'a>> {
+        let mut steps = Vec::new();
+        for job in jobs {
+            let version = &*job.version;
+            let plan = version
+                .plan
+                .get_or_init(|| plan(&version.group, self.queries.features()));
+            for ((planned, rule), done) in plan.iter().zip(&version.group.rules).zip(&mut job.rules) {
+                let is_unknown = rule.kind == RuleKind::Recording && done.written.is_none();
+                match &planned.query {
+                    Ok(query) => steps.push(Step {
+                        version,
+                        planned,
+                        query,
+                        tick_ms: job.tick_ms,
+                        recall_ms: job.last_tick_ms.filter(|_| is_unknown),
+                        done,
+                    }),
+                    Err(error) => done.error.clone_from(error),
                 }
-            };
-            all.push(written);
-        }
-        Ok(all)
-    }
-
-    async fn write(&self, caller: &Caller, job: &Job, samples: &mut Vec<RuleResult>) -> Result<(), ApiError> {
-        match samples.is_empty() {
-            true => Ok(()),
-            false => {
-                let time_ms = job.tick_ms - job.offset_ms;
-                self.series.write(caller, time_ms, std::mem::take(samples)).await
             }
         }
+        steps.sort_by_key(|step| step.planned.stage);
+        steps
     }
 
-    /// The inner error is the rule's own: it comes with the alerts that stay.
-    async fn evaluate(
+    /// Makes alerts and samples of a rule's answer. A rule that fails keeps its alerts, and writes nothing.
+    fn finish(
         &self,
-        caller: &Caller,
-        job: &Job,
-        expr: &str,
-        compiled: &Compiled,
-        before: &[ActiveAlert],
-    ) -> Result<Result<(Vec<RuleResult>, Vec<ActiveAlert>), (String, Vec<ActiveAlert>)>, ApiError> {
-        let time_ms = job.tick_ms - job.offset_ms;
-        let value = match self.series.instant(caller, expr, time_ms).await {
-            Ok(value) => value,
-            Err(error) if error.code.retryable() => return Err(error),
-            Err(error) => return Ok(Err((error.message, before.to_vec()))),
-        };
-        let handle = Handle::current();
-        let ask = |expr: &str| -> Result<Vec<VectorSample>, String> {
-            let asked = handle.block_on(self.series.instant(caller, expr, job.tick_ms));
-            match asked.map_err(|error| error.message)? {
-                Value::Vector(samples) => Ok(samples),
-                _ => Err("the query gives no vector".to_owned()),
-            }
-        };
+        tenant: &Arc<str>,
+        step: Step<'_>,
+        recalled: Option<RuleAnswer>,
+        answer: RuleAnswer,
+        out: &mut Vec<(i64, RuleResult)>,
+    ) {
+        let (started, done) = (Instant::now(), step.done);
+        let ask = |expr: &str| self.ask(tenant, step.version, expr, step.tick_ms);
         let context = GroupContext {
             external_labels: None,
             external_url: &self.external_url,
         };
-        let evaluated = off_worker(compiled.asks(), || {
-            compiled.evaluate(job.tick_ms, value, before, &ask, context)
+        let compiled = &step.planned.compiled;
+        let evaluate = |value| compiled.evaluate(step.tick_ms, value, &done.alerts, &ask, context);
+        let written = done.written.get_or_insert_with(|| {
+            let recalled = recalled.and_then(|answer| evaluate(answer.value.ok()?).ok());
+            let recorded = recalled.unwrap_or_default().samples.into_iter();
+            recorded
+                .map(|sample| sample.labels)
+                .chain(series_of_alerts(&done.alerts))
+                .collect()
         });
-        Ok(match evaluated {
-            Ok(evaluated) => Ok((evaluated.samples, evaluated.alerts)),
-            // As in Prometheus, a rule with too many alerts forgets them.
-            Err(error @ RuleError::Limit { .. }) => Err((error.to_string(), Vec::new())),
-            Err(error) => Err((error.to_string(), before.to_vec())),
-        })
-    }
-}
-
-impl Series for Cluster {
-    fn instant<'a>(
-        &'a self,
-        caller: &'a Caller,
-        expr: &'a str,
-        time_ms: i64,
-    ) -> BoxFuture<'a, Result<Value, ApiError>> {
-        let params = InstantParams {
-            query: expr.to_owned(),
-            time_ms,
-            lookback_ms: None,
-            read: ReadOptions::default(),
-        };
-        async move { Ok(self.query.instant(caller.clone(), params).await?.value) }.boxed()
-    }
-
-    fn write<'a>(
-        &'a self,
-        caller: &'a Caller,
-        time_ms: i64,
-        samples: Vec<RuleResult>,
-    ) -> BoxFuture<'a, Result<(), ApiError>> {
-        async move {
-            let limits = self.write.decode_limits(&caller.tenant);
-            let mut batch = self.write.batch()?;
-            for sample in samples {
-                let number = sample.histogram.is_none().then_some((time_ms, sample.value));
-                batch.push_series(sample.labels.iter(), number, &limits)?;
-                if let Some(histogram) = &sample.histogram {
-                    push_histogram(histogram, time_ms, |histogram| {
-                        batch.push_histogram(histogram, &limits)
-                    })?;
+        match answer.value.map(evaluate) {
+            Ok(Ok(Evaluation { samples, alerts })) => {
+                let time_ms = step.tick_ms - step.version.offset_ms;
+                let series = || samples.iter().map(|sample| &sample.labels);
+                if !series().eq(written.iter()) {
+                    let still: HashSet<&Labels> = series().collect();
+                    let ended = written.iter().filter(|labels| !still.contains(labels));
+                    out.extend(ended.map(|labels| (time_ms, end_of(labels))));
+                    *written = series().cloned().collect();
                 }
+                out.extend(samples.into_iter().map(|sample| (time_ms, sample)));
+                done.alerts = alerts;
             }
-            match self.write.store(PROTOCOL, caller, &batch).await.failure {
-                Some(failure) => Err(failure),
-                None => Ok(()),
+            Ok(Err(error)) => {
+                // As in Prometheus, a rule with too many alerts forgets them.
+                if matches!(error, RuleError::Limit { .. }) {
+                    done.alerts.clear();
+                }
+                done.error = error.to_string();
             }
+            Err(error) => done.error = error,
         }
-        .boxed()
+        done.took = answer.took + started.elapsed();
+    }
+
+    /// Answers `query` in a template. Blocks.
+    fn ask(
+        &self,
+        tenant: &Arc<str>,
+        version: &Version,
+        expr: &str,
+        time_ms: i64,
+    ) -> Result<Vec<VectorSample>, String> {
+        let query = ParsedQuery::parse(expr.to_owned(), self.queries.features());
+        let query = version.query(Arc::new(query.map_err(|error| error.to_string())?), time_ms);
+        let asked = Handle::current().block_on(self.queries.evaluate_all(tenant.clone(), vec![query]));
+        let answer = asked.map_err(|error| error.message)?.pop();
+        match answer.map(|answer| answer.value).transpose()? {
+            Some(Value::Vector(samples)) => Ok(samples),
+            _ => Err("the query gives no vector".to_owned()),
+        }
     }
 }
 
-/// Whether an expression may read what rules before it made.
-fn may_read(expr: &str, group: &CompiledGroup, at: usize) -> bool {
-    // Selectors without a name may select anything.
-    let has_nameless = expr.contains("__name__")
-        || expr.char_indices().any(|(brace, character)| {
-            let before = expr[..brace].trim_end().chars().next_back();
-            character == '{' && !before.is_some_and(|c| c.is_alphanumeric() || matches!(c, '_' | ':' | '"'))
-        });
-    let mut earlier = group.rules.iter().take(at);
-    has_nameless
-        || earlier.any(|(name, kind, ..)| match kind {
-            RuleKind::Recording => expr.contains(name.as_str()),
-            RuleKind::Alerting => expr.contains("ALERTS"),
-        })
-}
-
-/// Gives a histogram in the form of the way in.
-fn push_histogram<T>(
-    histogram: &Histogram,
-    timestamp_ms: i64,
-    push: impl FnOnce(&HistogramRef<'_>) -> T,
-) -> T {
-    let spans = |spans: &[Span]| -> Vec<BucketSpan> {
-        let spans = spans.iter();
-        spans
-            .map(|span| BucketSpan {
-                offset: span.offset,
-                length: span.length,
-            })
-            .collect()
-    };
-    push(&HistogramRef {
-        timestamp_ms,
-        count: WireCount::Float(histogram.count),
-        sum: histogram.sum,
-        schema: histogram.schema,
-        zero_threshold: histogram.zero_threshold,
-        zero_count: WireCount::Float(histogram.zero_count),
-        reset_hint: 0,
-        negative_spans: &spans(&histogram.negative_spans),
-        negative_deltas: &[],
-        negative_counts: &histogram.negative_buckets,
-        positive_spans: &spans(&histogram.positive_spans),
-        positive_deltas: &[],
-        positive_counts: &histogram.positive_buckets,
-        custom_values: &histogram.custom_values,
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn rules_wait_for_what_they_may_read() {
-        let text = "name: g\nrules:\n- {record: 'job:up', expr: up}\n- {alert: A, expr: up}\n";
-        let reading = quorate_alerting::rules::Reading {
-            features: quorate_query::Features::ALL,
-            ignores_unknown_keys: false,
-        };
-        let group = CompiledGroup::new(&quorate_alerting::rules::read_rule_group(text, reading).unwrap());
-        for (expr, reads) in [
-            ("up == 0", false),
-            ("up{job=\"x\"} / 2", false),
-            ("sum(job:up)", true),
-            ("ALERTS{alertname=\"A\"}", true),
-            ("{job=\"x\"}", true),
-            ("count({__name__=~\".+\"})", true),
-        ] {
-            assert_eq!(may_read(expr, &group, 2), reads, "{expr}");
-        }
-        assert!(!may_read("sum(job:up)", &group, 0));
+/// The sample that ends a series.
+pub(crate) fn end_of(labels: &Labels) -> RuleResult {
+    RuleResult {
+        labels: labels.clone(),
+        value: STALE,
+        histogram: None,
     }
 }

@@ -1,33 +1,50 @@
 //! What `/metrics` shows of rules and notifications.
 
+use std::sync::atomic::AtomicU64;
+
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
+use crate::evaluate::Job;
+
 /// One way to tell people, and whether it worked.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Attempt {
     integration: String,
-    result: &'static str,
+    outcome: &'static str,
 }
 
 /// Counters of this node.
 #[derive(Debug, Default)]
 pub struct Figures {
     pub(crate) leading: Gauge,
-    pub(crate) ticks: Counter,
+    ticks: Counter,
     pub(crate) failed_ticks: Counter,
-    pub(crate) failed_rules: Counter,
+    pub(crate) missed_ticks: Counter,
+    rules: Counter,
+    failed_rules: Counter,
+    delay_seconds: Counter<f64, AtomicU64>,
+    pub(crate) sending: Gauge,
     attempts: Family<Attempt, Counter>,
 }
 
 impl Figures {
+    pub(crate) fn tick(&self, job: &Job, now_ms: i64) {
+        let failed = job.rules.iter().filter(|rule| !rule.error.is_empty());
+        self.ticks.inc();
+        self.rules.inc_by(job.rules.len() as u64);
+        self.failed_rules.inc_by(failed.count() as u64);
+        self.delay_seconds
+            .inc_by((now_ms - job.tick_ms).max(0) as f64 / 1e3);
+    }
+
     pub(crate) fn attempt(&self, integration: &str, is_delivered: bool) {
         let attempt = Attempt {
             integration: integration.to_owned(),
-            result: if is_delivered { "delivered" } else { "failed" },
+            outcome: if is_delivered { "delivered" } else { "failed" },
         };
         self.attempts.get_or_create(&attempt).inc();
     }
@@ -50,13 +67,33 @@ impl Figures {
             self.failed_ticks.clone(),
         );
         registry.register(
+            "quorate_rule_group_evaluations_missed",
+            "Ticks that were left out: their group takes longer than its interval, or they were too long ago",
+            self.missed_ticks.clone(),
+        );
+        registry.register(
+            "quorate_rule_group_delay_seconds",
+            "Time from the tick of a group to its result, summed over all evaluations",
+            self.delay_seconds.clone(),
+        );
+        registry.register(
+            "quorate_rule_evaluations",
+            "Evaluations of single rules",
+            self.rules.clone(),
+        );
+        registry.register(
+            "quorate_notifications_sending",
+            "Notifications that are on their way from this node, or wait for another attempt",
+            self.sending.clone(),
+        );
+        registry.register(
             "quorate_rule_evaluation_failures",
             "Evaluations of single rules that failed because of the rule",
             self.failed_rules.clone(),
         );
         registry.register(
             "quorate_notification_attempts",
-            "Attempts to deliver notifications, by kind of receiver and result",
+            "Attempts to deliver notifications, by kind of receiver and outcome",
             self.attempts.clone(),
         );
     }

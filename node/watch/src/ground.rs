@@ -9,13 +9,12 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_alerting::notify::{Integration, Verdict};
 use quorate_alerting::rules::RuleResult;
-use quorate_api::{ApiError, Caller};
+use quorate_api::ApiError;
 use quorate_cluster::meta::WATCH_GROUP;
 use quorate_cluster::{CurrentView, Peers, Purpose, propose_error};
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
 use quorate_proto::{ErrorCode, code_of};
-use quorate_query::value::Value;
 use quorate_raft_log::{GroupStatus, Role};
 use quorate_replica::Group;
 
@@ -94,6 +93,9 @@ pub(crate) trait Neighbours: Send + Sync {
     /// Those that hold replicas, without this one.
     fn holders(&self) -> Vec<u64>;
 
+    /// Whether a node's machine says that its process is gone. One that is silent may still run.
+    fn is_gone(&self, node: u64) -> BoxFuture<'_, bool>;
+
     /// Has a node answer a call.
     fn call(
         &self,
@@ -122,6 +124,17 @@ impl Neighbours for Network {
         nodes.filter(|node| *node != self.peers.own()).collect()
     }
 
+    fn is_gone(&self, node: u64) -> BoxFuture<'_, bool> {
+        async move {
+            let Some(node) = self.peers.info(node) else {
+                return false;
+            };
+            let connected = tokio::net::TcpStream::connect(node.grpc).await;
+            connected.is_err_and(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
+        }
+        .boxed()
+    }
+
     fn call(
         &self,
         node: u64,
@@ -141,23 +154,11 @@ impl Neighbours for Network {
     }
 }
 
-/// What the cluster stores.
-pub(crate) trait Series: Send + Sync {
-    /// Evaluates an expression at a time, Unix milliseconds.
-    fn instant<'a>(
-        &'a self,
-        caller: &'a Caller,
-        expr: &'a str,
-        time_ms: i64,
-    ) -> BoxFuture<'a, Result<Value, ApiError>>;
-
-    /// Writes samples. What was written at this time already stays as it is.
-    fn write<'a>(
-        &'a self,
-        caller: &'a Caller,
-        time_ms: i64,
-        samples: Vec<RuleResult>,
-    ) -> BoxFuture<'a, Result<(), ApiError>>;
+/// Stores what rules make.
+pub(crate) trait Recorder: Send + Sync {
+    /// Writes samples, each at its time in Unix milliseconds. What was written at this time already stays as it is.
+    fn write(&self, tenant: Arc<str>, samples: Vec<(i64, RuleResult)>)
+    -> BoxFuture<'_, Result<(), ApiError>>;
 }
 
 /// Delivers texts to receivers.

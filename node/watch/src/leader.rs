@@ -4,67 +4,53 @@
 //! anybody hears of them: before an answer, and before a notification is sent. If a commit fails, it begins anew from
 //! the table.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_alerting::notify::{Alert, Context, Fate};
-use quorate_alerting::rules::{ActiveAlert, AlertState, RuleGroup, next_tick, offset_ms};
+use quorate_alerting::rules::{ActiveAlert, AlertState, RuleGroup};
 use quorate_api::{ApiError, WatchAnswer};
 use quorate_fault::mutant;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
 use quorate_series::Labels;
 use tokio::sync::{Semaphore, mpsc};
-use tokio::time::Instant;
+use tokio::task::{JoinError, JoinSet};
 
 use crate::door::{Ask, Call};
-use crate::evaluate::{CompiledGroup, Evaluator, Job, RuleDone};
+use crate::evaluate::{Evaluator, Job, end_of};
 use crate::ground::Log;
+use crate::schedule::Schedule;
 use crate::table::{Change, Table, decode_reply};
 use crate::tenant::{GroupName, Progress, Tenant, load};
 use crate::{Watch, requests, send};
 
 /// How long an election may take to be confirmed.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
-/// Missed ticks are made up for, as far back as this.
-const MAX_BEHIND_MS: i64 = 30 * 60_000;
-/// Longest sleep.
-const IDLE: Duration = Duration::from_secs(1);
-/// Shortest time between two tries of a tick that the cluster couldn't answer.
-const RETRY: Duration = Duration::from_millis(500);
+/// Shortest and longest sleep.
+const PAUSE: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(1));
 
-/// What came of a group's evaluation.
+/// What came of a bundle's evaluation.
 struct Evaluated {
-    tenant: String,
-    name: GroupName,
-    tick_ms: i64,
-    /// What was evaluated: another version may be in force now.
-    group: Arc<CompiledGroup>,
-    rules: Result<Vec<RuleDone>, ApiError>,
-}
-
-/// A rule group in memory.
-struct Running {
-    compiled: Arc<CompiledGroup>,
-    /// What each rule wrote last; `None` after a change of the leader.
-    written: Option<Vec<BTreeSet<Labels>>>,
-    is_busy: bool,
-    not_before: Option<Instant>,
+    tenant: Arc<str>,
+    jobs: Vec<Job>,
+    result: Result<(), ApiError>,
 }
 
 /// The state of the watch group, at its leader.
 pub(crate) struct Leader<'a> {
     pub(crate) watch: &'a Arc<Watch>,
-    pub(crate) evaluator: Evaluator,
+    evaluator: Evaluator,
     log: Arc<dyn Log>,
     term: u64,
     /// The number of the state that the tenants are.
     number: u64,
     pub(crate) tenants: BTreeMap<String, Tenant>,
-    running: HashMap<(String, GroupName), Running>,
-    /// Notifications that the leader before may still be sending, and until when.
-    held: (HashSet<(String, String)>, Instant),
-    finished: mpsc::UnboundedSender<Evaluated>,
+    schedules: BTreeMap<String, Schedule>,
+    /// Notifications that the leader before may still be sending.
+    held: HashSet<(String, String)>,
+    /// They end with the lead.
+    evaluations: JoinSet<Evaluated>,
     turns: Arc<Semaphore>,
 }
 
@@ -79,11 +65,10 @@ pub(crate) async fn lead(
     log.catch_up(CONFIRM_TIMEOUT).await?;
     let state = table.state();
     let tenants = load(&state.rows).map_err(|what| ApiError::new(ErrorCode::Internal, what))?;
-    let (finished, mut done) = mpsc::unbounded_channel();
-    let held_for = match mutant!("no_wait_for_old_leader") {
-        true => Duration::ZERO,
-        false => send::LONGEST_ATTEMPT,
-    };
+    let mut handed_over = std::pin::pin!(tokio::time::timeout(
+        send::LONGEST_ATTEMPT,
+        watch.others_are_quiet()
+    ));
     let mut leader = Leader {
         watch,
         evaluator,
@@ -91,9 +76,9 @@ pub(crate) async fn lead(
         term,
         number: state.number,
         tenants,
-        running: HashMap::new(),
-        held: (HashSet::new(), Instant::now() + held_for),
-        finished,
+        schedules: BTreeMap::new(),
+        held: HashSet::new(),
+        evaluations: JoinSet::new(),
         turns: Arc::new(Semaphore::new(watch.options.max_concurrent)),
     };
     leader.take_over();
@@ -111,16 +96,18 @@ pub(crate) async fn lead(
         }
         leader.commit().await?;
         leader.send_all();
+        let pause = leader.pause();
         tokio::select! {
             _ = log.changed(Some(term)) => return Ok(()),
             Some(call) = calls.recv() => leader.serve(call, calls).await?,
-            Some(evaluated) = done.recv() => {
-                leader.evaluated(evaluated);
-                while let Ok(evaluated) = done.try_recv() {
-                    leader.evaluated(evaluated);
+            Some(evaluated) = leader.evaluations.join_next() => {
+                leader.evaluated(evaluated)?;
+                while let Some(evaluated) = leader.evaluations.try_join_next() {
+                    leader.evaluated(evaluated)?;
                 }
             }
-            () = tokio::time::sleep(leader.pause()) => {}
+            _ = &mut handed_over, if !leader.held.is_empty() => leader.held.clear(),
+            () = tokio::time::sleep(pause) => {}
         }
     }
 }
@@ -136,7 +123,14 @@ impl Leader<'_> {
                 .intents
                 .iter()
                 .map(|(id, _)| (name.clone(), id.clone()));
-            self.held.0.extend(intents);
+            if !mutant!("no_wait_for_old_leader") {
+                self.held.extend(intents);
+            }
+            let schedule = self.schedules.entry(name.clone()).or_default();
+            for (group_name, group) in tenant.rules.iter() {
+                let unknown = vec![None; group.rules.len()];
+                schedule.add(self.watch, (name, tenant), (group_name, group), unknown);
+            }
         }
         self.watch.figures.leading.set(1);
         tracing::info!(
@@ -168,224 +162,121 @@ impl Leader<'_> {
 
     /// Begins to evaluate each group whose next tick has come.
     fn evaluate_due(&mut self) {
-        let now_ms = self.watch.clock.now_ms();
-        let mut jobs = Vec::new();
-        for (tenant_name, tenant) in &self.tenants {
-            for (name, group) in tenant.rules.iter() {
-                let progress = tenant.progress.get(name);
-                let Some(tick_ms) = self.due_tick(tenant_name, name, group, progress, now_ms) else {
-                    continue;
-                };
-                jobs.push((tenant_name.clone(), name.clone(), tick_ms));
+        for (name, schedule) in &mut self.schedules {
+            let Some(tenant) = self.tenants.get(name) else {
+                continue;
+            };
+            for mut jobs in schedule.take_due(self.watch, tenant) {
+                let (evaluator, turns) = (self.evaluator.clone(), self.turns.clone());
+                let tenant = Arc::from(name.as_str());
+                self.evaluations.spawn(async move {
+                    let _turn = turns.acquire_owned().await;
+                    let result = evaluator.run(&tenant, &mut jobs).await;
+                    Evaluated { tenant, jobs, result }
+                });
             }
         }
-        for (tenant, name, tick_ms) in jobs {
-            self.evaluate(tenant, name, tick_ms);
-        }
     }
 
-    /// The tick that is to be evaluated now.
-    fn due_tick(
-        &self,
-        tenant: &str,
-        name: &GroupName,
-        group: &RuleGroup,
-        progress: Option<&Progress>,
-        now_ms: i64,
-    ) -> Option<i64> {
-        let running = self.running.get(&(tenant.to_owned(), name.clone()));
-        let waits = |running: &Running| {
-            running.is_busy
-                || running
-                    .not_before
-                    .is_some_and(|not_before| not_before > Instant::now())
-        };
-        if running.is_some_and(waits) {
-            return None;
-        }
-        let interval_ms = self.watch.interval_ms(group);
-        let offset_ms = offset_ms(
-            &format!("{tenant}/{}/{}", name.namespace, name.group),
-            interval_ms,
-        );
-        let last_ms = progress.map_or(now_ms, |progress| progress.last_tick_ms);
-        let tick_ms = next_tick(last_ms.max(now_ms - MAX_BEHIND_MS), interval_ms, offset_ms);
-        (tick_ms <= now_ms).then_some(tick_ms)
-    }
-
-    fn evaluate(&mut self, tenant_name: String, name: GroupName, tick_ms: i64) {
-        let Some(tenant) = self.tenants.get(&tenant_name) else {
-            return;
-        };
-        let Some(group) = tenant.rules.get(&name) else {
-            return;
-        };
-        let interval_ms = self.watch.interval_ms(group);
-        let key = (tenant_name.clone(), name.clone());
-        let running = self.running.entry(key).or_insert_with(|| Running {
-            compiled: Arc::new(CompiledGroup::new(group)),
-            written: None,
-            is_busy: false,
-            not_before: None,
-        });
-        running.is_busy = true;
-        let progress = tenant.progress.get(&name);
-        let before = (0..).zip(&running.compiled.rules);
-        let before = before.map(|(at, _)| {
-            tenant
-                .active
-                .get(&(name.clone(), at))
-                .cloned()
-                .unwrap_or_default()
-        });
-        let job = Job {
-            tenant: Arc::from(tenant_name.as_str()),
-            group: running.compiled.clone(),
-            tick_ms,
-            offset_ms: group
-                .query_offset_ms
-                .unwrap_or(self.watch.options.query_offset_ms),
-            last_tick_ms: progress
-                .filter(|progress| !progress.rules.is_empty())
-                .map(|progress| progress.last_tick_ms),
-            before: before.collect(),
-            written: running.written.take(),
-            deadline: (Instant::now() + Duration::from_millis(interval_ms.unsigned_abs().max(10_000)))
-                .into_std(),
-        };
-        let (evaluator, turns, finished) =
-            (self.evaluator.clone(), self.turns.clone(), self.finished.clone());
-        tokio::spawn(async move {
-            let compiled = job.group.clone();
-            let _turn = turns.acquire_owned().await;
-            let rules = evaluator.run(job).await;
-            // The leader may have stopped leading.
-            let _ = finished.send(Evaluated {
-                tenant: tenant_name,
-                name,
-                tick_ms,
-                group: compiled,
-                rules,
-            });
-        });
-    }
-
-    fn evaluated(&mut self, evaluated: Evaluated) {
-        let Evaluated {
-            tenant,
-            name,
-            tick_ms,
-            group,
-            rules,
-        } = evaluated;
-        let tenant_name = tenant.as_str();
-        let key = (tenant_name.to_owned(), name.clone());
-        let Some(running) = self.running.get_mut(&key) else {
-            return;
-        };
-        running.is_busy = false;
-        // The group was changed meanwhile: its new rules begin at the same tick.
-        if !Arc::ptr_eq(&running.compiled, &group) {
-            return;
-        }
-        let rules = match rules {
-            Ok(rules) => rules,
-            Err(error) => {
+    fn evaluated(&mut self, evaluated: Result<Evaluated, JoinError>) -> Result<(), ApiError> {
+        let Evaluated { tenant, jobs, result } =
+            evaluated.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+        for job in jobs {
+            let Some(schedule) = self.schedules.get_mut(&*tenant) else {
+                break;
+            };
+            if let Err(error) = &result {
+                schedule.postpone(self.watch, &job);
                 self.watch.figures.failed_ticks.inc();
-                running.not_before = Some(Instant::now() + RETRY);
-                tracing::debug!(tenant = tenant_name, group = name.group, %error, "a tick isn't evaluated yet");
-                return;
+                tracing::debug!(%tenant, group = job.version.name.group, %error, "a tick isn't evaluated yet");
+            } else if schedule.done(self.watch, &job) {
+                self.count(&tenant, job);
             }
-        };
-        running.written = Some(rules.iter().map(|rule| rule.written.clone()).collect());
-        self.watch.figures.ticks.inc();
-        let took = rules.iter().map(|rule| (rule.error.clone(), micros(rule.took)));
-        let progress = Progress {
-            last_tick_ms: tick_ms,
-            rules: took.collect(),
-        };
+        }
+        Ok(())
+    }
+
+    /// Takes what a tick made into the state.
+    fn count(&mut self, tenant_name: &str, job: Job) {
         let Some(tenant) = self.tenants.get_mut(tenant_name) else {
             return;
         };
+        let (name, url) = (&job.version.name, &self.watch.options.external_url);
+        self.watch.figures.tick(&job, self.watch.clock.now_ms());
+        let took = job
+            .rules
+            .iter()
+            .map(|rule| (rule.error.clone(), micros(rule.took)));
+        let progress = Progress {
+            last_tick_ms: job.tick_ms,
+            rules: took.collect(),
+        };
         tenant.progress.put(name.clone(), progress);
-        let mut news = Vec::new();
-        for ((at, rule), (_, _, expr, _)) in (0..).zip(rules).zip(&group.rules) {
-            self.watch
-                .figures
-                .failed_rules
-                .inc_by(u64::from(!rule.error.is_empty()));
-            let row = (name.clone(), at);
-            let before = tenant.active.get(&row).cloned().unwrap_or_default();
-            news.extend(changes(
-                &before,
-                &rule.alerts,
-                expr,
-                tick_ms,
-                &self.watch.options.external_url,
-            ));
-            match rule.alerts.is_empty() {
+        let (mut row, mut news) = ((name.clone(), 0), Vec::new());
+        for ((at, done), rule) in (0..).zip(job.rules).zip(&job.version.group.rules) {
+            row.1 = at;
+            let before = tenant.active.get(&row).map(Vec::as_slice).unwrap_or_default();
+            news.extend(changes(before, &done.alerts, &rule.expr, job.tick_ms, url));
+            match done.alerts.is_empty() {
                 true => drop(tenant.active.remove(&row)),
-                false => tenant.active.put(row, rule.alerts),
+                false => tenant.active.put(row.clone(), done.alerts),
             }
         }
-        self.with_notifications(tenant_name, |notifications, context| {
+        self.tell(tenant_name, news);
+    }
+
+    fn tell(&mut self, tenant: &str, news: Vec<Alert>) {
+        self.with_notifications(tenant, |notifications, context| {
             for alert in news {
                 notifications.put(alert, context);
             }
         });
     }
 
-    /// A rule group was changed or removed: alerts that no rule makes any more are over.
-    pub(crate) fn replaced(&mut self, tenant_name: &str, name: &GroupName) {
-        let now_ms = self.watch.clock.now_ms();
-        let key = (tenant_name.to_owned(), name.clone());
+    /// A rule group was added, changed or removed; `old` is what it was. A rule that has the same name and labels keeps
+    /// its alerts, wherever it stands now. Alerts and series of the other old rules end.
+    pub(crate) fn replaced(&mut self, tenant_name: &str, name: &GroupName, old: &RuleGroup) {
+        let (now_ms, url) = (self.watch.clock.now_ms(), &self.watch.options.external_url);
         let Some(tenant) = self.tenants.get_mut(tenant_name) else {
             return;
         };
-        let mut over = Vec::new();
-        let group = tenant.rules.get(name);
-        let rows: Vec<(GroupName, u32)> = tenant
-            .active
-            .iter()
-            .filter(|((owner, _), _)| owner == name)
-            .map(|(row, _)| row.clone())
-            .collect();
-        for row in rows {
-            let alertname = group
-                .and_then(|group| group.rules.get(row.1 as usize))
-                .map(|rule| rule.name.as_str());
-            let alerts = tenant.active.get(&row).cloned().unwrap_or_default();
-            if alerts
-                .iter()
-                .any(|alert| alert.labels.get("alertname") != alertname)
-            {
-                tenant.active.remove(&row);
-                over.extend(changes(&alerts, &[], "", now_ms, ""));
-            }
+        let schedule = self.schedules.entry(tenant_name.to_owned()).or_default();
+        let mut left = Vec::new();
+        for ((at, rule), written) in (0..).zip(&old.rules).zip(schedule.remove(name)) {
+            left.push((rule, tenant.active.remove(&(name.clone(), at)), written));
         }
-        match group.map(CompiledGroup::new) {
-            Some(compiled) => {
-                let before = self.running.remove(&key);
-                self.running.insert(
-                    key,
-                    Running {
-                        compiled: Arc::new(compiled),
-                        written: None,
-                        is_busy: before.is_some_and(|before| before.is_busy),
-                        not_before: None,
-                    },
-                );
+        if let Some(group) = tenant.rules.get(name) {
+            let mut all_written = Vec::new();
+            for (at, rule) in (0..).zip(&group.rules) {
+                let same = left.iter().position(|(old, ..)| {
+                    (old.kind, &old.name, &old.labels) == (rule.kind, &rule.name, &rule.labels)
+                });
+                let (_, alerts, written) = same.map_or((rule, None, None), |same| left.remove(same));
+                if let Some(alerts) = alerts {
+                    tenant.active.put((name.clone(), at), alerts);
+                }
+                all_written.push(written);
             }
-            None => {
-                tenant.progress.remove(name);
-                self.running.remove(&key);
-            }
+            schedule.add(self.watch, (tenant_name, tenant), (name, group), all_written);
+        } else {
+            tenant.progress.remove(name);
         }
-        self.with_notifications(tenant_name, |notifications, context| {
-            for alert in over {
-                notifications.put(alert, context);
-            }
-        });
+        let (mut over, mut ends) = (Vec::new(), Vec::new());
+        // A tick may have begun in this very millisecond.
+        let end_ms = now_ms + 1 - self.watch.query_offset_ms(old);
+        for (rule, alerts, written) in left {
+            over.extend(changes(&alerts.unwrap_or_default(), &[], &rule.expr, now_ms, url));
+            ends.extend(
+                written
+                    .unwrap_or_default()
+                    .iter()
+                    .map(|labels| (end_ms, end_of(labels))),
+            );
+        }
+        self.tell(tenant_name, over);
+        let (recorder, tenant) = (self.evaluator.recorder.clone(), Arc::from(tenant_name));
+        // If this fails, the series end with the lookback of queries.
+        tokio::spawn(async move { recorder.write(tenant, ends).await });
     }
 
     fn flush_due(&mut self) {
@@ -399,7 +290,7 @@ impl Leader<'_> {
         let due: Vec<String> = due.map(|(name, _)| name.clone()).collect();
         for name in due {
             self.with_notifications(&name, |notifications, context| {
-                notifications.flush(context, &mut || format!("{:032x}", rand::random::<u128>()));
+                notifications.flush(context, &mut send::new_id);
             });
         }
     }
@@ -434,13 +325,10 @@ impl Leader<'_> {
 
     /// Sends what is decided and not being sent.
     fn send_all(&mut self) {
-        if Instant::now() >= self.held.1 {
-            self.held.0.clear();
-        }
         for (name, tenant) in &self.tenants {
             for (id, intent) in tenant.notifications.intents.iter() {
                 let key = (name.clone(), id.clone());
-                if intent.fate != Fate::Open || self.held.0.contains(&key) {
+                if intent.fate != Fate::Open || self.held.contains(&key) {
                     continue;
                 }
                 let Some(turn) = send::Turn::take(self.watch, key) else {
@@ -467,6 +355,7 @@ impl Leader<'_> {
         while let Some(call) = next {
             let answer = match call.ask {
                 Ask::Request { tenant, request } => requests::answer(self, &tenant, request).await,
+                Ask::IsQuiet => Err(ApiError::new(ErrorCode::Internal, "a question came as a change")),
                 Ask::Outcome {
                     tenant,
                     intent,
@@ -502,16 +391,10 @@ impl Leader<'_> {
             .tenants
             .values()
             .filter_map(|tenant| tenant.notifications.next_flush_ms());
-        let ticks = self.tenants.values().flat_map(|tenant| {
-            tenant.progress.iter().filter_map(|(name, progress)| {
-                let interval_ms = self.watch.interval_ms(tenant.rules.get(name)?);
-                Some(progress.last_tick_ms + interval_ms)
-            })
-        });
+        let ticks = self.schedules.values().filter_map(Schedule::next_ms);
         let next_ms = flushes.chain(ticks).min().unwrap_or(i64::MAX);
         let until = u64::try_from(next_ms.saturating_sub(now_ms)).unwrap_or_default();
-        // What is overdue is busy, or waits for a retry.
-        Duration::from_millis(until.max(50)).min(IDLE)
+        Duration::from_millis(until).clamp(PAUSE.0, PAUSE.1)
     }
 }
 
@@ -534,17 +417,13 @@ fn changes(
     external_url: &str,
 ) -> Vec<Alert> {
     let firing = |alert: &&ActiveAlert| alert.state == AlertState::Firing;
-    let generator_url = match expr {
-        "" => String::new(),
-        _ => quorate_alerting::chart_link(external_url, expr),
-    };
     let alert = |alert: &ActiveAlert, ends_at_ms| Alert {
         labels: alert.labels.clone(),
         annotations: alert.annotations.clone(),
         starts_at_ms: alert.fired_at_ms,
         ends_at_ms,
         updated_at_ms: tick_ms,
-        generator_url: generator_url.clone(),
+        generator_url: quorate_alerting::chart_link(external_url, expr),
     };
     let known: HashMap<&Labels, &ActiveAlert> = before
         .iter()

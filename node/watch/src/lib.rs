@@ -1,20 +1,24 @@
 //! The watch group: one Raft group of the cluster owns rules, alerts and notifications. Its leader evaluates rules, and
 //! decides and sends notifications; any node answers questions.
 
+mod alone;
 mod door;
 mod evaluate;
 mod figures;
 mod ground;
 mod leader;
 mod mail;
+mod plan;
+mod record;
 mod requests;
+mod schedule;
 mod send;
 mod table;
 mod tenant;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -23,18 +27,19 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use quorate_alerting::notify::{Context, NotifyConfig};
 use quorate_alerting::rules::RuleGroup;
-use quorate_api::{Clock, QueryApi, WatchRequest, WriteApi};
+use quorate_api::{Clock, RuleQueries, WatchRequest, WriteApi};
 use quorate_cluster::meta::{Command, META_GROUP, Reply, WATCH_GROUP};
 use quorate_cluster::{CurrentView, Db, GroupKind, MetaReplica, Peers, View, level};
 use quorate_raft_log::{ReplicaId, Role, StateMachine};
 use quorate_replica::{Group, KEEP_ENTRIES};
 use quorate_ring::{NodeSpec, place};
 use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
 
 use door::Call;
-use evaluate::{Cluster, Evaluator};
+use evaluate::Evaluator;
 pub use figures::Figures;
-use ground::{Log, Neighbours, Network, Post, RaftLog, Series};
+use ground::{Log, Neighbours, Network, Post, RaftLog, Recorder};
 use send::Internet;
 pub use table::Table;
 
@@ -64,6 +69,8 @@ pub struct WatchOptions {
     pub max_events: usize,
     /// Most groups that are evaluated at a time.
     pub max_concurrent: usize,
+    /// After how long without a majority this node tells people so.
+    pub no_majority_after: Option<Duration>,
     /// Where relative paths in configurations begin.
     pub folder: PathBuf,
     /// What the default tenant begins with in a new cluster.
@@ -86,6 +93,8 @@ pub struct Watch {
     inbox: Mutex<Option<mpsc::Receiver<Call>>>,
     /// Notifications on their way from this node, by tenant and id.
     sending: Mutex<HashSet<(String, String)>>,
+    /// Until when integrations asked to be left alone, by tenant, receiver and place in it.
+    resting: Mutex<HashMap<(String, String, u32), Instant>>,
     post: Arc<dyn Post>,
     neighbours: Arc<dyn Neighbours>,
     figures: Figures,
@@ -141,6 +150,7 @@ impl Watch {
             calls,
             inbox: Mutex::new(Some(inbox)),
             sending: Mutex::default(),
+            resting: Mutex::default(),
             figures: Figures::default(),
         }
     }
@@ -148,6 +158,11 @@ impl Watch {
     /// What it counts.
     pub fn figures(&self) -> &Figures {
         &self.figures
+    }
+
+    /// This node's replica, if it holds one.
+    pub fn group(&self) -> Option<&Group> {
+        self.group.get()
     }
 
     fn context<'a>(&'a self, config: &'a NotifyConfig, now_ms: i64) -> Context<'a> {
@@ -165,6 +180,11 @@ impl Watch {
             0 => self.options.evaluation_interval_ms,
             own => own,
         }
+    }
+
+    /// How far the queries and samples of a rule group lie before its ticks.
+    fn query_offset_ms(&self, group: &RuleGroup) -> i64 {
+        group.query_offset_ms.unwrap_or(self.options.query_offset_ms)
     }
 
     /// Adds the group to a cluster that has none, as soon as all nodes know what it is. Also to one that an earlier
@@ -192,21 +212,17 @@ impl Watch {
     }
 
     /// Leads whenever this replica is elected.
-    pub async fn run(self: Arc<Self>, query: Arc<dyn QueryApi>, write: Arc<dyn WriteApi>) {
+    pub async fn run(self: Arc<Self>, queries: Arc<dyn RuleQueries>, write: Arc<dyn WriteApi>) {
+        self.run_over(queries, Arc::new(record::Shards(write))).await;
+    }
+
+    async fn run_over(self: Arc<Self>, queries: Arc<dyn RuleQueries>, recorder: Arc<dyn Recorder>) {
         let Some(mut calls) = self.inbox.lock().take() else {
             return;
         };
-        let series: Arc<dyn Series> = Arc::new(Cluster { query, write });
-        self.lead_whenever_elected(&series, &mut calls).await;
-    }
-
-    async fn lead_whenever_elected(
-        self: &Arc<Self>,
-        series: &Arc<dyn Series>,
-        calls: &mut mpsc::Receiver<Call>,
-    ) {
         let evaluator = Evaluator {
-            series: series.clone(),
+            queries,
+            recorder,
             external_url: self.options.external_url.clone(),
         };
         let mut replica = self.replica.subscribe();
@@ -217,7 +233,23 @@ impl Watch {
         else {
             return;
         };
-        let Some((table, log)) = opened else { return };
+        let Some(replica) = opened else { return };
+        let leading = self.lead_whenever_elected(evaluator, &replica, &mut calls);
+        match self.options.no_majority_after {
+            Some(after) => tokio::select! {
+                () = leading => {}
+                () = alone::tell_of_lost_majorities(&self, &replica, after) => {}
+            },
+            None => leading.await,
+        }
+    }
+
+    async fn lead_whenever_elected(
+        self: &Arc<Self>,
+        evaluator: Evaluator,
+        (table, log): &Replica,
+        calls: &mut mpsc::Receiver<Call>,
+    ) {
         loop {
             let Some(term) = log.lead_term() else {
                 match log.changed(None).await {
@@ -225,7 +257,7 @@ impl Watch {
                     false => return,
                 }
             };
-            if let Err(error) = leader::lead(self, evaluator.clone(), &table, (&log, term), calls).await {
+            if let Err(error) = leader::lead(self, evaluator.clone(), table, (log, term), calls).await {
                 tracing::warn!(%error, "the evaluation of rules begins anew from what is committed");
                 tokio::time::sleep(RETRY).await;
             }

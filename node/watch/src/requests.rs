@@ -9,7 +9,7 @@ use quorate_proto::ErrorCode;
 
 use crate::leader::Leader;
 use crate::table::Table;
-use crate::tenant::{GroupName, Progress, Tenant, load_one, read_config};
+use crate::tenant::{GroupName, Progress, Tenant, load_for, prefix, read_config};
 use crate::{Watch, send};
 
 /// How long silences are kept after their end.
@@ -26,8 +26,8 @@ pub(crate) async fn look(
     tenant_name: &str,
     request: &WatchRequest,
 ) -> Result<WatchAnswer, ApiError> {
-    let rows = table.state().rows;
-    let tenant = load_one(&rows, tenant_name).map_err(|what| ApiError::new(ErrorCode::Internal, what))?;
+    let rows = table.rows_with(&prefix(tenant_name));
+    let tenant = load_for(&rows, request).map_err(|what| ApiError::new(ErrorCode::Internal, what))?;
     Ok(match request {
         WatchRequest::Rules => WatchAnswer::Rules(watched(watch, &tenant)),
         WatchRequest::Alerts => WatchAnswer::Alerts(told(watch, tenant)),
@@ -86,11 +86,10 @@ fn watched(watch: &Watch, tenant: &Tenant) -> Vec<WatchedGroup> {
         .collect()
 }
 
-fn told(watch: &Watch, mut tenant: Tenant) -> Vec<ToldAlert> {
+fn told(watch: &Watch, tenant: Tenant) -> Vec<ToldAlert> {
     let now_ms = watch.clock.now_ms();
     let config = tenant.config.clone();
     let context = watch.context(&config, now_ms);
-    tenant.notifications.regroup(context);
     let notifications = &tenant.notifications;
     let silences = notifications.silences.iter();
     let active = silences.filter(|(_, silence)| silence.state(now_ms) == SilenceState::Active);
@@ -216,8 +215,9 @@ fn put_rules(
         return Err(refuse(what));
     }
     for (name, group) in groups {
+        let old = tenant_rules(leader, tenant_name, &name);
         // The same again must not begin anew.
-        if group.as_ref() == tenant_rules(leader, tenant_name, &name).as_ref() {
+        if group == old {
             continue;
         }
         let tenant = leader.tenants.entry(tenant_name.to_owned()).or_default();
@@ -234,7 +234,7 @@ fn put_rules(
             }
             None => drop(tenant.rules.remove(&name)),
         }
-        leader.replaced(tenant_name, &name);
+        leader.replaced(tenant_name, &name, &old.unwrap_or_default());
     }
     Ok(WatchAnswer::Done)
 }

@@ -23,10 +23,12 @@ use crate::door::Ask;
 use crate::ground::{Log, Post};
 use crate::{Watch, mail};
 
-/// After this, an attempt is given up. A new leader waits as long before it sends what the old one may be sending.
+/// After this, an attempt is given up. A new leader waits at most as long for the old one.
 pub(crate) const LONGEST_ATTEMPT: Duration = Duration::from_secs(10);
 /// First and longest wait between two attempts.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+/// `Retry-After` is obeyed up to this: a wrong header must not keep people from being told for hours.
+const LONGEST_REST: Duration = Duration::from_secs(600);
 /// How long after its end a notification may still be said to have arrived.
 const REPORT_MS: i64 = 60_000;
 /// How long it may take to find out whether this node still leads.
@@ -45,6 +47,11 @@ pub(crate) struct Internet {
     tokens: Mutex<HashMap<String, String>>,
 }
 
+/// An id for a notification.
+pub(crate) fn new_id() -> String {
+    format!("{:032x}", rand::random::<u128>())
+}
+
 /// The right to send a notification from this node.
 pub(crate) struct Turn {
     watch: Arc<Watch>,
@@ -56,6 +63,7 @@ impl Turn {
     /// `None`: the notification is on its way already, even if this node has begun anew since.
     pub(crate) fn take(watch: &Arc<Watch>, key: (String, String)) -> Option<Turn> {
         let is_free = watch.sending.lock().insert(key.clone());
+        watch.figures.sending.inc_by(is_free.into());
         is_free.then(|| Turn {
             watch: watch.clone(),
             key,
@@ -66,6 +74,7 @@ impl Turn {
 impl Drop for Turn {
     fn drop(&mut self) {
         self.watch.sending.lock().remove(&self.key);
+        self.watch.figures.sending.dec();
     }
 }
 
@@ -87,9 +96,32 @@ impl Sending {
                 .report(0, Some((Fate::Failed, "its integration is gone".to_owned())))
                 .await;
         };
-        let (mut attempts, mut wait, mut has_new_token) = (0, BACKOFF.0, false);
-        let mut fate = Fate::Failed;
+        let (receiver, kind) = (&self.intent.group.receiver, integration.kind());
+        let place = (self.turn.key.0.clone(), receiver.clone(), self.intent.integration);
+        let (mut attempts, mut backoff, mut has_new_token) = (0, Duration::ZERO, false);
+        let (mut fate, mut why) = (Fate::Failed, "the receiver asked for a pause".to_owned());
         loop {
+            let rest = watch
+                .resting
+                .lock()
+                .get(&place)
+                .map(|until| *until - Instant::now());
+            let wait = backoff.max(rest.unwrap_or_default());
+            if !wait.is_zero() {
+                let wait_ms = i64::try_from(wait.as_millis()).unwrap_or_default();
+                if watch.clock.now_ms() + wait_ms >= self.intent.expires_at_ms {
+                    return self
+                        .report(attempts, Some((fate, format!("{why}; {attempts} tries"))))
+                        .await;
+                }
+                // A new leader waits until this node has let go.
+                if tokio::time::timeout(wait, self.log.changed(Some(self.term)))
+                    .await
+                    .is_ok()
+                {
+                    return;
+                }
+            }
             let latest = Instant::now() + LONGEST_ATTEMPT;
             // Who was deposed finds out here, and leaves it to the new leader.
             if self.log.catch_up(CONFIRM_TIMEOUT).await.is_err() || self.log.lead_term() != Some(self.term) {
@@ -102,10 +134,8 @@ impl Sending {
             let verdict = tokio::time::timeout_at(latest, attempt).await;
             let verdict =
                 verdict.unwrap_or_else(|_| Verdict::Unknown(format!("no answer within {LONGEST_ATTEMPT:?}")));
-            watch
-                .figures
-                .attempt(integration.kind(), verdict == Verdict::Delivered);
-            let why = match verdict {
+            watch.figures.attempt(kind, verdict == Verdict::Delivered);
+            why = match verdict {
                 Verdict::Delivered => return self.report(attempts, None).await,
                 Verdict::Never(why) => return self.report(attempts, Some((fate, why))).await,
                 Verdict::OldToken if !has_new_token => {
@@ -114,20 +144,19 @@ impl Sending {
                 }
                 Verdict::OldToken => "the receiver refuses each token".to_owned(),
                 Verdict::Later(why) => why,
+                Verdict::RetryAfter(why, rest) => {
+                    let (mut resting, now) = (watch.resting.lock(), Instant::now());
+                    resting.retain(|_, until| *until > now);
+                    resting.insert(place.clone(), now + rest.min(LONGEST_REST));
+                    why
+                }
                 Verdict::Unknown(why) => {
                     fate = Fate::Unknown;
                     why
                 }
             };
-            let (receiver, kind) = (&self.intent.group.receiver, integration.kind());
             tracing::warn!(receiver, kind, attempts, why, "a notification waits");
-            let wait_ms = i64::try_from(wait.as_millis()).unwrap_or(i64::MAX);
-            if watch.clock.now_ms() + wait_ms >= self.intent.expires_at_ms {
-                let why = format!("{why}; {attempts} tries");
-                return self.report(attempts, Some((fate, why))).await;
-            }
-            tokio::time::sleep(wait).await;
-            wait = (wait * 2).min(BACKOFF.1);
+            backoff = (backoff * 2).clamp(BACKOFF.0, BACKOFF.1);
         }
     }
 
@@ -212,7 +241,7 @@ impl Internet {
                         Err(why) => return Verdict::Later(why),
                     },
                 };
-                let verdict = ask(&client, integration, Method::POST, url, headers, body, timeout).await;
+                let verdict = post(&client, integration, &*self.clock, url, headers, body, timeout).await;
                 if let (Verdict::OldToken, Some(from)) = (&verdict, &token) {
                     self.tokens.lock().remove(&from.url);
                 }
@@ -266,10 +295,10 @@ impl Internet {
     }
 }
 
-async fn ask(
+async fn post(
     client: &Client,
     integration: &Integration,
-    method: Method,
+    clock: &dyn Clock,
     url: String,
     headers: Vec<(String, String)>,
     body: Vec<u8>,
@@ -283,7 +312,7 @@ async fn ask(
         }
     }
     let request = HttpRequest {
-        method,
+        method: Method::POST,
         url,
         headers: map,
         body: body.into(),
@@ -291,7 +320,14 @@ async fn ask(
         max_answer_bytes: MAX_ANSWER_BYTES,
     };
     match client.send(request).await {
-        Ok(answer) => integration.judge(answer.status.as_u16(), &String::from_utf8_lossy(&answer.body)),
+        Ok(answer) => {
+            let verdict = integration.judge(answer.status.as_u16(), &String::from_utf8_lossy(&answer.body));
+            let header = answer
+                .headers
+                .get(http::header::RETRY_AFTER)
+                .and_then(|header| header.to_str().ok());
+            verdict.retry_after(header.unwrap_or_default(), clock.now_ms())
+        }
         // What can't be reached today may be tomorrow, wrong certificates too.
         Err(error @ (HttpError::Broken { .. } | HttpError::Timeout { .. })) => {
             Verdict::Unknown(error.to_string())
@@ -332,10 +368,13 @@ pub(crate) async fn test(
     let mut tested = Vec::new();
     for integration in integrations {
         let texts = Notifications::texts(receiver, &alert, integration, context);
-        let id = format!("{:032x}", rand::random::<u128>());
+        let id = new_id();
         let error = match watch.post.attempt(integration, &texts, &id).await {
             Verdict::Delivered => None,
-            Verdict::Later(why) | Verdict::Unknown(why) | Verdict::Never(why) => Some(why),
+            Verdict::Later(why)
+            | Verdict::RetryAfter(why, _)
+            | Verdict::Unknown(why)
+            | Verdict::Never(why) => Some(why),
             Verdict::OldToken => Some("the token was refused".to_owned()),
         };
         tested.push(Tested {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_alerting::Rows;
 use quorate_alerting::notify::{Alert, Event, Group, GroupId, Intent, Notifications, NotifyConfig, Silence};
 use quorate_alerting::rules::{ActiveAlert, RuleGroup};
-use quorate_api::NotifySource;
+use quorate_api::{NotifySource, WatchRequest};
 use quorate_fault::mutant;
 use quorate_series::Labels;
 use serde::de::DeserializeOwned;
@@ -119,16 +119,28 @@ pub(crate) fn load(rows: &table::Rows) -> Result<BTreeMap<String, Tenant>, Strin
         .collect()
 }
 
-/// One tenant, as it is stored.
-pub(crate) fn load_one(rows: &table::Rows, tenant: &str) -> Result<Tenant, String> {
-    let prefix = postcard::to_allocvec(tenant).map_err(|error| error.to_string())?;
-    let own = rows
-        .range(Bytes::from(prefix.clone())..)
-        .take_while(|(key, _)| key.starts_with(&prefix));
+/// What the keys of a tenant begin with, and those of no other.
+pub(crate) fn prefix(tenant: &str) -> Vec<u8> {
+    postcard::to_allocvec(tenant).unwrap_or_default()
+}
+
+/// As much of a tenant as a question needs, from the rows of this tenant.
+pub(crate) fn load_for(rows: &table::Rows, question: &WatchRequest) -> Result<Tenant, String> {
     let mut stored = Vec::new();
-    for (key, value) in own {
+    for (key, value) in rows {
         let key: Key = postcard::from_bytes(key).map_err(|error| format!("a key: {error}"))?;
-        stored.push((key.about, value));
+        let is_needed = match key.about {
+            About::Rules(_) | About::Progress(_) | About::Active(..) => {
+                matches!(question, WatchRequest::Rules)
+            }
+            About::Alert(_) => matches!(question, WatchRequest::Alerts),
+            About::Event(_) => matches!(question, WatchRequest::Events),
+            About::Source | About::Silence(_) => true,
+            About::Group(_) | About::Intent(_) => false,
+        };
+        if is_needed {
+            stored.push((key.about, value));
+        }
     }
     Tenant::load(stored)
 }
@@ -243,8 +255,9 @@ mod tests {
         let all = load(&rows).unwrap();
         assert_eq!(all.len(), 1);
         assert_eq!(all["x"].rules.iter().count(), 1);
-        assert_eq!(load_one(&rows, "x").unwrap().progress.len(), 1);
-        assert!(load_one(&rows, "").unwrap().rules.is_empty());
+        assert_eq!(load_for(&rows, &WatchRequest::Rules).unwrap().progress.len(), 1);
+        assert!(rows.keys().all(|key| key.starts_with(&prefix("x"))));
+        assert!(!prefix("xy").starts_with(&prefix("x")));
         tenant.rules.remove(&name("a"));
         changes.clear();
         tenant.take_changes("x", &mut changes);

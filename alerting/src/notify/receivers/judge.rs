@@ -1,5 +1,8 @@
 //! What an answer of a receiver means.
 
+use std::time::Duration;
+
+use jiff::fmt::rfc2822::DateTimeParser;
 use serde_json::Value as Json;
 
 use super::Integration;
@@ -11,12 +14,34 @@ pub enum Verdict {
     Delivered,
     /// It didn't, and may later. The text says why.
     Later(String),
+    /// It didn't, and the receiver wants to be left alone for so long.
+    RetryAfter(String, Duration),
     /// There was no answer: it may have arrived.
     Unknown(String),
     /// It didn't, and the same request never will.
     Never(String),
     /// It is refused because of an old token: one more attempt with a new one is worth it.
     OldToken,
+}
+
+impl Verdict {
+    /// Takes the header `Retry-After` into account: seconds, or a date.
+    pub fn retry_after(self, header: &str, now_ms: i64) -> Verdict {
+        let seconds = header
+            .parse()
+            .ok()
+            .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+        let wait = seconds.or_else(|| {
+            let date = DateTimeParser::new().parse_timestamp(header).ok()?;
+            u64::try_from(date.as_millisecond() - now_ms)
+                .ok()
+                .map(Duration::from_millis)
+        });
+        match (self, wait) {
+            (Verdict::Later(why), Some(wait)) => Verdict::RetryAfter(why, wait),
+            (verdict, _) => verdict,
+        }
+    }
 }
 
 impl Integration {

@@ -10,11 +10,9 @@ mod serve;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use quorate_api::ApiError;
+use quorate_api::{ApiError, ParsedQuery};
 use quorate_proto::ErrorCode;
-use quorate_query::ast::Expr;
 use quorate_query::part::PartSpec;
-use quorate_query::{Features, ParseError, parse_with};
 
 pub(super) use ask::{at_node, evaluate};
 pub use serve::serve_part;
@@ -23,21 +21,6 @@ pub(super) use serve::{ReplicaSource, here};
 /// Of what a part is and how it is answered: the numbers of expressions, the states of aggregations, which labels are still
 /// there, what functions make of start timestamps. A node that has another one sends samples instead.
 const VERSION: u32 = 3;
-
-/// A query that can be sent to others.
-#[derive(Debug)]
-pub(super) struct ParsedQuery {
-    pub(super) text: String,
-    pub(super) expr: Expr,
-    pub(super) features: Features,
-}
-
-impl ParsedQuery {
-    pub(super) fn parse(text: String, features: Features) -> Result<ParsedQuery, ParseError> {
-        let expr = parse_with(&text, features)?;
-        Ok(ParsedQuery { text, expr, features })
-    }
-}
 
 /// A part that is asked of several shards.
 #[derive(Debug)]
@@ -94,6 +77,8 @@ impl Drop for Room<'_> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_query::Features;
+
     use super::*;
 
     #[test]

@@ -5,21 +5,55 @@ mod world;
 
 use std::collections::BTreeMap;
 
-use world::{Delivery, World};
+use quorate_alerting::notify::show_time;
+use quorate_alerting::rules::{Reading, RuleGroup, read_rule_group};
+use world::{Delivery, Trouble, World};
 
 /// How long a notification may be on its way.
 const LONGEST_ATTEMPT_MS: i64 = 10_000;
 /// Failures of leaders, unless `QUORATE_TEST_ROUNDS` says how many.
 const FAILURES: u64 = 150;
 
-#[test]
-fn everybody_is_told_once_whatever_leaders_do() {
+/// A rule group from its YAML.
+pub(crate) fn group(text: &str) -> RuleGroup {
+    let reading = Reading {
+        features: quorate_query::Features::ALL,
+        ignores_unknown_keys: false,
+    };
+    read_rule_group(text, reading).unwrap()
+}
+
+fn worlds(trouble: Trouble) -> impl Iterator<Item = (u64, World)> {
     let asked = std::env::var("QUORATE_TEST_ROUNDS").ok();
     let failures = asked.and_then(|text| text.parse().ok()).unwrap_or(FAILURES);
-    for seed in 1..=failures.div_ceil(50) {
-        let world = World::run(seed, 50);
+    (1..=failures.div_ceil(50)).map(move |seed| (seed, World::run(seed, 50, trouble)))
+}
+
+#[test]
+fn everybody_is_told_once_whatever_leaders_do() {
+    for (seed, world) in worlds(Trouble::Any) {
         judge(&world, seed);
     }
+}
+
+/// A threshold is crossed at most one interval before the tick that sees it.
+#[test]
+fn the_message_follows_its_tick_within_two_seconds_though_leaders_die() {
+    let mut longest_ms = 0;
+    for (seed, world) in worlds(Trouble::Kills) {
+        judge(&world, seed);
+        let told = world.deliveries();
+        for (instance, tick_ms) in world.outages() {
+            let event = (instance, show_time(tick_ms), false);
+            let first = told.iter().find(|delivery| delivery.alerts.contains(&event));
+            longest_ms = longest_ms.max(first.unwrap().at_ms - tick_ms);
+            assert!(
+                longest_ms <= 2_000,
+                "seed {seed}: {event:?} was told after {longest_ms} ms"
+            );
+        }
+    }
+    println!("from a tick to its message: at most {longest_ms} ms");
 }
 
 /// Every outage has one message when it begins and one when it ends. Another may only follow if nobody could note that
@@ -33,7 +67,8 @@ fn judge(world: &World, seed: u64) {
             by_event.entry(event).or_default().push(delivery);
         }
     }
-    for (instance, began) in &world.outages() {
+    for (instance, tick_ms) in &world.outages() {
+        let began = &show_time(*tick_ms);
         for is_over in [false, true] {
             let event = (instance.clone(), began.clone(), is_over);
             let same = |delivery: &&Delivery| {
@@ -44,7 +79,7 @@ fn judge(world: &World, seed: u64) {
             };
             assert!(
                 by_event.contains_key(&event),
-                "seed {seed}: nobody was told of {event:?}
+                "broken rule `untold`, seed {seed}: nobody was told of {event:?}
 but of {:#?}
 failures: {:?}",
                 told.iter().filter(same).collect::<Vec<_>>(),
@@ -60,7 +95,7 @@ failures: {:?}",
                 || world.failed_between(before.node, before.at_ms - LONGEST_ATTEMPT_MS, after.at_ms);
             assert!(
                 before.id == after.id && in_doubt,
-                "seed {seed}: {event:?} was told twice\n{pair:#?}\nfailures: {:?}",
+                "broken rule `told_twice`, seed {seed}: {event:?} was told twice\n{pair:#?}\nfailures: {:?}",
                 world.failures(before.at_ms - 30_000, after.at_ms)
             );
         }

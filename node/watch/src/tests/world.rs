@@ -9,8 +9,8 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_alerting::notify::{Integration, Verdict};
-use quorate_alerting::rules::{Reading, RuleResult, read_rule_group};
-use quorate_api::{ApiError, Caller, Clock, NotifySource, WatchRequest};
+use quorate_alerting::rules::RuleResult;
+use quorate_api::{ApiError, Clock, NotifySource, RuleAnswer, RuleQueries, RuleQuery, WatchRequest};
 use quorate_cluster::{Db, Peers};
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
@@ -23,7 +23,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use crate::door::Ask;
-use crate::ground::{Log, Neighbours, Post, Series};
+use crate::ground::{Log, Neighbours, Post, Recorder};
 use crate::{Table, Watch, WatchOptions};
 
 const NODES: usize = 3;
@@ -61,6 +61,15 @@ enum Health {
     CutOff,
 }
 
+/// What goes wrong.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Trouble {
+    /// Leaders are killed, paused and cut off; elections and receivers are slow at times.
+    Any,
+    /// Leaders are killed, one at a time. Elections take up to twice the longest timeout.
+    Kills,
+}
+
 struct Node {
     db: Arc<Db>,
     /// Counts starts: what belongs to an earlier one is dead.
@@ -91,6 +100,7 @@ struct State {
 pub(super) struct World {
     state: Arc<Mutex<State>>,
     clock: VirtualClock,
+    trouble: Trouble,
 }
 
 #[derive(Clone, Copy)]
@@ -113,7 +123,7 @@ fn is_down(instance: i64, time_ms: i64) -> bool {
 
 impl World {
     /// Runs until leaders have failed so often, and everything has calmed down.
-    pub(super) fn run(seed: u64, failures: usize) -> World {
+    pub(super) fn run(seed: u64, failures: usize, trouble: Trouble) -> World {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_time().start_paused(true).build().unwrap();
         let folders: Vec<_> = (0..NODES).map(|_| tempfile::tempdir().unwrap()).collect();
@@ -139,6 +149,7 @@ impl World {
                     deliveries: Vec::new(),
                 })),
                 clock: VirtualClock(Instant::now()),
+                trouble,
             };
             (0..NODES).for_each(|node| world.start(node));
             world.elect();
@@ -158,11 +169,7 @@ impl World {
     }
 
     async fn set_up(&self) {
-        let reading = Reading {
-            features: quorate_query::Features::ALL,
-            ignores_unknown_keys: false,
-        };
-        let group = read_rule_group(RULES, reading).unwrap();
+        let group = super::group(RULES);
         let source = NotifySource {
             text: CONFIG.to_owned(),
             templates: Vec::new(),
@@ -201,7 +208,7 @@ impl World {
     }
 
     /// Instance and begin of each alert that has to have begun and ended.
-    pub(super) fn outages(&self) -> Vec<(String, String)> {
+    pub(super) fn outages(&self) -> Vec<(String, i64)> {
         // A minute is enough to be told.
         let told_until_ms = self.state.lock().ended_at_ms - 60_000;
         let mut outages = Vec::new();
@@ -213,7 +220,7 @@ impl World {
             for from_ms in begins {
                 let phase_ms = quorate_alerting::rules::offset_ms("default/rules/hosts", INTERVAL_MS);
                 let tick_ms = quorate_alerting::rules::next_tick(from_ms - 1, INTERVAL_MS, phase_ms);
-                outages.push((instance.to_string(), quorate_alerting::notify::show_time(tick_ms)));
+                outages.push((instance.to_string(), tick_ms));
             }
         }
         outages
@@ -253,6 +260,7 @@ impl World {
                 max_silences: 10,
                 max_events: 10,
                 max_concurrent: 4,
+                no_majority_after: None,
                 folder: "/".into(),
                 seed: Vec::new(),
             },
@@ -263,10 +271,8 @@ impl World {
         watch
             .replica
             .send_replace(Some((table.clone(), Arc::new(body.clone()))));
-        let mut calls = watch.inbox.lock().take().unwrap();
-        let series: Arc<dyn Series> = Arc::new(body);
         state.nodes[node].running = Some((watch.clone(), table));
-        tokio::spawn(async move { watch.lead_whenever_elected(&series, &mut calls).await });
+        tokio::spawn(watch.run_over(Arc::new(body.clone()), Arc::new(body)));
     }
 
     /// Gives the lead to a node that is well.
@@ -291,7 +297,11 @@ impl World {
             state.failures.push((node, now_ms));
             state.leader = None;
             state.steps_left = u32::MAX;
-            let what = [None, Some(Health::Paused), Some(Health::CutOff)][state.dice.random_range(0..3)];
+            let (kinds, election_ms, recovery_ms) = match self.trouble {
+                Trouble::Any => (3, 500..2_500, 100..20_000),
+                Trouble::Kills => (1, 250..750, 2_000..20_000),
+            };
+            let what = [None, Some(Health::Paused), Some(Health::CutOff)][state.dice.random_range(0..kinds)];
             match what {
                 Some(health) => drop(state.nodes[node].health.send_replace(health)),
                 None => {
@@ -305,8 +315,8 @@ impl World {
             }
             (
                 what,
-                state.dice.random_range(500..2_500),
-                state.dice.random_range(100..20_000),
+                state.dice.random_range(election_ms),
+                state.dice.random_range(recovery_ms),
             )
         };
         tokio::spawn(async move {
@@ -480,6 +490,12 @@ impl Neighbours for Body {
             .collect()
     }
 
+    fn is_gone(&self, node: u64) -> BoxFuture<'_, bool> {
+        let node = usize::try_from(node).unwrap();
+        let is_gone = move |()| !self.is_cut_off() && self.world.state.lock().nodes[node].running.is_none();
+        self.step().map(is_gone).boxed()
+    }
+
     fn call(
         &self,
         node: u64,
@@ -505,31 +521,42 @@ impl Neighbours for Body {
     }
 }
 
-impl Series for Body {
-    fn instant<'a>(
-        &'a self,
-        _: &'a Caller,
-        _: &'a str,
-        time_ms: i64,
-    ) -> BoxFuture<'a, Result<Value, ApiError>> {
-        async move {
-            self.step().await;
-            if self.is_cut_off() {
-                return Err(error(ErrorCode::NoQuorum));
-            }
-            let down = (0..INSTANCES).filter(|instance| is_down(*instance, time_ms));
+impl RuleQueries for Body {
+    fn features(&self) -> quorate_query::Features {
+        quorate_query::Features::ALL
+    }
+
+    fn evaluate_all(
+        &self,
+        _: Arc<str>,
+        queries: Vec<RuleQuery>,
+    ) -> BoxFuture<'_, Result<Vec<RuleAnswer>, ApiError>> {
+        let answer = |query: RuleQuery| {
+            let down = (0..INSTANCES).filter(|instance| is_down(*instance, query.time_ms));
             let samples = down.map(|instance| VectorSample {
                 labels: Labels::from_pairs([("instance", instance.to_string())]).unwrap(),
-                timestamp_ms: time_ms,
+                timestamp_ms: query.time_ms,
                 value: 0.0,
                 histogram: None,
             });
-            Ok(Value::Vector(samples.collect()))
+            RuleAnswer {
+                value: Ok(Value::Vector(samples.collect())),
+                took: Duration::ZERO,
+            }
+        };
+        async move {
+            self.step().await;
+            match self.is_cut_off() {
+                true => Err(error(ErrorCode::NoQuorum)),
+                false => Ok(queries.into_iter().map(answer).collect()),
+            }
         }
         .boxed()
     }
+}
 
-    fn write<'a>(&'a self, _: &'a Caller, _: i64, _: Vec<RuleResult>) -> BoxFuture<'a, Result<(), ApiError>> {
+impl Recorder for Body {
+    fn write(&self, _: Arc<str>, _: Vec<(i64, RuleResult)>) -> BoxFuture<'_, Result<(), ApiError>> {
         self.step().map(Ok).boxed()
     }
 }
@@ -538,10 +565,11 @@ impl Post for Body {
     fn attempt<'a>(&'a self, _: &'a Integration, texts: &'a str, id: &'a str) -> BoxFuture<'a, Verdict> {
         async move {
             self.step().await;
+            let has_troubles = self.world.trouble == Trouble::Any;
             let takes_ms = {
                 let mut state = self.world.state.lock();
                 // Some receivers are slow.
-                let is_slow = state.dice.random_ratio(1, 3);
+                let is_slow = has_troubles && state.dice.random_ratio(1, 3);
                 if is_slow {
                     state.dice.random_range(0..8_000)
                 } else {
@@ -567,10 +595,10 @@ impl Post for Body {
             let is_unanswered = {
                 let mut state = self.world.state.lock();
                 // The receiver has its own troubles.
-                if state.dice.random_ratio(1, 10) {
+                if has_troubles && state.dice.random_ratio(1, 10) {
                     return Verdict::Later("the receiver is down".to_owned());
                 }
-                let is_unanswered = state.dice.random_ratio(1, 20);
+                let is_unanswered = has_troubles && state.dice.random_ratio(1, 20);
                 state.deliveries.push(Delivery {
                     id: id.to_owned(),
                     node: self.node,

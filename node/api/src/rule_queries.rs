@@ -1,0 +1,64 @@
+//! Queries of rules: parsed once, and evaluated many at a time.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use quorate_query::ast::Expr;
+use quorate_query::value::Value;
+use quorate_query::{Features, ParseError, parse_with};
+
+use crate::ApiError;
+
+/// A query that can be evaluated here, or sent to other nodes.
+#[derive(Debug)]
+pub struct ParsedQuery {
+    /// As it was written.
+    pub text: String,
+    /// What it means.
+    pub expr: Expr,
+    /// The experimental parts of PromQL that it was parsed with.
+    pub features: Features,
+}
+
+impl ParsedQuery {
+    /// Parses a query. Regular expressions can make this slow.
+    pub fn parse(text: String, features: Features) -> Result<ParsedQuery, ParseError> {
+        let expr = parse_with(&text, features)?;
+        Ok(ParsedQuery { text, expr, features })
+    }
+}
+
+/// An instant query of a rule.
+#[derive(Debug, Clone)]
+pub struct RuleQuery {
+    /// What is asked.
+    pub query: Arc<ParsedQuery>,
+    /// Unix milliseconds.
+    pub time_ms: i64,
+    /// How long its evaluation may take.
+    pub timeout: Duration,
+}
+
+/// What a [`RuleQuery`] came to.
+#[derive(Debug)]
+pub struct RuleAnswer {
+    /// An error is the query's own fault: it is wrong, too large or too slow.
+    pub value: Result<Value, String>,
+    /// How long its evaluation took.
+    pub took: Duration,
+}
+
+/// Evaluates the queries of rules. They don't wait for those of users; the caller bounds how many run.
+pub trait RuleQueries: Send + Sync {
+    /// The experimental parts of PromQL that are on.
+    fn features(&self) -> Features;
+
+    /// Answers each query, in order. All see every write that was acknowledged before the call. An error means that
+    /// the cluster can't answer at the moment.
+    fn evaluate_all(
+        &self,
+        tenant: Arc<str>,
+        queries: Vec<RuleQuery>,
+    ) -> BoxFuture<'_, Result<Vec<RuleAnswer>, ApiError>>;
+}

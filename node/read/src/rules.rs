@@ -1,0 +1,85 @@
+//! Evaluates the queries of many rules with one read index of each shard, on one thread. Asking the leaders costs far
+//! more than a usual rule does.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_api::{ApiError, Caller, ReadLevel, ReadOptions, RuleAnswer, RuleQueries, RuleQuery};
+use quorate_proto::ErrorCode;
+use quorate_query::value::Abort;
+use quorate_query::{Features, eval_instant};
+use tokio::runtime::Handle;
+
+use super::activity::until;
+use super::queries::{Queries, QueryLimits, eval_error};
+use super::source::ClusterSource;
+
+/// How long the leaders may take for their read indexes, elections included.
+const READ_INDEX_WITHIN: Duration = Duration::from_secs(5);
+
+impl RuleQueries for Queries {
+    fn features(&self) -> Features {
+        self.limits().features
+    }
+
+    fn evaluate_all(
+        &self,
+        tenant: Arc<str>,
+        queries: Vec<RuleQuery>,
+    ) -> BoxFuture<'_, Result<Vec<RuleAnswer>, ApiError>> {
+        async move {
+            let deadline = Instant::now() + READ_INDEX_WITHIN;
+            // Whatever users' queries get: no alert begins or ends on stale data.
+            let read = ReadOptions {
+                level: Some(ReadLevel::Linearizable),
+                ..ReadOptions::default()
+            };
+            let selectors: Vec<_> = queries.iter().flat_map(|rule| rule.query.expr.reads()).collect();
+            let caller = Caller { tenant, deadline };
+            let (view, session) = self.session(&caller, read, &selectors, deadline).await?;
+            let (reader, limits, runtime) = (self.reader().clone(), self.limits(), Handle::current());
+            let timeout = move |rule: &RuleQuery| rule.timeout.min(limits.timeout);
+            let longest: Duration = queries.iter().map(timeout).sum();
+            until(deadline + longest, move |abort| {
+                let answer = |rule: &RuleQuery| {
+                    let source = ClusterSource {
+                        reader: reader.clone(),
+                        session: Arc::new(session.another(Instant::now() + timeout(rule))),
+                        view: view.clone(),
+                        runtime: runtime.clone(),
+                        query: Some(rule.query.clone()),
+                    };
+                    evaluate(rule, &source, limits, abort)
+                };
+                queries.iter().map(answer).collect()
+            })
+            .await
+        }
+        .boxed()
+    }
+}
+
+fn evaluate(
+    rule: &RuleQuery,
+    source: &ClusterSource,
+    limits: QueryLimits,
+    abort: &(dyn Fn() -> Option<Abort> + Sync),
+) -> Result<RuleAnswer, ApiError> {
+    let started = Instant::now();
+    let is_late = || Instant::now() >= source.session.deadline;
+    let abort = || abort().or_else(|| is_late().then_some(Abort::Timeout));
+    let evaluated = eval_instant(&rule.query.expr, source, rule.time_ms, &limits.options(1, &abort));
+    let value = match evaluated.map_err(eval_error) {
+        Ok(evaluated) => Ok(evaluated.value),
+        Err(error) if error.code == ErrorCode::Canceled => return Err(error),
+        // A rule that is too slow would be so again, and hold up its group for ever.
+        Err(error) if error.code.retryable() && !is_late() => return Err(error),
+        Err(error) => Err(error.message),
+    };
+    Ok(RuleAnswer {
+        value,
+        took: started.elapsed(),
+    })
+}

@@ -1,0 +1,101 @@
+//! What may still be said without a majority: that there is none. Nothing is evaluated, recorded or resolved.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_alerting::notify::{Alert, Integration, Notifications, Verdict};
+use quorate_series::{Labels, LabelsBuilder};
+use tokio::time::{Instant, sleep};
+
+use crate::tenant::{Tenant, load};
+use crate::{Replica, Watch, send};
+
+/// How often the majority is asked for, and how long it may take to answer.
+const ROUND: Duration = Duration::from_secs(2);
+/// Between two attempts to deliver.
+const RETRY: Duration = Duration::from_secs(30);
+/// Most names of alerts in the text.
+const MAX_NAMES: usize = 20;
+
+struct Notice {
+    integration: Integration,
+    texts: String,
+    id: String,
+}
+
+/// Sends `QuorateNoMajority` once whenever this node has reached no majority for `after`.
+pub(crate) async fn tell_of_lost_majorities(watch: &Watch, (table, log): &Replica, after: Duration) {
+    loop {
+        sleep(ROUND).await;
+        let mut due = Instant::now() + after;
+        let mut unsent: Option<Vec<Notice>> = None;
+        while log.catch_up(ROUND).await.is_err() {
+            if Instant::now() >= due {
+                let unsent = unsent.get_or_insert_with(|| {
+                    let tenants = load(&table.state().rows).unwrap_or_default();
+                    tenants
+                        .values()
+                        .flat_map(|tenant| notices(watch, tenant))
+                        .collect()
+                });
+                let left = join_all(unsent.drain(..).map(|notice| attempt(watch, notice))).await;
+                unsent.extend(left.into_iter().flatten());
+                due = Instant::now() + RETRY;
+            }
+            sleep(ROUND).await;
+        }
+    }
+}
+
+/// Gives the notice back if another attempt is worth it.
+async fn attempt(watch: &Watch, notice: Notice) -> Option<Notice> {
+    let verdict = watch
+        .post
+        .attempt(&notice.integration, &notice.texts, &notice.id)
+        .await;
+    let kind = notice.integration.kind();
+    watch.figures.attempt(kind, verdict == Verdict::Delivered);
+    tracing::warn!(kind, ?verdict, "tried to tell people that there is no majority");
+    (!matches!(verdict, Verdict::Delivered | Verdict::Never(_))).then_some(notice)
+}
+
+fn notices(watch: &Watch, tenant: &Tenant) -> Vec<Notice> {
+    let (now_ms, node) = (watch.clock.now_ms(), watch.neighbours.own());
+    let firing = tenant
+        .notifications
+        .alerts
+        .iter()
+        .filter(|(_, alert)| !alert.is_resolved(now_ms));
+    let names: BTreeSet<&str> = firing.filter_map(|(labels, _)| labels.get("alertname")).collect();
+    let names = match names.is_empty() {
+        true => "none".to_owned(),
+        false => Vec::from_iter(names.into_iter().take(MAX_NAMES)).join(", "),
+    };
+    let mut labels = LabelsBuilder::from(&Labels::empty());
+    labels.set("alertname", "QuorateNoMajority");
+    labels.set("severity", "critical");
+    labels.set("node", &node.to_string());
+    let summary = format!("Quorate's node {node} reaches no majority");
+    let description =
+        format!("Unless other nodes have one, no rule is evaluated. Alerts that fired last: {names}.");
+    let alert = Alert {
+        labels: labels.build(),
+        annotations: [("summary".into(), summary), ("description".into(), description)].into(),
+        starts_at_ms: now_ms,
+        ends_at_ms: 0,
+        updated_at_ms: now_ms,
+        generator_url: watch.options.external_url.to_string(),
+    };
+    let context = watch.context(&tenant.config, now_ms);
+    let mut notices = Vec::new();
+    for (receiver, _) in Notifications::receivers_of(&alert.labels, context) {
+        let integrations = tenant.config.receivers.get(&receiver).into_iter().flatten();
+        notices.extend(integrations.map(|integration| Notice {
+            integration: integration.clone(),
+            texts: Notifications::texts(&receiver, &alert, integration, context),
+            id: send::new_id(),
+        }));
+    }
+    notices
+}

@@ -1,0 +1,126 @@
+//! A rule group that is ready to be evaluated: parsed, and divided into stages.
+//!
+//! A rule sees what the rules before it recorded at the same tick, and nothing of those after it. Each stage is read
+//! and then written as a whole, so a group needs as many writes as its longest chain of rules is long.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use quorate_alerting::rules::{Compiled, Rule, RuleGroup, RuleKind};
+use quorate_api::ParsedQuery;
+use quorate_query::Features;
+use quorate_series::Matcher;
+
+/// A rule that is ready to be evaluated.
+pub(crate) struct Planned {
+    /// It was checked when it came, but this node may know less of PromQL.
+    pub(crate) query: Result<Arc<ParsedQuery>, String>,
+    pub(crate) compiled: Compiled,
+    /// From 0, without gaps.
+    pub(crate) stage: usize,
+}
+
+/// The rules of a group, in their order.
+pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
+    // By metric: the first stage that may read it, and the first that may write it.
+    let mut readable: HashMap<&str, usize> = HashMap::new();
+    let mut writable: HashMap<String, usize> = HashMap::new();
+    let (mut all_readable, mut any_writable) = (0, 0);
+    let mut planned = Vec::with_capacity(group.rules.len());
+    for rule in &group.rules {
+        let query = ParsedQuery::parse(rule.expr.clone(), features);
+        let query = query.map(Arc::new).map_err(|error| error.to_string());
+        let compiled = Compiled::new(group, rule);
+        let reads = query
+            .as_deref()
+            .ok()
+            .filter(|_| !compiled.asks())
+            .and_then(metrics_read);
+        let writes = metrics_written(rule);
+        let reads_from = reads.as_ref().map_or(Some(&all_readable), |metrics| {
+            metrics.iter().filter_map(|metric| readable.get(metric)).max()
+        });
+        let writes_from = writes.iter().filter_map(|metric| writable.get(*metric));
+        let stage = writes_from
+            .chain(reads_from)
+            .copied()
+            .fold(any_writable, usize::max);
+        if reads.is_none() {
+            any_writable = stage;
+        }
+        for metric in reads.iter().flatten() {
+            let from = writable.entry((*metric).to_owned()).or_default();
+            *from = stage.max(*from);
+        }
+        for metric in writes {
+            let from = readable.entry(metric).or_default();
+            *from = (stage + 1).max(*from);
+        }
+        all_readable = all_readable.max(stage + 1);
+        planned.push(Planned {
+            query,
+            compiled,
+            stage,
+        });
+    }
+    planned
+}
+
+/// `None`: it may read any.
+fn metrics_read(query: &ParsedQuery) -> Option<Vec<&str>> {
+    let mut metrics = Vec::new();
+    for selector in query.expr.reads() {
+        let mut names = selector.iter().filter(|matcher| matcher.name() == "__name__");
+        metrics.extend(names.find_map(Matcher::values)?.iter());
+    }
+    Some(metrics)
+}
+
+fn metrics_written(rule: &Rule) -> Vec<&str> {
+    match rule.kind {
+        RuleKind::Recording => vec![&rule.name],
+        RuleKind::Alerting => vec!["ALERTS", "ALERTS_FOR_STATE"],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stages(rules: &str) -> Vec<usize> {
+        let group = crate::tests::group(&format!("{{name: g, rules: [{rules}]}}"));
+        plan(&group, Features::ALL)
+            .iter()
+            .map(|rule| rule.stage)
+            .collect()
+    }
+
+    #[test]
+    fn a_rule_sees_those_before_it() {
+        let pairs = "{record: a, expr: up}, {alert: A, expr: a}, {record: b, expr: up}, {alert: B, expr: b}";
+        assert_eq!(stages(pairs), [0, 1, 0, 1]);
+        for (rule, stage) in [
+            ("expr: ab", 0),
+            ("expr: '{__name__=~\"b|c\"}'", 1),
+            ("expr: ALERTS", 2),
+            ("expr: '{job=\"x\"}'", 2),
+            ("expr: '{__name__=~\".+\"}'", 2),
+            ("expr: up, annotations: {text: '{{ query \"a\" }}'}", 2),
+        ] {
+            assert_eq!(
+                stages(&format!("{pairs}, {{alert: C, {rule}}}"))[4],
+                stage,
+                "{rule}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_rule_sees_none_after_it() {
+        for expr in ["a + c", "'{job=\"x\"}'"] {
+            let rules =
+                format!("{{record: a, expr: up}}, {{record: b, expr: {expr}}}, {{record: c, expr: up}}");
+            assert_eq!(stages(&rules), [0, 1, 1], "{expr}");
+        }
+    }
+}

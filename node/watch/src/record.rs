@@ -1,0 +1,89 @@
+//! Writes what rules make, by the way of any sample.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_alerting::rules::RuleResult;
+use quorate_api::{ApiError, Caller, WriteApi};
+use quorate_ingest::{BucketSpan, HistogramRef, WireCount};
+use quorate_series::histogram::{Histogram, Span};
+
+use crate::ground::Recorder;
+
+/// Name of the way by which rules write, in metrics.
+const PROTOCOL: &str = "rules";
+/// Most samples of one write.
+const MAX_SAMPLES: usize = 10_000;
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The shards of the cluster.
+pub(crate) struct Shards(pub(crate) Arc<dyn WriteApi>);
+
+impl Recorder for Shards {
+    fn write(
+        &self,
+        tenant: Arc<str>,
+        samples: Vec<(i64, RuleResult)>,
+    ) -> BoxFuture<'_, Result<(), ApiError>> {
+        async move {
+            let limits = self.0.decode_limits(&tenant);
+            let most = limits.max_series_per_request.min(limits.max_samples_per_request);
+            for samples in samples.chunks(most.clamp(1, MAX_SAMPLES)) {
+                let mut batch = self.0.batch()?;
+                for (time_ms, sample) in samples {
+                    let number = sample.histogram.is_none().then_some((*time_ms, sample.value));
+                    batch.push_series(sample.labels.iter(), number, &limits)?;
+                    if let Some(histogram) = &sample.histogram {
+                        push_histogram(histogram, *time_ms, |histogram| {
+                            batch.push_histogram(histogram, &limits)
+                        })?;
+                    }
+                }
+                let caller = Caller {
+                    tenant: tenant.clone(),
+                    deadline: Instant::now() + WRITE_TIMEOUT,
+                };
+                if let Some(failure) = self.0.store(PROTOCOL, &caller, &batch).await.failure {
+                    return Err(failure);
+                }
+            }
+            Ok(())
+        }
+        .boxed()
+    }
+}
+
+/// Gives a histogram in the form of the way in.
+fn push_histogram<T>(
+    histogram: &Histogram,
+    timestamp_ms: i64,
+    push: impl FnOnce(&HistogramRef<'_>) -> T,
+) -> T {
+    let spans = |spans: &[Span]| -> Vec<BucketSpan> {
+        let spans = spans.iter();
+        spans
+            .map(|span| BucketSpan {
+                offset: span.offset,
+                length: span.length,
+            })
+            .collect()
+    };
+    push(&HistogramRef {
+        timestamp_ms,
+        count: WireCount::Float(histogram.count),
+        sum: histogram.sum,
+        schema: histogram.schema,
+        zero_threshold: histogram.zero_threshold,
+        zero_count: WireCount::Float(histogram.zero_count),
+        reset_hint: 0,
+        negative_spans: &spans(&histogram.negative_spans),
+        negative_deltas: &[],
+        negative_counts: &histogram.negative_buckets,
+        positive_spans: &spans(&histogram.positive_spans),
+        positive_deltas: &[],
+        positive_counts: &histogram.positive_buckets,
+        custom_values: &histogram.custom_values,
+    })
+}
