@@ -52,6 +52,14 @@ impl Alert {
         self.ends_at_ms != 0 && self.ends_at_ms <= now_ms
     }
 
+    /// Its place in a notification, as in Alertmanager's: by job and instance, those without one last.
+    pub(super) fn order(&self) -> impl Ord {
+        let target = ["job", "instance"]
+            .map(|name| self.labels.get(name))
+            .map(|value| (value.is_none(), value));
+        (target, self.labels.iter().count(), &self.labels)
+    }
+
     /// Alertmanager's name of the alert: FNV-1a over its labels.
     pub fn fingerprint(&self) -> u64 {
         fingerprint(&self.labels)
@@ -172,12 +180,11 @@ impl Message<'_> {
 
     /// The body of a webhook, version 4. At most `max_alerts` alerts are in it; 0 is any number.
     pub(super) fn webhook(&self, max_alerts: usize) -> serde_json::Value {
-        let shown = if max_alerts == 0 {
-            self.alerts.len()
-        } else {
-            max_alerts
-        };
-        let alerts = self.alerts.iter().take(shown).map(|alert| {
+        let mut shown = self.clone();
+        if max_alerts > 0 {
+            shown.alerts.truncate(max_alerts);
+        }
+        let alerts = shown.alerts.iter().map(|alert| {
             let is_resolved = alert.is_resolved(self.now_ms);
             json!({
                 "status": status(is_resolved),
@@ -192,13 +199,13 @@ impl Message<'_> {
         json!({
             "version": "4",
             "groupKey": self.group_key,
-            "truncatedAlerts": self.alerts.len().saturating_sub(shown),
+            "truncatedAlerts": self.alerts.len() - shown.alerts.len(),
             "receiver": self.receiver,
-            "status": self.status(),
+            "status": shown.status(),
             "alerts": alerts.collect::<Vec<_>>(),
             "groupLabels": self.group_labels.iter().collect::<BTreeMap<_, _>>(),
-            "commonLabels": self.common_labels(),
-            "commonAnnotations": self.common_annotations(),
+            "commonLabels": shown.common_labels(),
+            "commonAnnotations": shown.common_annotations(),
             "externalURL": self.external_url,
         })
     }

@@ -69,7 +69,7 @@ impl Told {
         now_ms: i64,
         repeat_interval_ms: i64,
     ) -> bool {
-        let Some(told) = told.filter(|told| now_ms - told.at_ms < 2 * repeat_interval_ms) else {
+        let Some(told) = told else {
             return !firing.is_empty();
         };
         if !firing.is_subset(&told.firing) {

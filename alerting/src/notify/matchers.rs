@@ -134,6 +134,10 @@ pub(super) fn read_matchers(fields: &mut Fields<'_>, prefix: &str) -> Vec<Matche
             .collect();
         for (name, value) in entries {
             let matcher = match &value.value {
+                // So it stands in Alertmanager's group keys, by which PagerDuty knows open incidents.
+                Value::Scalar(text) if op == MatchOp::Re => {
+                    Matcher::new(op, name, &format!("^(?:{text})$")).map_err(|error| error.to_string())
+                }
                 Value::Scalar(text) => Matcher::new(op, name, text).map_err(|error| error.to_string()),
                 // An empty expression would match every alert without this label.
                 Value::Null if op == MatchOp::Re => Err(format!("`{name}` needs a regular expression")),

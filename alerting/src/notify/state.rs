@@ -301,6 +301,7 @@ impl Notifications {
             }
         }
         self.note_quiet(id, &alerts, &quiet, context);
+        told.sort_by_cached_key(|&alert| alert.order());
         if !told.is_empty() {
             self.tell(id, route, &told, context, new_id);
         }

@@ -1,0 +1,102 @@
+//! 1,000 random alerts, with silences: who is told what at which second, here in virtual time and by a real
+//! Alertmanager with the same configuration.
+//!
+//! `told.txt` is what Debian's Alertmanager 0.25 told. `QUORATE_ALERTMANAGER_SEED=N` runs a real one for a minute instead,
+//! over other alerts; with the seed 1 it writes that file anew.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod real;
+mod scenario;
+
+use std::collections::BTreeMap;
+
+use quorate_alerting::notify::{Context, Notifications, NotifyConfig, fingerprint};
+use quorate_series::Labels;
+use scenario::{SECONDS, Scenario};
+use serde_json::Value;
+
+const CONFIG: &str = include_str!("config.yml");
+const RECORDED_SEED: u64 = 1;
+
+#[test]
+fn the_same_people_are_told_the_same_at_the_same_second() {
+    let seed = std::env::var("QUORATE_ALERTMANAGER_SEED")
+        .ok()
+        .map(|seed| seed.parse().unwrap());
+    let theirs = seed.map_or_else(|| include_str!("told.txt").to_owned(), real::told);
+    if seed == Some(RECORDED_SEED) {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/alertmanager/told.txt");
+        std::fs::write(file, &theirs).unwrap();
+    }
+    let ours = told(seed.unwrap_or(RECORDED_SEED));
+    let mut surplus: BTreeMap<&str, i32> = BTreeMap::new();
+    for (text, sign) in [(&ours, 1), (&theirs, -1)] {
+        text.lines()
+            .for_each(|line| *surplus.entry(line).or_default() += sign);
+    }
+    surplus.retain(|_, count| *count != 0);
+    println!(
+        "{} notifications, {} differences",
+        theirs.lines().count(),
+        surplus.len()
+    );
+    assert!(
+        surplus.is_empty(),
+        "1: only ours, -1: only Alertmanager's\n{surplus:#?}"
+    );
+    assert!(ours.lines().count() > 500);
+}
+
+fn told(seed: u64) -> String {
+    let config = NotifyConfig::read(CONFIG, &[]).unwrap();
+    let begin_ms = 1_800_000_000_000;
+    let scenario = Scenario::new(seed, begin_ms);
+    let (mut state, mut ids, mut told) = (Notifications::default(), 0.., String::new());
+    let mut new_id = || ids.next().unwrap().to_string();
+    for silence in &scenario.silences {
+        state.silences.put(new_id(), silence.clone());
+    }
+    for second in 0..SECONDS {
+        let context = Context {
+            config: &config,
+            external_url: "",
+            now_ms: begin_ms + second * 1_000,
+            max_events: 1,
+        };
+        for alert in scenario.sent_at(context.now_ms) {
+            state.put(alert.clone(), context);
+        }
+        state.flush(context, &mut new_id);
+        for (id, intent) in state.intents.clone().iter() {
+            let texts: Value = serde_json::from_str(&intent.texts).unwrap();
+            told += &line(second, &texts["message"]);
+            state.delivered(id, 1, context);
+        }
+    }
+    told
+}
+
+/// A webhook's message in short: second, receiver, the alerts in order (`+` fires, `-` is over), and a hash of the rest
+/// without times and links.
+fn line(second: i64, message: &Value) -> String {
+    let mut line = format!("{second:02} {}", message["receiver"].as_str().unwrap());
+    let keys = [
+        "status",
+        "groupKey",
+        "groupLabels",
+        "commonLabels",
+        "commonAnnotations",
+        "truncatedAlerts",
+    ];
+    let mut rest = keys.map(|key| message[key].to_string()).concat();
+    for alert in message["alerts"].as_array().unwrap() {
+        line += if alert["status"] == "firing" { " +" } else { " -" };
+        line += alert["labels"]["instance"].as_str().unwrap();
+        rest += &["labels", "annotations", "fingerprint"]
+            .map(|key| alert[key].to_string())
+            .concat();
+    }
+    let hash = fingerprint(&Labels::from_pairs([("rest", rest)]).unwrap());
+    format!("{line} {:08x}\n", hash >> 32)
+}
