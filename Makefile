@@ -57,8 +57,16 @@ sim: ## Simulate clusters under faults, seed by seed: make sim ARGS="--seed 482"
 	@$(CARGO) build $(LOCKED) --package quorate-sim --package quorate-proto --bin sim
 	@exec "$(dir $(QUORATE))sim" $(ARGS)
 
+# The tests of the watch group, which have its simulation, with planted bugs.
+.PHONY: watch-mutant
+watch-mutant:
+	@program=$$($(CARGO) test $(LOCKED) --package quorate-watch --package quorate-proto --lib --no-run \
+		--features quorate-watch/mutants --message-format json-render-diagnostics | \
+		sed -n 's/.*"executable":"\([^"]*quorate_watch-[^"]*\)".*/\1/p') && \
+		ln -f "$$program" "$(dir $(QUORATE))watch-mutant"
+
 .PHONY: mutants
-mutants: quorate-mutant ## Run every planted bug, and print which checker caught it: make mutants ARGS="--repeat 3"
+mutants: quorate-mutant watch-mutant ## Run every planted bug, and print which checker caught it: make mutants ARGS="--repeat 3"
 	@scripts/setup.sh test
 	@$(CARGO) build $(LOCKED) --package quorate-jepsen-like-tests --package quorate-proto --bin mutants
 	@exec "$(dir $(QUORATE))mutants" $(ARGS)
@@ -146,6 +154,12 @@ bench-restart: ## Measure how long a killed cluster takes to be ready again, wit
 	@scripts/setup.sh build
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))restart" $(ARGS)
+
+.PHONY: bench-rules
+bench-rules: ## Measure the CPU time of 10,000 rules over 100,000 series, beside Prometheus
+	@scripts/setup.sh bench
+	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
+	@exec "$(dir $(QUORATE))rules" $(ARGS)
 
 .PHONY: bench-layers
 bench-layers: ## Measure each layer alone, in samples a second: make bench-layers ARGS=head

@@ -143,6 +143,11 @@ if [[ $need != build ]]; then
     # With them a test installs a client of Prometheus's API.
     want python3 python3
     want pip3 python3-pip
+    # Notifications go to a real mail server.
+    /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null || {
+        missing+=(aiosmtpd)
+        packages+=(python3-aiosmtpd)
+    }
     # The page is tested in a browser.
     want node nodejs
     want npm npm

@@ -157,6 +157,8 @@ impl Product {
                         .arg(certificates);
                     ensure!(make.stdout(Stdio::null()).status()?.success(), "{make:?} failed");
                 }
+                // Room for those that `dev` begins with.
+                command.env("QUORATE_ALERTING_MAX_RULES", "1000000");
                 command
                     .args(["dev", "--nodes", nodes, "--no-collector", "--json", "--dir"])
                     .arg(&data);

@@ -241,7 +241,14 @@ fn rules_see_those_before_them_and_keep_their_alerts_when_they_move() {
     let value = |query: &str| {
         data(cluster.http(0), "/api/v1/query", &[("query", query)])["result"][0]["value"][1].clone()
     };
-    let alerts = || data(cluster.http(0), "/api/v1/alerts", &[])["alerts"].clone();
+    let alerts = || {
+        data(
+            cluster.http(0),
+            "/api/v1/rules",
+            &[("rule_name[]", "Stays"), ("rule_group[]", "g")],
+        )["groups"][0]["rules"][0]["alerts"]
+            .clone()
+    };
     let alert = "{alert: Stays, expr: vector(1), annotations: {text: '{{ query \"gap\" | len }}'}}";
     apply_rules(&format!(
         "{{record: a, expr: vector(time())}}, {{record: gap, expr: time() - a}}, {{record: lag, expr: a - b}}, \
@@ -252,7 +259,7 @@ fn rules_see_those_before_them_and_keep_their_alerts_when_they_move() {
     });
     assert_eq!(value("max_over_time(gap[1h])"), "0");
     assert_eq!(value("max_over_time(lag[1h]) > bool 0"), "1");
-    let rules = data(cluster.http(0), "/api/v1/rules", &[]);
+    let rules = data(cluster.http(0), "/api/v1/rules", &[("rule_group[]", "g")]);
     assert_eq!(rules["groups"][0]["rules"][4]["health"], "err", "{rules}");
     let before = alerts();
     assert_eq!(before[0]["annotations"]["text"], "1");

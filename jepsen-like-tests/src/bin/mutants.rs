@@ -5,7 +5,9 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use quorate_jepsen_like_tests::mutants::{self, MUTANTS, Mutant, SCENARIOS, SIMULATED, Simulated, Trial};
+use quorate_jepsen_like_tests::mutants::{
+    self, MUTANTS, Mutant, SCENARIOS, SIMULATED, Simulated, Trial, WATCHED,
+};
 
 const USAGE: &str = "mutants [--only NAME]... [--repeat N] [--clean N] [--seed N] [--list]
   --only NAME   only this mutant, in the simulation too; with --clean, only the scenario of this mutant
@@ -81,7 +83,7 @@ fn arguments() -> Result<Option<Arguments>> {
                 for mutant in &MUTANTS {
                     println!("{:28} {:22} {:?}", mutant.name, mutant.expected, mutant.scenario);
                 }
-                for bug in &SIMULATED {
+                for bug in SIMULATED.iter().chain(&WATCHED) {
                     println!("{:28} {:22} simulation", bug.name, bug.expected.join("|"));
                 }
                 return Ok(None);
@@ -100,7 +102,7 @@ fn arguments() -> Result<Option<Arguments>> {
     ensure!(parsed.repeat > 0, "--repeat 0 would prove nothing");
     if parsed.only.is_empty() && parsed.simulated.is_empty() {
         parsed.only = MUTANTS.iter().collect();
-        parsed.simulated = SIMULATED.iter().collect();
+        parsed.simulated = SIMULATED.iter().chain(&WATCHED).collect();
     }
     Ok(Some(parsed))
 }

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 
-pub use simulated::{SIMULATED, Simulated, find_simulated, simulate};
+pub use simulated::{SIMULATED, Simulated, WATCHED, find_simulated, simulate};
 pub use table::{MUTANTS, Mutant, SCENARIOS, Scenario, find};
 pub use verdict::Findings;
 

@@ -72,13 +72,28 @@ pub const SIMULATED: [Simulated; 23] = [
     bug("vote_not_fsynced", &["vote_lost", "voted_twice", "two_leaders"]),
 ];
 
+/// The planted bugs of the watch group, which has a simulation of its own among the tests of its crate.
+pub const WATCHED: [Simulated; 4] = [
+    // A new leader doesn't know which alerts fire, so it never says that they are over.
+    bug("ends_forgotten_at_restart", &["untold"]),
+    // A new leader sends what the old one is still sending.
+    bug("no_wait_for_old_leader", &["told_twice"]),
+    // A notification is sent before it is in the log.
+    bug("told_before_commit", &["told_twice", "untold"]),
+    // A leader that was deposed meanwhile gets its change in.
+    bug("watch_takes_old_changes", &["told_twice", "untold"]),
+];
+
 /// The mutant of this name.
 pub fn find_simulated(name: &str) -> Option<&'static Simulated> {
-    SIMULATED.iter().find(|bug| bug.name == name)
+    SIMULATED.iter().chain(&WATCHED).find(|bug| bug.name == name)
 }
 
 /// Runs seeds from the first on until a rule is broken, for [`LIMIT`] at most. `program` is `sim-mutant`.
 pub async fn simulate(bug: &Simulated, program: &Path) -> Result<Trial> {
+    if WATCHED.iter().any(|watched| watched.name == bug.name) {
+        return simulate_watch(bug).await;
+    }
     let began = Instant::now();
     let seconds = LIMIT.as_secs().to_string();
     let output = Command::new(program)
@@ -102,5 +117,31 @@ pub async fn simulate(bug: &Simulated, program: &Path) -> Result<Trial> {
         findings,
         took: began.elapsed(),
         detail: format!("seed {}: {}", violation["seed"], violation["detail"]),
+    })
+}
+
+/// `watch-mutant` is the test program of `node/watch`, with planted bugs.
+async fn simulate_watch(bug: &Simulated) -> Result<Trial> {
+    let began = Instant::now();
+    let output = Command::new(super::program("watch-mutant")?)
+        .arg("everybody_is_told_once")
+        .envs([("QUORATE_MUTANT", bug.name), ("QUORATE_TEST_ROUNDS", "1000000")])
+        .stdin(Stdio::null())
+        .kill_on_drop(true)
+        .output();
+    let output = tokio::time::timeout(LIMIT, output)
+        .await
+        .context("no rule was broken")??;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let broken = printed
+        .lines()
+        .find_map(|line| line.strip_prefix("broken rule `")?.split_once("`, "));
+    let (checker, detail) = broken.with_context(|| printed.to_string())?;
+    let mut findings = Findings::default();
+    findings.add(checker, 1);
+    Ok(Trial {
+        findings,
+        took: began.elapsed(),
+        detail: detail.to_owned(),
     })
 }

@@ -212,7 +212,7 @@ impl Scenario {
 
 /// Planted bugs that no scenario shows, each with the test that fails by it and its file.
 #[cfg(test)]
-const TESTED: [(&str, &str, &str); 8] = [
+const TESTED: [(&str, &str, &str); 4] = [
     (
         "any_caller",
         "node/src/grpc/guard_tests.rs",
@@ -233,31 +233,11 @@ const TESTED: [(&str, &str, &str); 8] = [
         "raft-log/tests/it/departure.rs",
         "a_replica_has_left_when_the_membership_without_it_is_committed",
     ),
-    (
-        "ends_forgotten_at_restart",
-        "node/watch/src/tests/mod.rs",
-        "everybody_is_told_once_whatever_leaders_do",
-    ),
-    (
-        "no_wait_for_old_leader",
-        "node/watch/src/tests/mod.rs",
-        "everybody_is_told_once_whatever_leaders_do",
-    ),
-    (
-        "told_before_commit",
-        "node/watch/src/tests/mod.rs",
-        "everybody_is_told_once_whatever_leaders_do",
-    ),
-    (
-        "watch_takes_old_changes",
-        "node/watch/src/tests/mod.rs",
-        "everybody_is_told_once_whatever_leaders_do",
-    ),
 ];
 
 #[cfg(test)]
 mod tests {
-    use super::super::SIMULATED;
+    use super::super::find_simulated;
     use super::*;
 
     #[test]
@@ -268,7 +248,7 @@ mod tests {
         let source = read("fault/src/switched.rs");
         let (_, list) = source.split_once("const MUTANTS: &[&str] = &[").unwrap();
         for name in list.split(']').next().unwrap().split('"').skip(1).step_by(2) {
-            let simulated = SIMULATED.iter().any(|bug| bug.name == name);
+            let simulated = find_simulated(name).is_some();
             let tested = TESTED.iter().find(|(mutant, ..)| *mutant == name);
             let tested = tested.is_some_and(|(_, file, test)| read(file).contains(test));
             assert!(simulated || tested || find(name).is_some(), "nothing runs {name}");

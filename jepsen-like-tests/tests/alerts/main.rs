@@ -1,0 +1,224 @@
+//! Real nodes tell a real mail server and webhooks, while nodes die and receivers misbehave.
+
+mod receivers;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use quorate_client::{Client, Series};
+use quorate_jepsen_like_tests::cluster::{Cluster, await_leaders, client_of_all};
+use quorate_jepsen_like_tests::http::Http;
+use quorate_jepsen_like_tests::report::{number_from_env, say};
+use quorate_jepsen_like_tests::server::{Server, start_all};
+use quorate_jepsen_like_tests::{turn, wait};
+use receivers::Receivers;
+
+const HEAL: Duration = Duration::from_secs(120);
+
+const WAYS: [&str; 2] = ["/", "me@example.org"];
+const CONFIG: &str = "
+route:
+  receiver: nobody
+  routes:
+  - {matchers: ['alertname=~Broken|QuorateNoMajority'], receiver: all, group_by: [round], group_wait: 0s, group_interval: 1s}
+receivers:
+- name: nobody
+- name: all
+  webhook_configs: [{url: 'http://$http/'}]
+  email_configs:
+  - {to: me@example.org, send_resolved: true, headers: {Subject: '{{ .Status }} {{ .GroupLabels.round }}'}}
+";
+
+/// `QUORATE_TEST_KILLS` alerts begin and end, each time with a kill. `QUORATE_TEST_INTERVAL` is that of the rule, in
+/// seconds.
+#[tokio::test(flavor = "multi_thread")]
+async fn alerts_survive_the_node_that_evaluates_them() -> Result<()> {
+    let rounds = number_from_env("QUORATE_TEST_KILLS", 2);
+    let interval_ms = i64::try_from(number_from_env("QUORATE_TEST_INTERVAL", 1))? * 1_000;
+    let _turn = turn::take()?;
+    let Some(receivers) = Receivers::start()? else {
+        return Ok(());
+    };
+    let mut cluster = Cluster::start(3)?;
+    await_leaders(&cluster, HEAL).await?;
+    let client = client_of_all(cluster.nodes()).connect()?;
+    receivers.configure(&client, CONFIG).await?;
+    let any_tick_ms = watch(&client, interval_ms, "broken == 1").await?;
+    let mut longest_ms = 0;
+    for round in (1..=rounds).map(|round| format!("{round:04}")) {
+        for (status, value) in [("firing", 1.0), ("resolved", 0.0)] {
+            // The worst moment: just after a tick. Half a second is left to write it before the next one.
+            let crossed_ms = any_tick_ms + (now_ms()? + 500 - any_tick_ms) / interval_ms * interval_ms + 1;
+            client
+                .write(vec![
+                    Series::new("broken")
+                        .label("round", &round)
+                        .sample(crossed_ms, value),
+                ])
+                .await?;
+            let victim = evaluating(&cluster)?;
+            // At any step between the next tick and the record.
+            let wait_ms = crossed_ms + interval_ms + rand::random_range(-10..100) - now_ms()?;
+            tokio::time::sleep(Duration::from_millis(wait_ms.max(0).unsigned_abs())).await;
+            cluster.kill(victim)?;
+            for way in WAYS {
+                let told = receivers.first(way, &format!("{status} {round}"))?;
+                if status == "firing" {
+                    longest_ms = longest_ms.max(told.at_ms - crossed_ms);
+                }
+            }
+            cluster.restart(&[victim])?;
+            cluster.await_ready(HEAL)?;
+        }
+    }
+    let mut messages = 0;
+    for way in WAYS {
+        let told = receivers.told(way)?;
+        let decided: BTreeSet<_> = told.iter().map(|told| (&told.subject, &told.id)).collect();
+        ensure!(
+            decided.len() as u64 == 2 * rounds,
+            "not one id for each event: {told:#?}"
+        );
+        messages += told.len() as u64;
+    }
+    say(format_args!(
+        "alerts: {} kills, {messages} messages, {} of them again with the same id; from threshold to message at most \
+         {longest_ms} ms, at an interval of {interval_ms} ms",
+        2 * rounds,
+        messages - 4 * rounds
+    ));
+    cluster.stop()
+}
+
+const TROUBLED: &str = "
+route: {receiver: nobody, routes: [{matchers: [alertname=Broken], receiver: all, group_wait: 0s}]}
+receivers:
+- name: nobody
+- name: all
+  webhook_configs:
+  - url: http://$http/slow
+  - url: http://$http/limited
+  - url: http://$http/busy
+  - url: http://$http/refusing
+  - url: https://$https/untrusted
+  - {url: 'https://$https/trusted', http_config: {tls_config: {ca_file: '$authority'}}}
+  email_configs:
+  - {to: plain@example.org, headers: {Subject: '{{ template \"none\" . }}'}}
+  - {to: untrusted@example.org, tls_config: {ca_file: '$authority', server_name: other.test}}
+";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn receivers_in_trouble_hold_up_nobody() -> Result<()> {
+    let _turn = turn::take()?;
+    let Some(receivers) = Receivers::start()? else {
+        return Ok(());
+    };
+    let cluster = Cluster::start(1)?;
+    let client = cluster.client().connect()?;
+    receivers.configure(&client, TROUBLED).await?;
+    watch(&client, 1_000, "vector(1)").await?;
+    let served = [
+        receivers.first("/trusted", "firing")?,
+        receivers.first("plain@example.org", "[FIRING:1]")?,
+    ];
+    for (way, least_ms) in [("/busy", 900), ("/limited", 3_900), ("/slow", 900)] {
+        let told = wait::until(way, HEAL, || {
+            Some(receivers.told(way)?)
+                .filter(|told| told.len() > 1)
+                .context("no second attempt")
+        })?;
+        ensure!(
+            told[0].id == told[1].id && told[1].at_ms - told[0].at_ms >= least_ms,
+            "{told:?}"
+        );
+    }
+    let slow = receivers.told("/slow")?;
+    ensure!(
+        served.iter().all(|told| told.at_ms < slow[1].at_ms - 2_000),
+        "{served:?} waited for {slow:?}"
+    );
+    for (way, times) in [("/refusing", 1), ("/untrusted", 0), ("untrusted@example.org", 0)] {
+        let told = receivers.told(way)?;
+        ensure!(told.len() == times, "{told:?}");
+    }
+    let events = format!("{:?}", client.alert_events().await?);
+    for said in ["status 403", "broken template", "after 2 tries"] {
+        ensure!(events.contains(said), "{said} is not in {events}");
+    }
+    let tested = client.test_notification("all").await?;
+    let untrusted = tested.iter().filter(|test| test.error.contains("certificate"));
+    ensure!(untrusted.count() == 2, "{tested:?}");
+    let http = Http::new(&cluster.node(1)?.http, HEAL);
+    ensure!(http.figure("quorate_group_leads{group=\"65536\"}")? == 1.0);
+    // As deploy/rules asks for it.
+    let failed =
+        http.figure("quorate_notification_attempts_total{integration=\"email\",outcome=\"failed\"}")?;
+    ensure!(
+        failed > 1.0,
+        "a certificate can be mended, so the mail is tried again"
+    );
+    cluster.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_without_a_majority_says_so_and_resolves_nothing() -> Result<()> {
+    let _turn = turn::take()?;
+    let Some(receivers) = Receivers::start()? else {
+        return Ok(());
+    };
+    let folder = tempfile::tempdir()?;
+    let mut servers = Server::cluster(3, folder.path())?;
+    servers[0]
+        .settings
+        .push(("alerting.no_majority_after".into(), "1s".into()));
+    let mut nodes = start_all(&servers, HEAL)?;
+    let client = servers[0].client()?;
+    receivers.configure(&client, CONFIG).await?;
+    watch(&client, 1_000, "vector(1)").await?;
+    receivers.first("/", "firing")?;
+    for node in &mut nodes[1..] {
+        node.kill()?;
+    }
+    receivers.first("/", "firing QuorateNoMajority 1 critical")?;
+    let told = receivers.told("/")?;
+    ensure!(
+        told.iter().all(|told| told.subject.starts_with("firing")),
+        "{told:?}"
+    );
+    nodes[0].kill()
+}
+
+/// Applies a rule, and waits for its first tick.
+async fn watch(client: &Client, interval_ms: i64, expr: &str) -> Result<i64> {
+    let rules =
+        format!("groups: [{{name: g, interval: {interval_ms}ms, rules: [{{alert: Broken, expr: {expr}}}]}}]");
+    wait::until_async("the first tick", HEAL, async || {
+        client.set_rules("rules.yml", &rules).await?;
+        let tick_ms = client
+            .rules()
+            .await?
+            .iter()
+            .find(|group| group.name == "g")
+            .map(|group| group.last_evaluation_ms);
+        tick_ms.filter(|tick_ms| *tick_ms > 0).context("none yet")
+    })
+    .await
+}
+
+fn now_ms() -> Result<i64> {
+    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH)?;
+    Ok(i64::try_from(now.as_millis())?)
+}
+
+/// The node that evaluates rules.
+fn evaluating(cluster: &Cluster) -> Result<u64> {
+    wait::until("a node that evaluates rules", HEAL, || {
+        for node in cluster.nodes() {
+            if Http::new(&node.http, HEAL).figure("quorate_rules_evaluating")? == 1.0 {
+                return Ok(node.id);
+            }
+        }
+        bail!("no node does")
+    })
+}
