@@ -301,6 +301,7 @@ impl Notifications {
             }
         }
         self.note_quiet(id, &alerts, &quiet, context);
+        told.sort_by_cached_key(|&alert| alert.order());
         if !told.is_empty() {
             self.tell(id, route, &told, context, new_id);
         }
@@ -606,8 +607,9 @@ impl Notifications {
     pub fn texts(receiver: &str, alert: &Alert, integration: &Integration, context: Context<'_>) -> String {
         let message = Message {
             receiver,
-            group_key: "{}:{}",
-            group_labels: &Labels::empty(),
+            // Receivers that keep incidents tell them apart by it.
+            group_key: &format!("{{}}:{}", show_labels(&alert.labels)),
+            group_labels: &alert.labels,
             alerts: vec![alert],
             external_url: context.external_url,
             now_ms: context.now_ms,
