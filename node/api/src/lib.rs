@@ -18,6 +18,7 @@ mod overview;
 pub mod parsing;
 mod query;
 mod readiness;
+mod rule_queries;
 mod scraping;
 mod watching;
 mod worker;
@@ -46,6 +47,7 @@ pub use query::{
     RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport, SAMPLES_PER_PART, ShardRead,
 };
 pub use readiness::Readiness;
+pub use rule_queries::{ParsedQuery, RuleAnswer, RuleQueries, RuleQuery};
 pub use scraping::ScrapeApi;
 pub use watching::{
     NotifySource, Tested, ToldAlert, WatchAnswer, WatchApi, WatchRequest, WatchedGroup, WatchedRule,

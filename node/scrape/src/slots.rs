@@ -129,7 +129,7 @@ impl Slots {
                 if mutant!("stale_markers_at_handover") {
                     Box::pin(self.end_series(term)).await;
                 }
-                (self.sampler, self.live) = (None, None);
+                (self.sampler, self.last_ms, self.live) = (None, None, None);
             }
         }
         self.shared
@@ -151,9 +151,12 @@ impl Slots {
     async fn scrape_during(&mut self, term: Option<u64>) {
         let interval_ms = self.target.interval_ms;
         let current_ms = self.target.slot_ms(self.shared.ground.now_ms());
-        // In doubt the slot is open: the claim will tell.
+        // A late sample is better than a gap, but a new target can wait for its slot. The slot before may still be
+        // under way. In doubt, the claim will tell.
         let is_open = self.recall_last_slot(self.grace()).await.is_err()
-            || self.last_ms == Some(current_ms - interval_ms);
+            || [1, 2]
+                .map(|slots| Some(current_ms - slots * interval_ms))
+                .contains(&self.last_ms);
         let mut slot_ms = if is_open {
             current_ms
         } else {

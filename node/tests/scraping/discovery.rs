@@ -40,10 +40,9 @@ fn start(source: &str, settings: &[(&str, &str)]) -> Node {
 /// Debian builds Prometheus without these two. `catalogs.txt` is what Prometheus 2.34 has found in the same answers.
 #[test]
 fn kubernetes_and_consul_give_the_labels_that_prometheus_gives() {
-    const ADDED_SINCE: [&str; 5] = [
+    const ADDED_SINCE: [&str; 4] = [
         "container_image",
         "container_id",
-        "provider_id",
         "service_port_number",
         "endpointslice_label",
     ];

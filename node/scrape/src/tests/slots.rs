@@ -155,7 +155,7 @@ async fn a_new_owner_fills_the_open_slot_and_no_older_one() {
     for (owners, minutes) in [("a", 2), ("b", 1), ("", 1), ("a", 1), ("", 2), ("b", 1)] {
         world.run(owners, minutes).await;
     }
-    assert_eq!(world.history(), "a a b a a _ _ b");
+    assert_eq!(world.history(), "a a b a a _ b b");
 }
 
 #[tokio::test(start_paused = true)]
