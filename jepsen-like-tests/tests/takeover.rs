@@ -70,8 +70,9 @@ async fn every_slot_is_stored_once_while_nodes_die() -> Result<()> {
 
     let stalls: Vec<Span> = stalls.lock().clone();
     let (mut slots, mut excused, mut broken) = (0, 0, BTreeMap::<_, Vec<_>>::new());
+    let mut histories = histories(&client).await?;
     for target in 0..targets {
-        let history = history(&client, target).await?;
+        let history = histories.remove(&target).unwrap_or_default();
         slots += history.range(span.0..=span.1).count();
         for (rule, time_ms) in check(&history, span) {
             // A cluster that is starved of CPU stores nothing in time. That excuses what is missing, never what is wrong.
@@ -92,6 +93,11 @@ async fn every_slot_is_stored_once_while_nodes_die() -> Result<()> {
         broken.is_empty(),
         "by rule, target and time: {broken:?}\n{}",
         cluster.logs()
+    );
+    // Who names a number of targets measures, and has given the test its machine.
+    ensure!(
+        excused == 0 || std::env::var_os("QUORATE_TEST_TARGETS").is_none(),
+        "the cluster didn't keep up"
     );
     cluster.stop()
 }
@@ -155,15 +161,17 @@ fn the_checker_tells_right_from_wrong() {
     }
 }
 
-async fn history(client: &Client, target: u64) -> Result<History> {
-    let selector = format!("{{job='pages', instance='{target}', __name__=~'up|page|turn.*'}}");
-    let mut history = History::new();
+async fn histories(client: &Client) -> Result<BTreeMap<u64, History>> {
+    let selector = "{job='pages', __name__=~'up|page|turn.*'}";
+    let mut histories = BTreeMap::<u64, History>::new();
     for series in client
-        .read(&selector, 0, now_ms(), ReadLevel::Linearizable)
+        .read(selector, 0, now_ms(), ReadLevel::Linearizable)
         .await?
         .series
     {
         let name = series.labels.metric_name().context("a series without a name")?;
+        let target = series.labels.get("instance").unwrap_or_default().parse()?;
+        let history = histories.entry(target).or_default();
         for sample in series.samples() {
             let value = (sample.value.to_bits() != STALE_NAN_BITS).then_some(sample.value as u64);
             history
@@ -172,7 +180,7 @@ async fn history(client: &Client, target: u64) -> Result<History> {
                 .insert(name.into(), value);
         }
     }
-    Ok(history)
+    Ok(histories)
 }
 
 /// Waits until every node says of every target that it was up after this time.
