@@ -18,6 +18,7 @@ const ONLY_PARSED: &[(&str, &str)] = &[
         "quorate server",
         "runs until it is stopped, in /var/lib and at fixed ports",
     ),
+    ("quorate agent", "runs until it is stopped"),
     ("quorate dev --", "runs until it is stopped"),
     (
         "quorate access token",
@@ -43,6 +44,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("https://other/", "http://HTTP/"),
     ("alerts config apply FILE", "alerts config apply alertmanager.yml"),
     ("rules apply FILE", "rules apply alerts.yml"),
+    ("scrape apply FILE", "scrape apply prometheus.yml"),
     ("FILE...", "script.test"),
     ("FILE", "quorate.yaml"),
     ("{name}=N", "max_series=7"),
@@ -278,6 +280,7 @@ fn every_command_that_needs_only_a_node_succeeds() {
     std::fs::write(home.join("alerts.yml"), rules).unwrap();
     let config = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
     std::fs::write(home.join("alertmanager.yml"), config).unwrap();
+    std::fs::write(home.join("prometheus.yml"), "scrape_configs: [{job_name: none}]").unwrap();
     run("gzip -k samples.om; quorate check example > quorate.yaml", home);
 
     let written = documents();

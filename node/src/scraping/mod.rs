@@ -166,7 +166,7 @@ impl ScrapeApi for Scraping {
             let config = self.read(&yaml, true)?;
             if !config.includes.is_empty() {
                 let what =
-                    "nodes don't read `scrape_config_files`; `quorate scrape apply` puts them into one file";
+                    "nodes don't read `scrape_config_files`; `quorate scrape apply FILE` puts them into one file";
                 return Err(ApiError::new(ErrorCode::BadData, what));
             }
             let text = ScrapeText(config.text().into());

@@ -32,8 +32,8 @@ const SECRET_KEYS: [&str; 12] = [
 ];
 /// Sections that aren't about scraping, and what takes their place.
 const OTHER_SECTIONS: [(&str, &str); 8] = [
-    ("rule_files", "`quorate rules apply` takes these files"),
-    ("alerting", "`quorate alerts config apply` says who is told"),
+    ("rule_files", "`quorate rules apply FILE` takes these files"),
+    ("alerting", "`quorate alerts config apply FILE` says who is told"),
     ("remote_write", "samples go to the cluster"),
     ("remote_read", "queries read the cluster"),
     ("storage", "nodes have their own configuration"),
