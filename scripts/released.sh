@@ -3,7 +3,7 @@
 #
 #   CARGO_TARGET_DIR=... scripts/released.sh COMMIT
 #
-# It shares what is built of dependencies, RocksDB above all, so it takes as long as building our own crates.
+# Dependencies are compiled again where that commit has other settings for them, so it can take as long as a first build.
 set -euo pipefail
 
 if [[ $# -ne 1 || -z "${CARGO_TARGET_DIR:-}" ]]; then
