@@ -33,8 +33,9 @@ function entry(folder: string): string {
   return parts.join('\n\n');
 }
 
-export function licences(): Plugin {
-  const folders = new Set<string>();
+/** `withData` are packages of which the bundle has data, but no module. */
+export function licences(withData: string[]): Plugin {
+  const folders = new Set(withData.map((name) => join(import.meta.dirname, 'node_modules', name)));
   const collect = (modules: Iterable<string>) => {
     for (const module of modules) {
       const folder = folderOf(module);

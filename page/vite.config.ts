@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vite';
+import { ATLAS_PACKAGES, atlas } from './atlas.ts';
 import { licences } from './licences.ts';
 
 /** The node that `npm run dev` passes requests on to. */
@@ -10,7 +11,7 @@ const names = { entryFileNames: '[name].js', chunkFileNames: '[name].js', assetF
 
 export default defineConfig({
   base: './',
-  plugins: [licences()],
+  plugins: [atlas(), licences(ATLAS_PACKAGES)],
   resolve: { alias: { 'lru-cache': fileURLToPath(new URL('./src/uncached.ts', import.meta.url)) } },
   build: {
     target: 'es2022',

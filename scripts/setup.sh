@@ -147,6 +147,7 @@ if [[ $need != build ]]; then
     want node nodejs
     want npm npm
     want chromium chromium
+    want chromium-headless-shell chromium-headless-shell
     # Nodes in network namespaces with disks of their own, see jepsen-like-tests/src/bed.
     want ip iproute2
     want nft nftables

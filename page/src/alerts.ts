@@ -1,13 +1,14 @@
 // Rules and alerts as Prometheus tells them, silences as Alertmanager does.
 
-import { ApiError, ask, get, type Labels } from './api';
+import { ask, get, type Labels } from './api';
 
 export interface Alert {
   labels: Labels;
   annotations: Labels;
   state: 'firing' | 'pending' | 'inactive';
   activeAt: string;
-  value: string;
+  /** Alerts that others send have none. */
+  value?: string;
 }
 
 export interface Rule {
@@ -46,30 +47,54 @@ export interface Silence {
   status: { state: 'active' | 'pending' | 'expired' };
 }
 
-/** What Alertmanager knows of an alert: who was told, and what silences it. */
+/** What Alertmanager knows of an alert: who is to be told, and what silences it. */
 export interface Told {
   labels: Labels;
+  annotations: Labels;
+  startsAt: string;
   receivers: { name: string }[];
   status: { state: string; silencedBy: string[]; inhibitedBy: string[] };
 }
 
 const MANAGER = './alertmanager/api/v2';
 
-export const ruleGroups = async (signal: AbortSignal) =>
-  (await get<{ groups: RuleGroup[] }>('rules', {}, { signal })).groups;
-
-/** Undefined where the node has no such API. */
-async function optional<T>(path: string, signal: AbortSignal): Promise<T | undefined> {
-  try {
-    return (await (await ask(`${MANAGER}/${path}`, { signal })).json()) as T;
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return undefined;
-    throw error;
-  }
+/** What happened to an alert or to a group of them. */
+export interface AlertEvent {
+  time: string;
+  kind: string;
+  /** Of a notification: the route, a colon, and the labels of the group. */
+  subject: string;
+  receiver: string;
+  detail: string;
 }
 
-export const silences = (signal: AbortSignal) => optional<Silence[]>('silences', signal);
-export const told = (signal: AbortSignal) => optional<Told[]>('alerts', signal);
+/** Rules, alerts, silences, and what happened in the last day, the newest first. */
+export async function everything(signal: AbortSignal) {
+  const managed = async <T>(path: string) =>
+    (await (await ask(`${MANAGER}/${path}`, { signal })).json()) as T;
+  const [{ groups }, silences, told, events] = await Promise.all([
+    get<{ groups: RuleGroup[] }>('rules', {}, { signal }),
+    managed<Silence[]>('silences'),
+    managed<Told[]>('alerts'),
+    get<AlertEvent[]>('alert_events', { start: Math.floor(Date.now() / 1e3) - 86_400 }, { signal }),
+  ]);
+  return { groups, silences, told, events };
+}
+
+/** The last try to tell a receiver of the alert's group since the alert fires. */
+export function deliveryOf(told: Told, receiver: string, events: AlertEvent[]): AlertEvent | undefined {
+  const isItsGroup = (key: string) => {
+    const pairs = key.slice(key.lastIndexOf('}:{')).matchAll(/([\w.]+)=("(?:[^"\\]|\\.)*")/g);
+    return [...pairs].every(([, name = '', value]) => JSON.stringify(told.labels[name]) === value);
+  };
+  return events.find(
+    (event) =>
+      event.receiver === receiver &&
+      (event.kind === 'notified' || event.kind === 'failed') &&
+      Date.parse(event.time) >= Date.parse(told.startsAt) &&
+      isItsGroup(event.subject),
+  );
+}
 
 /** Silences alerts with exactly these labels. */
 export async function silence(labels: Labels, forMs: number) {
@@ -101,11 +126,9 @@ export function thresholdOf(expression: string): { query: string; threshold?: nu
     (sum, sign) => sum + ('([{'.includes(sign) ? 1 : ')]}'.includes(sign) ? -1 : 0),
     0,
   );
-  if (!found || depth !== 0) return { query: expression };
+  // After `and`, `or` or `unless`, the number bounds something else than what is drawn.
+  if (!found || depth !== 0 || /\s(and|or|unless)\s/i.test(query)) return { query: expression };
   return { query, threshold: Number(found[2]) };
 }
 
-export const sameLabels = (a: Labels, b: Labels) => {
-  const names = Object.keys(a);
-  return names.length === Object.keys(b).length && names.every((name) => a[name] === b[name]);
-};
+export const keyOf = (labels: Labels) => JSON.stringify(Object.entries(labels).sort());

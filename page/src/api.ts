@@ -17,6 +17,10 @@ export class ApiError extends Error {
   ) {
     super(message);
   }
+
+  get wantsLogin(): boolean {
+    return this.status === 401 || this.status === 403;
+  }
 }
 
 /** Set while the node wants to know who asks, to what it said. */
@@ -95,7 +99,6 @@ async function refusal(response: Response): Promise<ApiError> {
   } catch {
     // It is a text.
   }
-  if (response.status === 401) loginWanted.set(message);
   return new ApiError(response.status, message, kind);
 }
 
@@ -104,6 +107,7 @@ export async function ask(address: string, options: Ask = {}): Promise<Response>
   const { signal, method = 'GET', body, form } = options;
   await turn(signal);
   try {
+    const credential = sessionStorage.getItem(CREDENTIAL);
     const response = await fetch(address, {
       method,
       headers: headers(options),
@@ -113,8 +117,12 @@ export async function ask(address: string, options: Ask = {}): Promise<Response>
       signal?.throwIfAborted();
       throw new ApiError(0, `this node doesn't answer (${error.message})`);
     });
-    if (!response.ok) throw await refusal(response);
-    return response;
+    if (response.ok) return response;
+    const error = await refusal(response);
+    // Somebody may have logged in meanwhile.
+    if (error.status === 401 && credential === sessionStorage.getItem(CREDENTIAL))
+      loginWanted.set(error.message);
+    throw error;
   } finally {
     done();
   }

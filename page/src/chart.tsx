@@ -1,8 +1,8 @@
 // A chart that can be read and used with a mouse, a finger, a keyboard or a screen reader.
 
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type uPlot from 'uplot';
-import { colourOf, isDark } from './colours';
+import { isDark, styleColourOf } from './colours';
 import { boundText, rowAt } from './heat';
 import type { Matrix } from './matrix';
 import { draw } from './plot';
@@ -53,7 +53,7 @@ export function useWidth<E extends HTMLElement>() {
 
 function Values({ matrix, cursor, unit, utc }: { matrix: Matrix; cursor: Cursor; unit: Unit; utc: boolean }) {
   const { grid, lines } = matrix;
-  const by = differing(lines.map((line) => line.labels));
+  const by = useMemo(() => differing(lines.map((line) => line.labels)), [lines]);
   const here = lines.flatMap((line, place) => {
     const value = line.values[cursor.step] ?? null;
     const odd = line.odd.find(({ at }) => at === cursor.step);
@@ -72,7 +72,7 @@ function Values({ matrix, cursor, unit, utc }: { matrix: Matrix; cursor: Cursor;
       </div>
       {here.slice(0, MOST_NAMED).map(({ place, name, text }) => (
         <div key={place} class="value">
-          <i class="swatch" style={{ background: colourOf(place) }} />
+          <i class="swatch" style={{ background: styleColourOf(place) }} />
           <bdi>{shortened(name, 42)}</bdi>
           <b>{text}</b>
         </div>
@@ -118,6 +118,8 @@ function steer(
   mark: { from: number | null },
   zoom: (span: Span) => void,
 ) {
+  // Alt and an arrow is the browser's Back.
+  if (event.altKey || event.metaKey) return;
   const current = plot.cursor.idx ?? null;
   const time = (step: number) => grid.start + step * grid.step;
   if (event.key === 'ArrowLeft' || event.key === 'ArrowRight') {
@@ -165,7 +167,7 @@ export function Chart(props: ChartProps) {
   const dark = useStore(isDark);
   const select = useRef(onSelect);
   select.current = onSelect;
-  useEffect(() => {
+  useLayoutEffect(() => {
     const into = box.current;
     if (!into || width === 0) return;
     const onCursor = (step: number | null, yShare: number) => {

@@ -2,11 +2,17 @@
 
 import { Store } from './store';
 
-const dark = matchMedia('(prefers-color-scheme: dark)');
+const dark = matchMedia('screen and (prefers-color-scheme: dark)');
+
+/** To ask for a style makes the browser work all of them out. */
+const known = new Map<string, string>();
 
 /** Charts are drawn anew when it changes. */
 export const isDark = new Store(dark.matches);
-dark.addEventListener('change', () => isDark.set(dark.matches));
+dark.addEventListener('change', () => {
+  known.clear();
+  isDark.set(dark.matches);
+});
 
 const NAMED = 10;
 
@@ -14,9 +20,14 @@ const NAMED = 10;
 export function colourOf(place: number): string {
   if (place < NAMED) return variable(`--series-${place}`);
   const hue = Math.round((place * 137.508) % 360);
-  return isDark.get() ? `hsl(${hue} 60% 68%)` : `hsl(${hue} 62% 38%)`;
+  return `hsl(${hue} 55% 50%)`;
 }
 
+/** The same for an element, which follows the theme without being drawn again. */
+export const styleColourOf = (place: number) => (place < NAMED ? `var(--series-${place})` : colourOf(place));
+
 export function variable(name: string): string {
-  return getComputedStyle(document.documentElement).getPropertyValue(name).trim();
+  const value = known.get(name) || getComputedStyle(document.documentElement).getPropertyValue(name).trim();
+  known.set(name, value);
+  return value;
 }

@@ -78,7 +78,7 @@ const HOSTS: Dashboard = {
   ],
   details: [
     {
-      title: 'CPU by mode',
+      title: 'CPU cores',
       query: 'sum by (mode) (rate(node_cpu_seconds_total{mode!="idle", $}[5m]))',
       unit: 'plain',
       split: ['mode', 'cpu'],
@@ -138,7 +138,7 @@ const WINDOWS: Dashboard = {
   ],
   details: [
     {
-      title: 'CPU by mode',
+      title: 'CPU cores',
       query: 'sum by (mode) (rate(windows_cpu_time_total{mode!="idle", $}[5m]))',
       unit: 'plain',
       split: ['mode', 'core'],
@@ -262,11 +262,63 @@ const SERVICES: Dashboard = {
   ],
 };
 
-export const DASHBOARDS = [HOSTS, WINDOWS, CONTAINERS, SERVICES, PROCESSES];
+const QUORATE: Dashboard = {
+  id: 'quorate',
+  title: 'Quorate nodes',
+  marker: 'quorate_build_info',
+  by: ['job', 'instance'],
+  figures: [
+    {
+      title: 'Samples',
+      query: 'sum by (job, instance) (rate(quorate_received_samples_total[5m]))',
+      unit: '/s',
+    },
+    {
+      title: 'Requests',
+      query: 'sum by (job, instance) (rate(quorate_http_request_duration_seconds_count[5m]))',
+      unit: '/s',
+    },
+    {
+      title: 'Log sync',
+      query:
+        'histogram_quantile(0.99, sum by (job, instance, le) (rate(quorate_log_sync_seconds_bucket[5m])))',
+      unit: 'seconds',
+    },
+  ],
+  details: [
+    {
+      title: 'Samples received',
+      query: 'sum(rate(quorate_received_samples_total{$}[5m]))',
+      unit: '/s',
+      split: ['protocol'],
+    },
+    {
+      title: 'Requests',
+      query: 'sum(rate(quorate_http_request_duration_seconds_count{$}[5m]))',
+      unit: '/s',
+      split: ['handler'],
+    },
+    {
+      title: 'Log sync, slowest 1 %',
+      query: 'histogram_quantile(0.99, sum by (le) (rate(quorate_log_sync_seconds_bucket{$}[5m])))',
+      unit: 'seconds',
+    },
+    {
+      title: 'Log entries applied',
+      query: 'sum(deriv(quorate_group_applied_index{$}[5m]))',
+      unit: '/s',
+      split: ['group'],
+    },
+  ],
+};
+
+export const DASHBOARDS = [HOSTS, WINDOWS, CONTAINERS, SERVICES, PROCESSES, QUORATE];
 
 /** The question of a detail for one row, split by another label if one is chosen. */
 export function questionOf(detail: Detail, matchers: string, split?: string): string {
-  const query = detail.query.replace(', $', matchers ? `, ${matchers}` : '').replace('$', matchers);
-  if (!split) return query;
-  return query.replace(/^(\w+)(?: by \([^)]*\) )?\(/, `$1 by (${split}) (`);
+  const query = split
+    ? detail.query.replace(/^(\w+)(?: by \([^)]*\) )?\(/, `$1 by (${split}) (`)
+    : detail.query;
+  // By a function: in a text, a `$` of a label would have a meaning.
+  return query.replaceAll('$', () => matchers);
 }

@@ -1,6 +1,6 @@
-// A field for PromQL. It takes text at once; the editor replaces it when it is there.
+// A field for PromQL. It takes text at once; the editor replaces it when somebody is about to write.
 
-import { useEffect, useRef } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { completionClient } from './completion';
 import type { Editor } from './editor';
 
@@ -39,7 +39,7 @@ function useEditor({ value, label, onChange, onRun }: ExpressionProps) {
   // The editor is made once, and these with each drawing.
   const latest = useRef({ typed, onRun });
   latest.current = { typed, onRun };
-  useEffect(() => {
+  useLayoutEffect(() => {
     typed(value);
     editor.current?.set(value);
     if (field.current && field.current.value !== value) field.current.value = value;
@@ -64,11 +64,8 @@ function useEditor({ value, label, onChange, onRun }: ExpressionProps) {
 
 export function Expression(props: ExpressionProps) {
   const { host, field, typed, replace, focus } = useEditor(props);
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (props.focused) focus();
-    // The charts come first.
-    const timer = setTimeout(replace, 400);
-    return () => clearTimeout(timer);
   }, []);
   const keys = (event: KeyboardEvent) => {
     if (event.key !== 'Enter' || event.shiftKey) return;
@@ -91,6 +88,7 @@ export function Expression(props: ExpressionProps) {
         spellcheck={false}
         autocapitalize="off"
         onFocus={replace}
+        onPointerEnter={replace}
         onInput={(event) => typed(event.currentTarget.value)}
         onKeyDown={keys}
       />

@@ -1,12 +1,13 @@
 import { render } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect } from 'preact/hooks';
 import './styles/all.css';
+import { Problem } from './parts';
 import { followLinks, usePlace, type View } from './place';
+import { useAnswer } from './query';
 import { Footer, Header, Login, titleOf } from './shell';
 import { Explore } from './views/explore';
 import { Overview } from './views/overview';
 
-type Component = () => preact.JSX.Element | null;
 type More = typeof import('./more');
 
 /** Views of the other chunk. */
@@ -19,13 +20,18 @@ const LATER: Partial<Record<View, keyof More>> = {
   alerts: 'Alerts',
 };
 
-function useView(view: View): Component | undefined {
-  const [more, setMore] = useState<More>();
+function Content({ view }: { view: View }) {
   const later = LATER[view];
-  useEffect(() => {
-    if (later && !more) import('./more').then(setMore);
-  }, [later, more]);
-  return later ? more?.[later] : view === 'explore' ? Explore : Overview;
+  const { data: more, error } = useAnswer(later && 'more', () => import('./more'));
+  const Shown = later ? more?.[later] : view === 'explore' ? Explore : Overview;
+  if (Shown) return <Shown />;
+  return error ? (
+    <Problem error={error}>
+      <button type="button" onClick={() => location.reload()}>
+        Try again
+      </button>
+    </Problem>
+  ) : null;
 }
 
 function Page() {
@@ -33,14 +39,13 @@ function Page() {
   useEffect(() => {
     document.title = view === '' ? 'Quorate' : `${titleOf(view)} – Quorate`;
   }, [view]);
-  const Content = useView(view);
   return (
     // biome-ignore lint/a11y/noStaticElementInteractions: catches clicks on links, which keys make as well
     // biome-ignore lint/a11y/useKeyWithClickEvents: see above
     <div class="page" onClick={followLinks}>
       <Header />
       <main id="content" tabIndex={-1} class={`view-${view || 'overview'}`}>
-        {Content && <Content key={view} />}
+        <Content view={view} />
       </main>
       <Footer />
       <Login />

@@ -1,7 +1,7 @@
 // Makes of a range query's answer what is drawn and listed. Runs in a worker if the answer is large.
 
 import type { Labels } from './api';
-import { fullName } from './series';
+import { isDrawn, isListed, type Picked } from './picked';
 
 /** Steps of a chart: seconds since 1970. */
 export interface Grid {
@@ -50,6 +50,8 @@ export interface Matrix {
   rest?: { min: (number | null)[]; max: (number | null)[] };
   heat?: Heat;
   notes: string[];
+  /** How far the replicas that were read may be behind their leaders. */
+  staleMs?: number;
 }
 
 type Sample = [number, string];
@@ -75,7 +77,9 @@ function read(series: Series, grid: Grid): Full {
   const values: (number | null)[] = new Array(grid.count).fill(null);
   const odd: Odd[] = [];
   let [min, max, sum, numbers, last] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, 0, 0, Number.NaN];
-  for (const [time, text] of series.values ?? []) {
+  // As a line and in a table, a native histogram is its count.
+  const counts = (series.histograms ?? []).map(([time, { count }]): Sample => [time, count]);
+  for (const [time, text] of series.values ?? counts) {
     const at = Math.round((time - grid.start) / grid.step);
     if (at < 0 || at >= grid.count) continue;
     const value =
@@ -148,7 +152,7 @@ function nativeHeat(all: Series[], grid: Grid): Heat | undefined {
       const at = Math.round((time - grid.start) / grid.step);
       if (at < 0 || at >= grid.count) continue;
       for (const [, , upper, count] of buckets ?? []) {
-        const bound = Number(upper);
+        const bound = Number(upper.replace('Inf', 'Infinity'));
         const row = rows.get(bound) ?? new Array(grid.count).fill(null);
         rows.set(bound, row);
         row[at] = (row[at] ?? 0) + Number(count);
@@ -160,33 +164,35 @@ function nativeHeat(all: Series[], grid: Grid): Heat | undefined {
   return { bounds: sorted.map(([bound]) => bound), cells: sorted.map(([, row]) => row) };
 }
 
-export interface Wanted {
+export interface Wanted extends Picked {
   /** How many series are drawn. Those with the highest peaks are. */
   most: number;
-  /** One that is drawn in any case, by its full name. */
-  first?: string | undefined;
 }
 
-export function reduce(result: Series[], grid: Grid, notes: string[], { most, first }: Wanted): Matrix {
-  const all = result.map((series) => read(series, grid));
-  const heat = nativeHeat(result, grid) ?? classicHeat(all, grid.count);
-  const plain = all.filter((line, at) => line.values.length > 0 && (result[at]?.values ?? []).length > 0);
-  const drawable = Math.max(1, Math.min(most, Math.floor(MOST_POINTS / grid.count)));
-  if (plain.length > drawable) {
-    const isFirst = new Set(first ? plain.filter((line) => fullName(line.labels) === first) : []);
-    plain.sort((a, b) => Number(isFirst.has(b)) - Number(isFirst.has(a)) || b.peak - a.peak);
-  }
-  const drawn = plain.slice(0, drawable);
-  const rows = plain.map(({ labels, last, min, mean, max }, at): Row => {
-    const row = { labels, last, min, mean, max };
-    return at < drawn.length ? { ...row, line: at } : row;
+function reduce(result: Series[], grid: Grid, notes: string[], wanted: Wanted): Matrix {
+  const listed = result.filter(({ metric }) => isListed(metric, wanted));
+  const all = listed.map((series) => read(series, grid));
+  const heat =
+    nativeHeat(
+      listed.filter(({ metric }) => isDrawn(metric, wanted)),
+      grid,
+    ) ?? classicHeat(all, grid.count);
+  const drawable = Math.max(1, Math.min(wanted.most, Math.floor(MOST_POINTS / grid.count)));
+  if (all.length > drawable) all.sort((a, b) => b.peak - a.peak);
+  const picked = all.filter(({ labels }) => isDrawn(labels, wanted));
+  const drawn = new Set(picked.slice(0, drawable));
+  // Lines that are left out keep their places, and so the others their colours.
+  const lines = all.filter((line, at) => at < drawable || drawn.has(line));
+  const rows = all.map((line): Row => {
+    const { labels, last, min, mean, max } = line;
+    return { labels, last, min, mean, max, ...(drawn.has(line) ? { line: lines.indexOf(line) } : {}) };
   });
   return {
     grid,
-    lines: drawn.map(({ labels, values, odd }) => ({ labels, values, odd })),
+    lines: lines.map((line) => (drawn.has(line) ? line : { labels: line.labels, values: [], odd: [] })),
     rows,
     notes,
-    ...(plain.length > drawn.length ? { rest: band(plain.slice(drawable), grid.count) } : {}),
+    ...(picked.length > drawable ? { rest: band(picked.slice(drawable), grid.count) } : {}),
     ...(heat ? { heat } : {}),
   };
 }

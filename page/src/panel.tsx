@@ -1,14 +1,14 @@
 // A question, drawn: chart or table, with a way to see more of it.
 
-import type { ComponentChildren } from 'preact';
+import type { ComponentChildren, RefObject } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { Params } from './api';
 import { Chart, useWidth } from './chart';
-import { colourOf } from './colours';
+import { styleColourOf } from './colours';
 import type { Matrix, Row } from './matrix';
 import { LabelList } from './names';
-import { Empty, Icon, IconButton, Problem, useSeen } from './parts';
-import { addressOf, usePlace } from './place';
+import { Empty, Icon, IconButton, isShortcut, Placeholder, Problem, Sign, useSeen } from './parts';
+import { addressOf, change, toggled, usePlace } from './place';
 import { gridOf, queryRange, useAnswer } from './query';
 import { differing, shortened, shortName } from './series';
 import { type Column, Table } from './table';
@@ -35,7 +35,7 @@ export function seriesColumns(unit: Unit): Column<Row>[] {
         <span class="series">
           <i
             class="swatch"
-            style={{ background: row.line === undefined ? 'var(--band)' : colourOf(row.line) }}
+            style={{ background: row.line === undefined ? 'var(--band)' : styleColourOf(row.line) }}
           />
           <LabelList labels={row.labels} />
         </span>
@@ -57,7 +57,7 @@ export function Legend({ matrix, unit, onMore }: { matrix: Matrix; unit: Unit; o
     <ul class="legend">
       {named.map((row, place) => (
         <li key={place}>
-          <i class="swatch" style={{ background: colourOf(place) }} />
+          <i class="swatch" style={{ background: styleColourOf(row.line ?? place) }} />
           <bdi>{shortened(shortName(row.labels, by), 40)}</bdi> <b>{show(row.last, unit)}</b>
         </li>
       ))}
@@ -87,13 +87,68 @@ export interface PanelProps {
   onSelect?: (span: Span) => void;
   /** A click on a moment, in milliseconds. */
   onPick?: (ms: number) => void;
+  /** Names for values of the label `instance`, in the order of their colours. */
+  instances?: [string, string][] | undefined;
   /** Without a legend. */
   quiet?: boolean;
   /** Below the chart. */
   children?: ComponentChildren;
 }
 
-export function usePanelMatrix(props: PanelProps, width: number, seen: boolean) {
+/** With names in place of addresses. */
+function renamed(matrix: Matrix, instances: [string, string][]): Matrix {
+  const places = matrix.rows.map(({ labels }) =>
+    instances.findIndex(([address]) => address === labels['instance']),
+  );
+  if (matrix.rest || places.includes(-1)) return matrix;
+  const lines = instances.map(([, instance], place) => ({
+    values: [],
+    odd: [],
+    ...matrix.lines[places.indexOf(place)],
+    labels: { instance },
+  }));
+  const rows = lines.flatMap(({ labels }, line) => {
+    const row = matrix.rows[places.indexOf(line)];
+    return row ? [{ ...row, labels, line }] : [];
+  });
+  return { ...matrix, lines, rows };
+}
+
+/** A follower hears of its leader more often than this. */
+const STALE_MS = 5_000;
+
+export function Staleness({ matrix: { staleMs = 0 } }: { matrix: Matrix }) {
+  if (staleMs < STALE_MS) return null;
+  return (
+    <p class="help faint">
+      <Sign state="warn" /> What this node has: the last {show(Math.round(staleMs / 1e3), 'seconds')} may be
+      missing.
+    </p>
+  );
+}
+
+/** The keys T and F for the element around a chart. */
+export function useChartKeys(frame: RefObject<HTMLElement | null>, onTable: () => void) {
+  const [isFull, setFull] = useState(false);
+  const full = () => {
+    if (document.fullscreenElement) document.exitFullscreen();
+    else frame.current?.requestFullscreen?.();
+  };
+  const onKeyDown = (event: KeyboardEvent) => {
+    if (!isShortcut(event)) return;
+    if (event.key === 't') {
+      // What has the focus goes away, and the next T must still arrive.
+      frame.current?.focus();
+      onTable();
+    } else if (event.key === 'f') full();
+    else return;
+    event.preventDefault();
+  };
+  const onFullscreenChange = () => setFull(document.fullscreenElement === frame.current);
+  return { isFull, full, keys: { tabIndex: -1, onKeyDown, onFullscreenChange } };
+}
+
+function usePanelMatrix(props: PanelProps, width: number, seen: boolean) {
   const { params } = usePlace();
   const { query, time } = props;
   // More than a point for two pixels isn't seen.
@@ -136,40 +191,29 @@ function Shown({ props, matrix, isTable, isFull, onMore }: ShownProps) {
 }
 
 export function Panel(props: PanelProps) {
-  const { title, query, height = HEIGHT_PX } = props;
+  const { title, query, instances, height = HEIGHT_PX } = props;
   const [ref, seen] = useSeen<HTMLElement>();
   const [box, width] = useWidth<HTMLDivElement>();
-  const [isTable, setTable] = useState(false);
-  const [isFull, setFull] = useState(false);
-  const { data: matrix, error, loading } = usePanelMatrix(props, width, seen);
-  const full = () => {
-    if (document.fullscreenElement) document.exitFullscreen();
-    else ref.current?.requestFullscreen?.();
-  };
-  const keys = (event: KeyboardEvent) => {
-    if (event.key === 't') setTable(!isTable);
-    else if (event.key === 'f') full();
-    else return;
-    event.preventDefault();
-  };
+  const isTable = usePlace().params.getAll('table').includes(title);
+  const flip = () => change(toggled('table', title), { replace: true });
+  const { isFull, full, keys } = useChartKeys(ref, flip);
+  const { data, error, loading } = usePanelMatrix(props, width, seen);
+  const matrix = useMemo(
+    () => (data && instances ? renamed(data, instances) : data),
+    [data, String(instances)],
+  );
   const other = isTable
     ? ({ icon: 'chart', label: 'Show as chart' } as const)
     : ({ icon: 'table', label: 'Show as table' } as const);
   return (
-    <section
-      class={`panel ${loading ? 'loading' : ''}`}
-      aria-label={title}
-      ref={ref}
-      onKeyDown={keys}
-      onFullscreenChange={() => setFull(document.fullscreenElement === ref.current)}
-    >
+    <section class={`panel ${loading ? 'loading' : ''}`} aria-label={title} ref={ref} {...keys}>
       <header>
-        <h3>{title}</h3>
-        <IconButton {...other} onClick={() => setTable(!isTable)} />
+        <h3 title={title}>{title}</h3>
+        <IconButton {...other} onClick={flip} />
         <IconButton icon="full" label={isFull ? 'Leave full size' : 'Full size'} onClick={full} />
         <a
           class="button plain"
-          href={addressOf('explore', { q: query })}
+          href={addressOf('explore', { q: query, ...(props.tenant ? { tenant: undefined } : {}) })}
           title="Explore"
           aria-label={`Explore ${title}`}
         >
@@ -178,8 +222,9 @@ export function Panel(props: PanelProps) {
       </header>
       <div ref={box} class="body">
         {error && <Problem error={error} />}
-        {!matrix && !error && <div class="placeholder" style={{ height: `${height}px` }} />}
-        {matrix && <Shown {...{ props, matrix, isTable, isFull }} onMore={() => setTable(true)} />}
+        {!matrix && !error && <Placeholder height={height} />}
+        {matrix && <Shown {...{ props, matrix, isTable, isFull }} onMore={flip} />}
+        {matrix && <Staleness matrix={matrix} />}
       </div>
       {props.children}
     </section>

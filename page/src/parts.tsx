@@ -1,8 +1,9 @@
 // Small parts that all views share.
 
 import type { ComponentChildren } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
-import type { ApiError } from './api';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { type ApiError, loginWanted } from './api';
+import { useSettling } from './place';
 
 /** How something stands. Never by colour alone: each has a sign, and a word beside it. */
 export type State = 'good' | 'warn' | 'bad' | 'unknown';
@@ -25,27 +26,56 @@ export function Sign({ state, label }: { state: State; label?: string }) {
 }
 
 /** What went wrong, and what can be done. */
-export function Problem({ error, onRetry }: { error: ApiError; onRetry?: () => void }) {
-  const hint =
-    error.status === 403
-      ? 'Your login doesn’t allow this. Ask for a token with the role read@*, or choose another tenant.'
-      : error.status === 401
-        ? 'Log in to see it.'
-        : '';
+export function Problem({ error, children }: { error: ApiError; children?: ComponentChildren }) {
   return (
     <div class="note bad" role="alert">
       <Sign state="bad" />
       <div>
         <bdi>{error.message}</bdi>
-        {hint && <div>{hint}</div>}
       </div>
-      {onRetry && (
-        <button type="button" onClick={onRetry}>
-          Try again
+      {error.wantsLogin && (
+        <button type="button" onClick={() => loginWanted.set(error.message)}>
+          {error.status === 401 ? 'Log in' : 'Use another login'}
         </button>
       )}
+      {children}
     </div>
   );
+}
+
+/** Keeps the room for what is on its way. */
+export function Placeholder({ height, children }: { height: number; children?: string }) {
+  return (
+    <div class="placeholder" style={{ height: `${height}px` }}>
+      {children}
+    </div>
+  );
+}
+
+/** A field whose text is a parameter of the address. */
+export function Search({ param, label }: { param: string; label: string }) {
+  const [text, setText] = useSettling(param);
+  return (
+    <label class="search">
+      <Icon name="search" />
+      <input
+        type="search"
+        data-search
+        placeholder={label}
+        aria-label={label}
+        value={text}
+        onInput={(event) => setText(event.currentTarget.value)}
+      />
+    </label>
+  );
+}
+
+/** Whether a key is meant for the page: not for a field, and not for the browser. */
+export function isShortcut({ target, ctrlKey, metaKey, altKey }: KeyboardEvent): boolean {
+  const isTyped =
+    target instanceof HTMLElement &&
+    (/^(INPUT|TEXTAREA|SELECT)$/.test(target.tagName) || !!target.shadowRoot);
+  return !isTyped && !ctrlKey && !metaKey && !altKey;
 }
 
 export function Empty({ children }: { children: ComponentChildren }) {
@@ -66,9 +96,11 @@ export function Meter({ share, state, label }: { share: number; state: State; la
 export function useSeen<E extends Element>() {
   const ref = useRef<E>(null);
   const [seen, setSeen] = useState(false);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const element = ref.current;
     if (!element || seen) return;
+    // An observer would tell only after the next frame.
+    if (element.getBoundingClientRect().top < innerHeight) return setSeen(true);
     const observer = new IntersectionObserver(
       (entries) => {
         if (entries.some((entry) => entry.isIntersecting)) setSeen(true);
@@ -89,6 +121,7 @@ const ICONS = {
   open: 'M6 3H3v10h10v-3M9 2.5h4.5V7M13.5 2.5L7.5 8.5',
   close: 'M4 4l8 8M12 4l-8 8',
   plus: 'M8 3v10M3 8h10',
+  minus: 'M3 8h10',
   search: 'M7 11.5a4.5 4.5 0 1 0 0-9 4.5 4.5 0 0 0 0 9zM10.5 10.5L14 14',
   refresh: 'M13.5 8a5.5 5.5 0 1 1-1.7-4M13.5 2v3h-3',
 } as const;

@@ -1,7 +1,8 @@
 // Where the reader is: the view and everything that can be chosen in it are in the address, so that a copied address
 // shows the same, and Back undoes what was done.
 
-import { useSyncExternalStore } from './store';
+import { useLayoutEffect, useState } from 'preact/hooks';
+import { Store, useSyncExternalStore } from './store';
 
 /** Views are one level deep, so that `./app.js` is found behind any prefix of a proxy. */
 export const VIEWS = [
@@ -48,8 +49,16 @@ function fromPrometheus(old: URLSearchParams): Place {
 let current = read();
 const listeners = new Set<() => void>();
 
+/** Moves on with each refresh and each new question; all charts of a view end at the same moment. */
+export const now = new Store(Date.now());
+
+const question = ({ view, params }: Place) =>
+  JSON.stringify([view, params.getAll('q'), params.get('from'), params.get('to')]);
+
 function changed() {
+  const before = current;
   current = read();
+  if (question(before) !== question(current)) now.set(Date.now());
   for (const listener of listeners) listener();
 }
 
@@ -91,6 +100,27 @@ export function change(
   }
   const text = params.toString();
   go(`./${current.view}${text ? `?${text}` : ''}`, { replace });
+}
+
+/** Adds a value to a parameter that has many, or takes it away. */
+export function toggled(name: string, value: string): Record<string, string[]> {
+  const values = current.params.getAll(name);
+  return { [name]: values.includes(value) ? values.filter((other) => other !== value) : [...values, value] };
+}
+
+/** A parameter that follows a hand. The address gets it when the hand rests: browsers limit how often it changes. */
+export function useSettling(name: string) {
+  const settled = usePlace().params.get(name) ?? '';
+  const [moving, move] = useState<string>();
+  useLayoutEffect(() => {
+    if (moving === undefined) return;
+    const timer = setTimeout(() => {
+      change({ [name]: moving || undefined }, { replace: true });
+      move(undefined);
+    }, 200);
+    return () => clearTimeout(timer);
+  }, [name, moving]);
+  return [moving ?? settled, move] as const;
 }
 
 export function go(address: string, { replace = false }: { replace?: boolean } = {}) {

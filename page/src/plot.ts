@@ -24,6 +24,8 @@ export interface Drawing {
 }
 
 const FONT = '12px system-ui, sans-serif';
+/** Above it, lines are one pixel of the screen wide, which browsers draw many times as fast. */
+const MANY_POINTS = 10_000;
 
 /** Points that have no neighbour would be invisible in a line. */
 function lonely(values: ArrayLike<number | null | undefined>): number[] {
@@ -151,15 +153,17 @@ function seriesOf(matrix: Matrix): Pick<uPlot.Options, 'series' | 'bands'> & { d
   const series: uPlot.Series[] = [{}];
   const data: (number | null)[][] = [];
   const bands: uPlot.Band[] = [];
+  const drawn = lines.reduce((sum, { values }) => sum + values.length, 0);
+  const width = drawn > MANY_POINTS ? 1 / devicePixelRatio : 1.5;
   if (rest) {
-    const stroke = 'transparent';
-    series.push({ stroke, points: { show: false } }, { stroke, points: { show: false } });
+    const edge = { width: 0, points: { show: false } };
+    series.push({ ...edge }, { ...edge });
     data.push(rest.max, rest.min);
     bands.push({ series: [1, 2], fill: variable('--band') });
   }
   for (const [place, line] of lines.entries()) {
     const stroke = colourOf(place);
-    series.push({ stroke, width: 1.5, points: { ...points, fill: stroke, stroke } });
+    series.push({ stroke, width, points: { ...points, fill: stroke, stroke } });
     data.push(line.values);
   }
   return { series, bands, data: [times, ...data] as uPlot.AlignedData };
@@ -195,7 +199,7 @@ export function draw(into: HTMLElement, drawing: Drawing): uPlot {
     ticks: { show: false },
     gap: 6,
     size: 26,
-    space: 64,
+    space: 76,
     values: timeLabels(utc),
   };
   const values = valueAxis(unit, colour, grid);
@@ -214,8 +218,8 @@ export function draw(into: HTMLElement, drawing: Drawing): uPlot {
     },
     axes: [time, heat ? heatAxis(values, heat, unit) : values],
     cursor: {
-      // A line at the same moment in all charts.
-      sync: { key: 'page' },
+      // A line at the same moment in all charts. Only one of them zooms, or Back would be needed for each.
+      sync: { key: 'page', filters: { pub: (type) => type !== 'mousedown' && type !== 'mouseup' } },
       drag: { x: true, y: false, setScale: false },
       points: { show: false },
       y: false,

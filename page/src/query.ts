@@ -1,8 +1,9 @@
 // Questions in PromQL, and components that show their answers.
 
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { ApiError, type Ask, ask, get, type Labels, type Params, round, withParams } from './api';
 import { fromText, type Grid, type Matrix, type Wanted } from './matrix';
+import type { Picked } from './picked';
 import { useStore } from './store';
 import type { Span } from './time';
 import type { Job } from './worker';
@@ -11,6 +12,7 @@ import type { Job } from './worker';
 const LARGE_BYTES = 512 << 10;
 /** Above it, a question is sent as a form. */
 const LONG_ADDRESS = 4_000;
+const MOST_STEPS = 1_000;
 const STEPS_S = [
   1, 2, 5, 10, 15, 20, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 43_200, 86_400,
 ];
@@ -21,7 +23,7 @@ const STEPS_S = [
  */
 export function gridOf({ fromMs, toMs }: Span, widthPx: number, leastStepS = 1): Grid {
   const [from, to] = [fromMs / 1e3, toMs / 1e3];
-  const least = Math.max(leastStepS, (to - from) / Math.max(60, Math.min(1_000, widthPx)));
+  const least = Math.max(leastStepS, (to - from) / Math.max(60, Math.min(MOST_STEPS - 1, widthPx)));
   const step = STEPS_S.find((size) => size >= least) ?? Math.ceil(least / 86_400) * 86_400;
   const start = Math.ceil(from / step) * step;
   return { start, step, count: Math.max(1, Math.floor((to - start) / step) + 1) };
@@ -40,6 +42,12 @@ function byWorker(bytes: ArrayBuffer, grid: Grid, wanted: Wanted): Promise<Matri
       if (data.error) job?.reject(new Error(data.error));
       else job?.resolve(data.matrix);
     };
+    worker.onerror = () => {
+      for (const { reject } of pending.values())
+        reject(new Error('worker.js could not be loaded; try again'));
+      pending.clear();
+      worker = undefined;
+    };
   }
   const id = ++jobs;
   const job: Job = { id, bytes, grid, wanted };
@@ -53,8 +61,7 @@ export const LOCAL = { read: 'local' };
 export interface RangeOptions extends Ask {
   /** More parameters. */
   with?: Params;
-  /** A series that is drawn in any case, by its full name. */
-  first?: string | undefined;
+  picked?: Picked;
   /** How many series have all their values; others have figures alone. */
   most?: number;
 }
@@ -67,9 +74,19 @@ export async function queryRange(query: string, grid: Grid, options: RangeOption
   const params = { query, start, end: start + step * (count - 1), step, ...options.with };
   const response = await askLong('query_range', params, options);
   const bytes = await response.arrayBuffer();
-  const wanted = { most: options.most ?? MOST_LINES, first: options.first };
-  if (bytes.byteLength > LARGE_BYTES) return byWorker(bytes, grid, wanted);
-  return fromText(new TextDecoder().decode(bytes), grid, wanted);
+  const wanted = { most: options.most ?? MOST_LINES, ...options.picked };
+  const matrix =
+    bytes.byteLength > LARGE_BYTES
+      ? await byWorker(bytes, grid, wanted)
+      : fromText(new TextDecoder().decode(bytes), grid, wanted);
+  return { ...matrix, staleMs: staleMsOf(response) };
+}
+
+function staleMsOf({ headers }: Response): number {
+  const report: { shards?: { staleness_ms?: number }[] } = JSON.parse(
+    headers.get('Quorate-Read-Report') ?? '{}',
+  );
+  return Math.max(0, ...(report.shards ?? []).map((shard) => shard.staleness_ms ?? 0));
 }
 
 /** Addresses have a bound, also in proxies. */
@@ -121,7 +138,8 @@ export function useAnswer<T>(key: string | undefined, fetch: (signal: AbortSigna
   const asked = useStore(round);
   const latest = useRef(fetch);
   latest.current = fetch;
-  useEffect(() => {
+  // At once: the node works while the browser paints.
+  useLayoutEffect(() => {
     if (key === undefined) return setState({ loading: false });
     const stop = new AbortController();
     setState((before) => (before.loading ? before : { ...before, loading: true }));

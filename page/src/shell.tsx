@@ -1,11 +1,11 @@
 // What stands around every view: where one can go, which time is shown, who is asked for a login.
 
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { isLoggedIn, logIn, loginWanted, logOut, round } from './api';
-import { Icon, IconButton } from './parts';
-import { addressOf, change, usePlace, type View } from './place';
+import { Icon, IconButton, isShortcut } from './parts';
+import { addressOf, change, now, usePlace, type View } from './place';
 import { useStore } from './store';
-import { durationMs, now, spanOf, useTimeRange } from './time';
+import { durationMs, spanOf, timeText, useTimeRange } from './time';
 
 const LINKS: [View, string][] = [
   ['', 'Overview'],
@@ -18,11 +18,9 @@ const LINKS: [View, string][] = [
   ['alerts', 'Alerts'],
 ];
 /** Views that show one moment. */
-const TIMELESS: View[] = ['cardinality', 'map', 'alerts'];
+const TIMELESS: View[] = ['cardinality', 'alerts'];
 const SPANS = ['15m', '1h', '6h', '1d', '7d'];
-const REFRESHES = ['10s', '30s', '1m', '5m'];
-/** The overview is for watching. */
-const OVERVIEW_REFRESH_MS = 15_000;
+const REFRESHES = ['off', '10s', '30s', '1m', '5m'];
 
 export const titleOf = (view: View) => LINKS.find(([name]) => name === view)?.[1] ?? 'Quorate';
 
@@ -30,28 +28,38 @@ export const titleOf = (view: View) => LINKS.find(([name]) => name === view)?.[1
 function useRefresh(everyMs: number) {
   useEffect(() => {
     if (everyMs === 0) return;
-    const timer = setInterval(() => {
-      if (!document.hidden && !getSelection()?.toString()) now.set(Date.now());
-    }, everyMs);
+    const timer = setInterval(
+      () => {
+        if (!document.hidden && !getSelection()?.toString()) now.set(Date.now());
+      },
+      Math.max(1_000, everyMs),
+    );
     return () => clearInterval(timer);
   }, [everyMs]);
 }
 
 function TimeField() {
   const time = useTimeRange();
-  const text = `${time.from} to ${time.to}`;
+  // A zoom leaves times in UTC in the address; people read those of the axes.
+  const readable = (given: string, ms: number) => (given.endsWith('Z') ? timeText(ms, time.utc) : given);
+  const text = `${readable(time.from, time.fromMs)} to ${readable(time.to, time.toMs)}`;
   const [wrong, setWrong] = useState(false);
   const field = useRef<HTMLInputElement>(null);
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (field.current) field.current.value = text;
     setWrong(false);
   }, [text]);
   const submit = (event: Event) => {
     event.preventDefault();
-    const [from = '', to = 'now'] = (field.current?.value ?? '').split(/\s+to\s+/);
-    const isRight = spanOf(from, to, Date.now(), time.utc) !== undefined;
-    setWrong(!isRight);
-    if (isRight) change({ from: from.trim(), to: to.trim() === 'now' ? undefined : to.trim() });
+    const typed = field.current?.value.trim() ?? '';
+    const [from = '', to = 'now'] = typed.split(/\s+to\s+/);
+    const span = spanOf(from, to, Date.now(), time.utc);
+    setWrong(!span);
+    if (!span || typed === text) return;
+    // 14:05 is another moment tomorrow, and for who gets the address in another zone.
+    const lasting = (given: string, ms: number) =>
+      given.startsWith('now') ? given : new Date(ms).toISOString();
+    change({ from: lasting(from, span.fromMs), to: to === 'now' ? undefined : lasting(to, span.toMs) });
   };
   return (
     <form class="time-field" onSubmit={submit}>
@@ -76,9 +84,8 @@ function askAgain() {
   round.set(round.get() + 1);
 }
 
-function TimeControls() {
+function TimeControls({ refresh }: { refresh: string }) {
   const time = useTimeRange();
-  const { params } = usePlace();
   return (
     <div class="time" role="group" aria-label="Time">
       <div class="choice">
@@ -97,10 +104,9 @@ function TimeControls() {
       <TimeField />
       <select
         aria-label="Refresh by itself"
-        value={params.get('refresh') ?? ''}
-        onChange={(event) => change({ refresh: event.currentTarget.value || undefined }, { replace: true })}
+        value={refresh}
+        onChange={(event) => change({ refresh: event.currentTarget.value }, { replace: true })}
       >
-        <option value="">auto: off</option>
         {REFRESHES.map((every) => (
           <option key={every} value={every}>
             auto: {every}
@@ -122,8 +128,9 @@ function TimeControls() {
 
 export function Header() {
   const { view, params } = usePlace();
-  const refresh = durationMs(params.get('refresh') ?? '');
-  useRefresh(refresh ?? (view === '' ? OVERVIEW_REFRESH_MS : 0));
+  // These two are for watching.
+  const refresh = params.get('refresh') ?? (view === '' || view === 'alerts' ? '30s' : 'off');
+  useRefresh(durationMs(refresh) ?? 0);
   const tenant = params.get('tenant');
   // Somebody may have logged in.
   useStore(round);
@@ -158,7 +165,7 @@ export function Header() {
           </button>
         )}
       </div>
-      {!TIMELESS.includes(view) && <TimeControls />}
+      {!TIMELESS.includes(view) && <TimeControls refresh={refresh} />}
     </header>
   );
 }
@@ -217,8 +224,8 @@ function LoginForm({ said }: { said: string }) {
           </>
         )}
         <p class="faint">
-          An administrator makes one with <code>quorate access token create NAME --role read@*</code>. It is
-          kept until this tab is closed.
+          An administrator makes one with <code>quorate access token create NAME --role read@*</code>; to
+          silence alerts, it needs the role <code>rules</code> too. It is kept until this tab is closed.
         </p>
         <div class="buttons">
           <button type="button" onClick={() => dialog.current?.close()}>
@@ -245,6 +252,8 @@ const KEYS: [string, string][] = [
   ['f', 'the chart in full size, and back'],
   ['← →', 'read values of a chart'],
   ['Shift ← →', 'mark a span, Enter zooms into it'],
+  ['Enter, Ctrl Enter', 'in a table: only this series, all but this one'],
+  ['+ −', 'zoom the world map; arrows move it'],
   ['Enter, Shift Enter', 'ask, begin a new line'],
 ];
 
@@ -273,14 +282,11 @@ function HelpDialog({ onClose }: { onClose: () => void }) {
   );
 }
 
-const isTyping = (target: EventTarget | null) =>
-  target instanceof HTMLElement && (/^(INPUT|TEXTAREA|SELECT)$/.test(target.tagName) || !!target.shadowRoot);
-
 export function Help() {
   const [open, setOpen] = useState(false);
   useEffect(() => {
     const keys = (event: KeyboardEvent) => {
-      if (isTyping(event.target) || event.ctrlKey || event.metaKey || event.altKey) return;
+      if (!isShortcut(event)) return;
       if (event.key === '?') setOpen(true);
       else if (event.key === '/') {
         const search = document.querySelector<HTMLElement>('[data-search]');

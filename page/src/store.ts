@@ -1,10 +1,10 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 
 /** Draws again when a value outside of components has changed. */
 export function useSyncExternalStore<T>(listeners: Set<() => void>, value: () => T): T {
   const [, draw] = useState({});
   const drawn = value();
-  useEffect(() => {
+  useLayoutEffect(() => {
     const listener = () => draw({});
     listeners.add(listener);
     // It may have changed between drawing and here.

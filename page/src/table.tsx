@@ -3,9 +3,10 @@
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 
+/** As the styles have it. */
 const ROW_PX = 34;
 /** Rows beyond both edges, so that scrolling shows no holes. */
-const SPARE = 12;
+const SPARE = 6;
 
 export interface Column<Row> {
   title: string;
@@ -24,7 +25,7 @@ export interface TableProps<Row> {
   rows: Row[];
   /** The column that it is sorted by at first, and whether the highest come first. */
   sorted?: { column: number; down: boolean };
-  onRow?: (row: Row, event: MouseEvent) => void;
+  onRow?: (row: Row, event: MouseEvent | KeyboardEvent) => void;
   isMarked?: (row: Row) => boolean;
   maxHeight?: number;
 }
@@ -57,6 +58,16 @@ function Heading<Row>(props: {
   );
 }
 
+/** Arrows go from row to row, so that Tab needn't pass them all. Enter chooses one. */
+function steer(event: KeyboardEvent, choose: () => void) {
+  const row = event.currentTarget as HTMLElement;
+  if (event.key === 'Enter' || event.key === ' ') choose();
+  else if (event.key === 'ArrowDown') (row.nextElementSibling as HTMLElement | null)?.focus();
+  else if (event.key === 'ArrowUp') (row.previousElementSibling as HTMLElement | null)?.focus();
+  else return;
+  event.preventDefault();
+}
+
 export function Table<Row>(props: TableProps<Row>) {
   const { caption, columns, rows, onRow, isMarked, maxHeight = 476 } = props;
   const [sorted, setSorted] = useState(props.sorted);
@@ -69,7 +80,7 @@ export function Table<Row>(props: TableProps<Row>) {
     // Columns are made anew with each drawing, and mean the same.
   }, [rows, sorted]);
   const isLong = rows.length > 60;
-  const first = isLong ? Math.max(0, Math.floor(top / ROW_PX) - SPARE) : 0;
+  const first = isLong ? Math.max(0, Math.min(rows.length, Math.floor(top / ROW_PX)) - SPARE) : 0;
   const shown = isLong ? Math.ceil(maxHeight / ROW_PX) + 2 * SPARE : rows.length;
   const below = Math.max(0, rows.length - first - shown);
   const sort = (column: number) =>
@@ -105,7 +116,10 @@ export function Table<Row>(props: TableProps<Row>) {
               key={first + at}
               aria-rowindex={first + at + 2}
               class={`${onRow ? 'clickable' : ''} ${isMarked?.(row) ? 'marked' : ''}`}
+              aria-current={isMarked?.(row) || undefined}
+              tabIndex={onRow && (at === 0 ? 0 : -1)}
               onClick={(event) => onRow?.(row, event)}
+              onKeyDown={onRow && ((event) => steer(event, () => onRow(row, event)))}
             >
               {columns.map(({ title, cell, figures, wide }) => (
                 <td key={title} class={`${figures ? 'figures' : ''} ${wide ? 'wide' : ''}`}>

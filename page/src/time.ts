@@ -1,7 +1,7 @@
 // Times as people write them and read them: relative or absolute, 24 hours, in the browser's zone or UTC.
 
-import { change, usePlace } from './place';
-import { Store, useStore } from './store';
+import { change, now, usePlace } from './place';
+import { useStore } from './store';
 
 const UNITS: Record<string, number> = {
   ms: 1,
@@ -115,27 +115,22 @@ export function lengthText(ms: number): string {
   return 'less than a minute';
 }
 
-/** Moves on with each refresh; all charts of a view end at the same moment. */
-export const now = new Store(Date.now());
-
 export interface TimeRange extends Span {
   /** As it stands in the address. */
   from: string;
   to: string;
   utc: boolean;
-  refreshMs: number;
 }
 
 /** The time that all charts of the view show. */
-export function useTimeRange(standard = 'now-1h'): TimeRange {
-  const { params } = usePlace();
+export function useTimeRange(): TimeRange {
+  const { view, params } = usePlace();
   const nowMs = useStore(now);
   const utc = params.get('tz') === 'utc';
-  const refreshMs = durationMs(params.get('refresh') ?? '') ?? 0;
-  const from = params.get('from') ?? standard;
+  const from = params.get('from') ?? (view === 'changes' || view === 'alerts' ? 'now-6h' : 'now-1h');
   const to = params.get('to') ?? 'now';
   const span = spanOf(from, to, nowMs, utc) ?? { fromMs: nowMs - 3_600e3, toMs: nowMs };
-  return { ...span, from, to, utc, refreshMs };
+  return { ...span, from, to, utc };
 }
 
 /** Shows another span. Each is an entry of the history, so Back undoes it. */

@@ -57,7 +57,8 @@ function shown(value: number, unit: Unit): string {
     case '/s':
       return value === 0 ? '0/s' : `${scaled(value, 1000, LARGE, '')}/s`;
     case 'time':
-      return new Date(value * 1e3).toISOString().slice(0, 16).replace('T', ' ');
+      // Null beyond the dates that there are.
+      return new Date(value * 1e3).toJSON()?.slice(0, 16).replace('T', ' ') ?? shown(value, 'plain');
     default:
       return value === 0 ? '0' : scaled(value, 1000, LARGE, '');
   }
@@ -84,7 +85,7 @@ export function boundUnitOf(expression: string): Unit {
 
 /** With a thousands separator that can't be taken for a decimal point. */
 export function count(value: number): string {
-  return value.toLocaleString('en').replaceAll(',', ' ');
+  return String(Math.round(value)).replace(/\B(?=(\d{3})+$)/g, ' ');
 }
 
 /** `1 node`, `2 nodes`. */

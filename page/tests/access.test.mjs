@@ -105,11 +105,7 @@ test('a foreign page changes nothing where nobody has to log in', async (t) => {
 });
 
 test('who has a token logs in; a foreign page reads and changes nothing', async (t) => {
-  const token = cluster
-    .run(['access', 'token', 'create', 'test', '--role', 'admin@*'])
-    .trim()
-    .split(/\s+/)
-    .at(-1);
+  const token = cluster.token('test', 'admin@*');
   const { page, context, troubles } = await open(browser);
   await until(
     'access control',

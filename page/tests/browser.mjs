@@ -6,8 +6,8 @@ import { chromium } from 'playwright-core';
 import { PATIENCE_MS } from './cluster.mjs';
 
 function onPath(...names) {
-  for (const folder of (process.env.PATH ?? '').split(delimiter)) {
-    for (const name of names) {
+  for (const name of names) {
+    for (const folder of (process.env.PATH ?? '').split(delimiter)) {
       try {
         accessSync(join(folder, name), constants.X_OK);
         return join(folder, name);
@@ -19,10 +19,15 @@ function onPath(...names) {
   throw new Error(`none of ${names.join(', ')} is on PATH; scripts/setup.sh test installs it`);
 }
 
+/** The shell is the same engine without a window's tabs and bars, which take longer to open than the page. */
 export function launch() {
   return chromium.launch({
-    executablePath: process.env.CHROMIUM ?? onPath('chromium', 'chromium-browser', 'google-chrome'),
+    executablePath:
+      process.env.CHROMIUM ??
+      onPath('chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome'),
     args: [
+      // Without a graphics card, the processor would have to act as one.
+      '--disable-gpu',
       '--disable-quic',
       '--disable-background-networking',
       '--disable-component-update',
@@ -34,11 +39,8 @@ export function launch() {
 /** Asks everything anew, and waits for the answers: a second click would stop the questions of the first. */
 export async function refresh(page) {
   await page.getByRole('button', { name: 'Refresh now' }).click();
-  await page.waitForFunction(() => !document.querySelector('.loading'), undefined, { timeout: PATIENCE_MS });
+  await page.waitForFunction(() => !document.querySelector('.loading'));
 }
-
-export const WIDTHS = [390, 1_024, 1_920];
-export const SCHEMES = ['light', 'dark'];
 
 const DIST = new URL('../dist/', import.meta.url);
 
@@ -52,7 +54,9 @@ async function fromDist(context) {
     ({ pathname }) => !/^\/(api|-|alertmanager|metrics$)/.test(pathname),
     async (route) => {
       const name = new URL(route.request().url()).pathname.slice(1);
-      const answer = await route.fetch();
+      const answer = await route.fetch(
+        name.endsWith('.js') ? { url: new URL('app.js', route.request().url()).href } : {},
+      );
       const { 'content-encoding': _, 'content-length': __, ...headers } = answer.headers();
       const file = new URL(name.includes('.') ? name : 'index.html', DIST);
       await route.fulfill({ status: 200, headers, body: readFileSync(file) });
@@ -63,6 +67,7 @@ async function fromDist(context) {
 /** A page that keeps what went wrong in it, and every other origin that it asked. */
 export async function open(browser, { width = 1_024, height = 900, scheme = 'light', ...options } = {}) {
   const context = await browser.newContext({ viewport: { width, height }, colorScheme: scheme, ...options });
+  context.setDefaultTimeout(PATIENCE_MS);
   await fromDist(context);
   const page = await context.newPage();
   const troubles = [];
@@ -79,24 +84,16 @@ export async function open(browser, { width = 1_024, height = 900, scheme = 'lig
 
 /** Waits until every question is answered and drawn, also those further down, which are asked when they are near. */
 export async function settled(page) {
-  await page.waitForSelector('main > *', { timeout: PATIENCE_MS });
-  const isDone = () => !document.querySelector('.placeholder, .loading');
-  for (let seen = -1, height = 0; seen < height; ) {
-    await page.waitForFunction(
-      () => {
-        const near = ({ top }) => top < innerHeight;
-        return [...document.querySelectorAll('.placeholder, .loading')].every(
-          (part) => !near(part.getBoundingClientRect()),
-        );
-      },
-      undefined,
-      { timeout: PATIENCE_MS },
-    );
-    [seen, height] = await page.evaluate(() => {
-      scrollBy(0, innerHeight / 2);
-      return [Math.ceil(scrollY + innerHeight), document.documentElement.scrollHeight];
-    });
-  }
-  await page.waitForFunction(isDone, undefined, { timeout: PATIENCE_MS });
-  await page.evaluate(() => scrollTo(0, 0));
+  await page.evaluate(async (patienceMs) => {
+    const deadline = performance.now() + patienceMs;
+    // Two frames in a row, since a new width is known only after the first.
+    for (let calm = 0; calm < 2; ) {
+      await new Promise(requestAnimationFrame);
+      const waiting = document.querySelector('#page:empty, main:empty, .placeholder, .loading');
+      waiting?.scrollIntoView({ block: 'nearest' });
+      calm = waiting ? 0 : calm + 1;
+      if (performance.now() > deadline) throw new Error(`still waiting for ${waiting?.outerHTML}`);
+    }
+    scrollTo(0, 0);
+  }, PATIENCE_MS);
 }

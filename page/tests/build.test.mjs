@@ -42,7 +42,13 @@ test('dist is what the sources build', () => {
 
 test('the licences of what is bundled are beside it', () => {
   const text = readFileSync(join(dist, 'licences.txt'), 'utf8');
-  for (const name of ['preact', 'uplot', '@codemirror/view', '@prometheus-io/codemirror-promql']) {
+  for (const name of [
+    'preact',
+    'uplot',
+    'world-atlas',
+    '@codemirror/view',
+    '@prometheus-io/codemirror-promql',
+  ]) {
     assert.match(text, new RegExp(`^${name} \\d`, 'm'));
   }
 });

@@ -13,6 +13,9 @@ export const PATIENCE_MS = 120_000;
 const target = process.env.CARGO_TARGET_DIR ?? join(homedir(), '.cache/quorate/target');
 export const QUORATE = process.env.QUORATE_BIN ?? join(target, 'debug/quorate');
 
+/** Settings of a cluster that stores nothing by itself. */
+export const QUIET = { QUORATE_OWN_METRICS_INTERVAL: '0', QUORATE_ALERTING_RULE_FILES: '' };
+
 /** Waits until `look` finds something. */
 export async function until(what, look) {
   const deadline = Date.now() + PATIENCE_MS;
@@ -24,7 +27,7 @@ export async function until(what, look) {
     } catch (error) {
       last = ` (${error.message})`;
     }
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await new Promise((resolve) => setTimeout(resolve, 100));
   }
   throw new Error(`${what} took more than ${PATIENCE_MS / 1e3} s${last}`);
 }
@@ -54,12 +57,26 @@ export class Cluster {
   }
 
   /** Runs a command with this cluster as its endpoint. */
-  run(args, input = '') {
+  run(args, input = '', settings = {}) {
     const endpoint = this.nodes.map(({ grpc }) => grpc).join(',');
-    const env = { ...process.env, QUORATE_ENDPOINT: endpoint };
+    const env = { ...process.env, QUORATE_ENDPOINT: endpoint, ...settings };
     const done = spawnSync(QUORATE, args, { env, input, encoding: 'utf8', maxBuffer: 64 << 20 });
     if (done.status !== 0) throw new Error(`quorate ${args.join(' ')}: ${done.stderr}`);
     return done.stdout;
+  }
+
+  async json(path) {
+    return (await fetch(this.url() + path)).json();
+  }
+
+  /** Makes a token. The first one turns access control on, and is needed for more. */
+  token(name, role, admin) {
+    const said = this.run(
+      ['access', 'token', 'create', name, '--role', role],
+      '',
+      admin ? { QUORATE_TOKEN: admin } : {},
+    );
+    return said.trim().split(/\s+/).at(-1);
   }
 
   /** Stores lines of Prometheus's text format. */

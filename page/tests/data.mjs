@@ -96,3 +96,40 @@ export function crowd(endMs, series = 1_000) {
   }
   return `${lines.join('\n')}\n`;
 }
+
+/** Series with places in all three ways, and two whose places don't exist. */
+export function located(endMs) {
+  const series = {
+    'visitors{country="US"}': 900,
+    'visitors{country="de"}': 400,
+    'visitors{country="BR"}': 225,
+    'visitors{country="IN"}': 610,
+    'visitors{country="SG"}': 100,
+    'visitors{country="NZ"}': 40,
+    'visitors{country="NG"}': 150,
+    'visitors{country="XY"}': 5,
+    'way_seconds{city="Kassel",latitude="51.3",longitude="9.5"}': 0.02,
+    'way_seconds{city="Sydney",lat="-33.9",lon="151.2"}': 0.3,
+    'way_seconds{city="Nowhere",lat="95",lon="east"}': 0.1,
+  };
+  return Object.entries(series)
+    .map(([name, value]) => `${name} ${value} ${endMs - 120e3}\n`)
+    .join('');
+}
+
+/** An hour of what the overview draws, as if three more nodes had stored what `metrics` has. */
+export function ownPast(endMs, metrics) {
+  const drawn =
+    /^(quorate_(?:received_samples_total|(?:log_sync|http_request_duration)_seconds_bucket))\{(.*)\} (\d+)$/gm;
+  const lines = [];
+  for (const [, name, labels, value] of metrics.matchAll(drawn)) {
+    if (/handler="(?!query)/.test(labels)) continue;
+    for (const [step, at] of [...times(endMs, 60)].entries()) {
+      for (const node of [1, 2, 3])
+        lines.push(
+          `${name}{${labels},job="quorate",instance="past-${node}"} ${step * node * value} ${at * 1e3}\n`,
+        );
+    }
+  }
+  return lines.join('');
+}

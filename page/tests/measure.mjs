@@ -1,10 +1,24 @@
 // How quick the page is, with the bounds that it should keep on an idle machine: npm run measure
 
+import assert from 'node:assert/strict';
 import { launch, open, settled } from './browser.mjs';
-import { Cluster, until } from './cluster.mjs';
-import { crowd, hosts } from './data.mjs';
+import { Cluster } from './cluster.mjs';
+import { crowd, hosts, ownPast } from './data.mjs';
 
 const ROUNDS = 5;
+/** One refresh of the overview's charts. */
+const WATCH_MS = 30_000;
+/** By the name of its link, what a view has when it shows data. */
+const SHOWN = {
+  Hosts: '.view-hosts td .sparkline',
+  Changes: '.view-changes canvas',
+  Metrics: '.view-metrics-browser canvas',
+  Cardinality: '.bars',
+  Map: '.spots',
+  Alerts: '.view-alerts h1',
+  Explore: '.questions .faint',
+  Overview: '.view-overview:has(.card) canvas',
+};
 let missed = 0;
 
 const median = (values) => [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)];
@@ -17,88 +31,100 @@ function tell(what, value, bound, unit = 'ms') {
   );
 }
 
-/** Milliseconds since the navigation, or since `begun`, until a chart or a table is there. */
-const drawn = (page, selector, begun = 0) =>
-  page.evaluate(
-    ([wanted, from]) =>
-      new Promise((resolve) => {
-        const look = () =>
-          document.querySelector(wanted)
-            ? requestAnimationFrame(() => resolve(performance.now() - from))
-            : requestAnimationFrame(look);
-        look();
-      }),
-    [selector, begun],
-  );
+/** In the page: milliseconds from the navigation, or from a click on a link, to the frame after something is there. */
+async function drawn([selector, link]) {
+  const begun = link ? performance.now() : 0;
+  [...document.querySelectorAll('nav a')].find(({ text }) => text === link)?.click();
+  do await new Promise(requestAnimationFrame);
+  while (!document.querySelector(selector) && performance.now() - begun < 10_000);
+  await new Promise(requestAnimationFrame);
+  return performance.now() - begun;
+}
 
-const cluster = await Cluster.start(3, { QUORATE_OWN_METRICS_INTERVAL: '1s' });
-const browser = await launch();
-try {
-  const end = Date.now();
-  cluster.write(hosts(end));
-  cluster.write(crowd(end));
-  await until('the own metrics', async () => {
-    const answer = await (
-      await fetch(`${cluster.url()}/api/v1/query?query=rate(quorate_received_samples_total[1m])`)
-    ).json();
-    return answer.data.result.length > 0;
-  });
-
-  const [first, change] = [[], []];
+/** Each round has a new profile: nothing is cached or compiled, and each view is seen for the first time. */
+async function firstLooks(browser, cluster) {
+  const first = [];
+  const changes = Object.entries(SHOWN).map(([link, selector]) => ({ link, selector, times: [] }));
   for (let round = 0; round < ROUNDS; round++) {
     const { page, context } = await open(browser);
     await page.goto(cluster.url(), { waitUntil: 'commit' });
-    first.push(await drawn(page, '.chart canvas'));
-    await settled(page);
-    // The second time, its files are there.
-    for (const view of ['Hosts', 'Overview', 'Hosts']) {
-      const begun = await page.evaluate((name) => {
-        const now = performance.now();
-        [...document.querySelectorAll('nav a')].find((link) => link.textContent === name).click();
-        return now;
-      }, view);
-      change.push(await drawn(page, view === 'Hosts' ? '.view-hosts td .sparkline' : '.card', begun));
+    first.push(await page.evaluate(drawn, ['.chart canvas']));
+    for (const { link, selector, times } of changes) {
+      await settled(page);
+      times.push(await page.evaluate(drawn, [selector, link]));
     }
     await context.close();
   }
   tell('first chart, cold', median(first), 1_000);
-  tell('change of view', median(change), 300);
+  for (const { link, times } of changes) tell(`change of view to ${link}`, median(times), 300);
+}
 
+async function largeAnswer(browser, cluster, endMs) {
   const { page, context } = await open(browser, { width: 1_920 });
   await page.addInitScript(() => {
-    window.longest = 0;
+    // Browsers don't tell of shorter tasks.
+    window.longest = 50;
     new PerformanceObserver((list) => {
       for (const { duration } of list.getEntries()) window.longest = Math.max(window.longest, duration);
     }).observe({ type: 'longtask', buffered: true });
   });
-  // A value every second for 1,000 seconds.
-  await page.goto(`${cluster.url()}/explore?q=crowd&from=now-16m`);
+  const to = Math.floor(endMs / 1e3);
+  // Values that differ at every step are more work than a stair.
+  const query = encodeURIComponent('crowd + 3 * sin(crowd * time())');
+  await page.goto(`${cluster.url()}/explore?q=${query}&from=${to - 999}&to=${to}`);
   await settled(page);
+  assert.match(await page.locator('.facts').innerText(), /of 1\s000 series.* every 1s/);
   const chart = await page.locator('.u-over').boundingBox();
+  const begun = performance.now();
+  // Each move waits for its frame.
   for (let at = 0; at < 40; at++) await page.mouse.move(chart.x + 20 + at * 30, chart.y + 60);
-  tell('longest task with 1,000 series, hovering included', await page.evaluate(() => window.longest), 200);
+  const moveMs = (performance.now() - begun) / 40;
+  tell('longest task with 1,000 series of 1,000 steps', await page.evaluate(() => window.longest), 200);
+  tell('a move of the mouse over them', moveMs, 50);
   await context.close();
+}
 
-  const watcher = await open(browser);
-  await watcher.page.goto(cluster.url());
-  await settled(watcher.page);
+async function watching(browser, cluster) {
   const used = async () => {
-    const { data } = await (await fetch(`${cluster.url()}/api/v1/status/cluster`)).json();
-    return data.nodes.find(({ id }) => id === data.node).report.cpuSeconds;
+    const metrics = await (await fetch(`${cluster.url()}/metrics`)).text();
+    return Number(/^process_cpu_seconds_total (.*)/m.exec(metrics)[1]);
   };
-  const during = async () => {
-    const [cpu, begun] = [await used(), performance.now()];
-    await new Promise((resolve) => setTimeout(resolve, 30_000));
-    return ((await used()) - cpu) / ((performance.now() - begun) / 1e3);
+  const percent = async () => {
+    const before = await used();
+    await new Promise((resolve) => setTimeout(resolve, WATCH_MS));
+    return (((await used()) - before) / (WATCH_MS / 1e3)) * 100;
   };
-  const watched = await during();
-  await watcher.context.close();
+  const idle = await percent();
+  const { page } = await open(browser, { height: 1_200 });
+  await page.goto(cluster.url());
+  await settled(page);
   tell(
-    'what an open overview costs its node',
-    Math.max(0, watched - (await during())) * 100,
+    `an open overview, beyond the node's own ${idle.toFixed(2)} %`,
+    (await percent()) - idle,
     1,
     '% of a core',
   );
+  // The worst moment: the page has just asked.
+  await page.waitForResponse(/status\/cluster/);
+  const begun = performance.now();
+  cluster.kill(1);
+  cluster.kill(2);
+  await page.evaluate(drawn, ['.verdict.bad']);
+  tell('the overview says that two of three nodes are killed', performance.now() - begun, 5_000);
+}
+
+// Without rules, which would run in one of the two times that are compared and not in the other.
+const cluster = await Cluster.start(3, { QUORATE_ALERTING_RULE_FILES: '' });
+const browser = await launch();
+try {
+  const endMs = Date.now();
+  cluster.write(hosts(endMs) + crowd(endMs));
+  await cluster.json('/api/v1/query?query=up');
+  await cluster.json('/api/v1/query_range?query=up&start=0&end=1&step=1');
+  cluster.write(ownPast(endMs, await (await fetch(`${cluster.url()}/metrics`)).text()));
+  await firstLooks(browser, cluster);
+  await largeAnswer(browser, cluster, endMs);
+  await watching(browser, cluster);
 } finally {
   await browser.close();
   await cluster.stop();

@@ -8,7 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { launch, open, refresh, settled } from './browser.mjs';
-import { Cluster, PATIENCE_MS, QUORATE, until } from './cluster.mjs';
+import { Cluster, QUIET, QUORATE, until } from './cluster.mjs';
+import { assertAccessible } from './looks.mjs';
 
 let browser;
 before(async () => {
@@ -16,49 +17,48 @@ before(async () => {
 });
 after(() => browser?.close());
 
-async function freeAddress() {
-  const server = createServer();
-  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return `127.0.0.1:${port}`;
+/** Nothing else listens at this address of loopback, so that ports stay free until their nodes start. */
+const HOST = '127.0.0.18';
+
+async function freeAddresses(count) {
+  const servers = Array.from({ length: count }, () => createServer());
+  for (const server of servers) await new Promise((resolve) => server.listen(0, HOST, resolve));
+  const addresses = servers.map((server) => `${HOST}:${server.address().port}`);
+  for (const server of servers) await new Promise((resolve) => server.close(resolve));
+  return addresses;
 }
 
-test('a node that waits for its cluster says for whom', async () => {
+/** Three nodes in three zones, which are started one by one and end with the test. */
+async function zoned(t) {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-page-'));
-  const [http, grpc, second] = [await freeAddress(), await freeAddress(), await freeAddress()];
-  const settings = {
-    'node-id': 1,
-    'data-dir': join(dir, 'data'),
-    'http-listen': http,
-    'grpc-listen': grpc,
-    peers: `1=${grpc},2=${second}`,
+  const addresses = await freeAddresses(6);
+  const [nodes, ends] = [[], []];
+  const start = (at) => {
+    const settings = {
+      'node-id': at + 1,
+      zone: ['dublin', 'frankfurt', 'paris'][at],
+      'data-dir': join(dir, String(at)),
+      'http-listen': addresses[at],
+      'grpc-listen': addresses[3 + at],
+      peers: [1, 2, 3].map((id) => `${id}=${addresses[2 + id]}`).join(','),
+      shards: 8,
+      'own-metrics-interval': '1s',
+      'disk-reserve-bytes': '1MiB',
+    };
+    const flags = Object.entries(settings).map(([name, value]) => `--${name}=${value}`);
+    nodes[at] = spawn(QUORATE, ['server', ...flags], { stdio: 'ignore' });
+    ends.push(new Promise((resolve) => nodes[at].once('exit', resolve)));
   };
-  const flags = Object.entries(settings).map(([name, value]) => `--${name}=${value}`);
-  const node = spawn(QUORATE, ['server', '--replication-factor=1', ...flags], { stdio: 'ignore' });
-  const ended = new Promise((resolve) => node.once('exit', resolve));
-  try {
-    await until('the node to listen', () => fetch(`http://${http}/-/healthy`));
-    const { page, context } = await open(browser);
-    await page.goto(`http://${http}/`);
-    await page.getByRole('heading', { name: 'Node 1 is starting.' }).waitFor({ timeout: PATIENCE_MS });
-    await page
-      .getByText(/node 2/i)
-      .first()
-      .waitFor({ timeout: PATIENCE_MS });
-    await context.close();
-  } finally {
-    node.kill('SIGKILL');
-    await ended;
+  t.after(async () => {
+    for (const node of nodes) node.kill('SIGKILL');
+    await Promise.all(ends);
     await rm(dir, { recursive: true, force: true });
-  }
-});
+  });
+  return { url: `http://${addresses[0]}`, start, kill: (at) => nodes[at].kill('SIGKILL') };
+}
 
 test('an empty database says what to do next', async () => {
-  const cluster = await Cluster.start(1, {
-    QUORATE_OWN_METRICS_INTERVAL: '0',
-    QUORATE_ALERTING_RULE_FILES: '',
-  });
+  const cluster = await Cluster.start(1, QUIET);
   try {
     const { page, context, troubles } = await open(browser);
     for (const [view, text] of [
@@ -67,6 +67,8 @@ test('an empty database says what to do next', async () => {
       ['explore?q=up', /Nothing matches in this time/],
       ['metrics-browser', /No metric is stored yet/],
       ['cardinality', /No series got a sample/],
+      ['map', /A world map appears here/],
+      ['changes', /No host sent its CPU/],
       ['alerts', /No alerts yet/],
     ]) {
       await page.goto(`${cluster.url()}/${view}`);
@@ -80,43 +82,74 @@ test('an empty database says what to do next', async () => {
   }
 });
 
-test('when two of three nodes are killed, the third says so and its charts go on', async () => {
-  const cluster = await Cluster.start(3, { QUORATE_OWN_METRICS_INTERVAL: '1s' });
-  try {
-    const { page, context } = await open(browser);
-    await page.goto(`${cluster.url()}/?from=now-5m`);
-    const sentence = page.getByRole('heading', { level: 1 });
-    await until('all is well', async () => (await sentence.innerText()).startsWith('All is well'));
-    const received = page.getByRole('region', { name: 'Samples received' });
-    const hasChart = async () => {
+test('a cluster forms, and loses one node after the other', async (t) => {
+  const { url, start, kill } = await zoned(t);
+  const { page, troubles } = await open(browser);
+  const says = (name) => page.getByRole('heading', { level: 1, name }).waitFor();
+  const received = page.getByRole('region', { name: 'Samples received' });
+
+  await t.test('a node that waits says for whom', async () => {
+    start(0);
+    await until('the node to listen', () => fetch(`${url}/-/healthy`));
+    await page.goto(`${url}/?from=now-10m`);
+    await says('Node 1 is starting.');
+    await page
+      .getByText(/nodes? 2/i)
+      .first()
+      .waitFor();
+  });
+
+  await t.test('the page goes on by itself, with nodes by zone', async () => {
+    start(1);
+    start(2);
+    await says(/^All is well/);
+    assert.deepEqual(await page.locator('.zone h2').allInnerTexts(), [
+      'Zone dublin',
+      'Zone frankfurt',
+      'Zone paris',
+    ]);
+    await until('a chart', async () => {
       await refresh(page);
       return (await received.locator('canvas').count()) > 0;
-    };
-    await until('a chart', hasChart);
-    cluster.kill(1);
-    cluster.kill(2);
-    const begun = performance.now();
-    await until('the bad news', async () => (await sentence.innerText()).includes('1 of 3 nodes'));
-    console.log(`the overview said so after ${((performance.now() - begun) / 1e3).toFixed(1)} s`);
-    await until('no leader', async () =>
-      /^No shard has a leader: only 1 of 3 nodes answers\./.test(await sentence.innerText()),
-    );
+    });
+  });
+
+  await t.test('the ill node is named without a click, and the map has its zone', async () => {
+    kill(2);
+    await says(/^Node 3 doesn’t answer\. Nothing is lost/);
+    await page.getByRole('link', { name: 'Map' }).click();
+    await page
+      .getByRole('row', { name: /paris \d+ silent/ })
+      .first()
+      .waitFor();
+    assert.ok((await page.locator('.map > svg .bad').count()) > 0, 'no line is marked');
+    await page.goBack();
+  });
+
+  await t.test('the last node says that it is alone, and its charts go on', async () => {
+    kill(1);
+    await says(/^No shard has a leader: only 1 of 3 nodes answers\./);
     assert.match(
       await page.locator('.troubles').innerText(),
       /Node 2 .*doesn’t answer[\s\S]*Node 3 .*doesn’t answer/,
     );
+    await assertAccessible(page, 'alone');
     // What can't be stored meanwhile is counted.
     await until('lost samples', async () =>
-      /^quorate_own_metrics_lost_samples_total [1-9]/m.test(
-        await (await fetch(`${cluster.url()}/metrics`)).text(),
-      ),
+      /^quorate_own_metrics_lost_samples_total [1-9]/m.test(await (await fetch(`${url}/metrics`)).text()),
     );
-    await hasChart();
-    await settled(page);
-    assert.ok(await hasChart(), 'the chart is gone');
+    await until('the age of the chart', async () => {
+      await refresh(page);
+      return /may be missing/.test(await received.innerText());
+    });
+    assert.equal(await received.locator('canvas').count(), 1, 'the chart is gone');
     assert.equal(await received.getByRole('alert').count(), 0);
-    await context.close();
-  } finally {
-    await cluster.stop();
-  }
+  });
+
+  await t.test('a query that needs a majority offers what this node has', async () => {
+    await received.getByRole('link', { name: /^Explore/ }).click();
+    await page.getByRole('button', { name: 'Show what this node has' }).click();
+    await page.locator('.result canvas').waitFor();
+  });
+  assert.deepEqual(troubles, []);
 });

@@ -1,24 +1,31 @@
 // What fires, since when, who was told; and silences.
 
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import * as api from '../alerts';
-import { ApiError } from '../api';
+import { ApiError, loginWanted, round } from '../api';
 import { LabelList } from '../names';
 import { Panel } from '../panel';
-import { Empty, Problem, Sign } from '../parts';
-import { useAnswer } from '../query';
+import { Empty, Placeholder, Problem, Search, Sign } from '../parts';
+import { isListed } from '../picked';
+import { usePlace } from '../place';
+import { LOCAL } from '../query';
+import { useStore } from '../store';
 import { durationMs, durationText, lengthText, timeText, useTimeRange } from '../time';
 import { many, show } from '../units';
-import { useBeat } from './overview';
+import { usePolled } from './overview';
 
 const ASK_MS = 10_000;
+/** In a storm nobody reads more; the search finds the others. */
+const MOST_SHOWN = 100;
 const SILENCES = ['1h', '8h', '3d'];
 
 type Act = (what: () => Promise<void>) => Promise<void>;
 
 interface Firing {
   alert: api.Alert;
-  rule: api.Rule;
+  /** Alerts that a Prometheus sends have none here. */
+  rule?: api.Rule;
+  told: api.Told | undefined;
 }
 
 const SEVERITY: Record<string, 'bad' | 'warn'> = { critical: 'bad', page: 'bad', error: 'bad' };
@@ -47,18 +54,47 @@ function SilenceButtons({ alert, act }: { alert: api.Alert; act: Act }) {
   );
 }
 
+function Deliveries({ told, events }: { told: api.Told; events: api.AlertEvent[] }) {
+  if (told.receivers.length === 0)
+    return (
+      <p class="faint">
+        Nobody is told. Name receivers with <code>quorate alerts config apply</code>.
+      </p>
+    );
+  return (
+    <ul class="faint">
+      {told.receivers.map(({ name }) => {
+        const last = api.deliveryOf(told, name, events);
+        if (!last)
+          return (
+            <li key={name}>
+              <Sign state="unknown" /> {name} was not told
+              {Date.now() - Date.parse(told.startsAt) < 86_400e3 ? ' yet' : ' in the last day'}
+            </li>
+          );
+        const isTold = last.kind === 'notified';
+        return (
+          <li key={name}>
+            <Sign state={isTold ? 'good' : 'bad'} /> {name} {isTold ? 'was told' : 'could not be told'}{' '}
+            {lengthText(Date.now() - Date.parse(last.time))} ago: {last.detail}
+          </li>
+        );
+      })}
+    </ul>
+  );
+}
+
 interface AlertCardProps {
   firing: Firing;
-  told: api.Told | undefined;
-  canSilence: boolean;
+  events: api.AlertEvent[];
   act: Act;
   /** What burns most is seen at once. */
   isFirst: boolean;
 }
 
-function AlertCard({ firing, told, canSilence, act, isFirst }: AlertCardProps) {
-  const { alert, rule } = firing;
-  const time = useTimeRange('now-3h');
+function AlertCard({ firing, events, act, isFirst }: AlertCardProps) {
+  const { alert, rule, told } = firing;
+  const time = useTimeRange();
   const [open, setOpen] = useState(isFirst);
   const { alertname, severity, ...labels } = alert.labels;
   const since = Date.parse(alert.activeAt);
@@ -68,7 +104,7 @@ function AlertCard({ firing, told, canSilence, act, isFirst }: AlertCardProps) {
     : alert.state === 'firing'
       ? (SEVERITY[severity ?? ''] ?? 'warn')
       : 'unknown';
-  const { query, threshold } = api.thresholdOf(rule.query);
+  const { query, threshold } = api.thresholdOf(rule?.query ?? '');
   const text =
     alert.annotations['summary'] ?? alert.annotations['description'] ?? alert.annotations['message'];
   return (
@@ -76,14 +112,15 @@ function AlertCard({ firing, told, canSilence, act, isFirst }: AlertCardProps) {
       <header>
         <Sign state={state} />
         <h3>
-          <bdi>{alertname ?? rule.name}</bdi>
+          <bdi>{alertname ?? 'without a name'}</bdi>
         </h3>
         {severity && <span class="word">{severity}</span>}
         <span class="faint" title={timeText(since, time.utc)}>
           {isSilent && 'silenced · '}
+          {!!told?.status.inhibitedBy.length && 'inhibited · '}
           {alert.state === 'pending' ? 'pending' : 'firing'} for {lengthText(Date.now() - since)}
         </span>
-        {canSilence && !isSilent && <SilenceButtons alert={alert} act={act} />}
+        {!isSilent && <SilenceButtons alert={alert} act={act} />}
       </header>
       {text && (
         <p>
@@ -92,22 +129,26 @@ function AlertCard({ firing, told, canSilence, act, isFirst }: AlertCardProps) {
       )}
       <p>
         {Object.keys(labels).length > 0 && <LabelList labels={labels} />}{' '}
-        <span class="faint">value {show(Number(alert.value))}</span>
-      </p>
-      {told && told.receivers.length > 0 && (
-        <p class="faint">Told: {told.receivers.map(({ name }) => name).join(', ')}</p>
-      )}
-      <details open={isFirst} onToggle={(event) => setOpen(event.currentTarget.open)}>
-        <summary>Chart</summary>
-        {open && (
-          <Panel
-            title={rule.name}
-            query={query}
-            time={time}
-            {...(threshold === undefined ? {} : { threshold })}
-          />
+        {alert.value && (
+          <span class="faint">value {show(Number(alert.value.replace('Inf', 'Infinity')))}</span>
         )}
-      </details>
+      </p>
+      {told && <Deliveries told={told} events={events} />}
+      {rule && (
+        <details open={isFirst} onToggle={(event) => setOpen(event.currentTarget.open)}>
+          <summary>Chart</summary>
+          {open && (
+            <Panel
+              title={rule.query}
+              with={LOCAL}
+              markMs={since}
+              query={query}
+              time={time}
+              {...(threshold === undefined ? {} : { threshold })}
+            />
+          )}
+        </details>
+      )}
     </li>
   );
 }
@@ -124,7 +165,7 @@ function SilenceList({ list, act }: { list: api.Silence[]; act: Act }) {
               {matchers
                 .map(
                   ({ name, value, isRegex, isEqual }) =>
-                    `${name}${isEqual === false ? '!' : ''}${isRegex ? '~' : '='}${value}`,
+                    `${name}${isEqual === false ? (isRegex ? '!~' : '!=') : isRegex ? '=~' : '='}${JSON.stringify(value)}`,
                 )
                 .join(' ')}
             </code>
@@ -175,10 +216,16 @@ function Rules({ groups }: { groups: api.RuleGroup[] }) {
   );
 }
 
-function firingOf(groups: api.RuleGroup[]): Firing[] {
-  const all = groups.flatMap(({ rules }) =>
-    rules.flatMap((rule) => (rule.alerts ?? []).map((alert) => ({ rule, alert }))),
+function firingOf(groups: api.RuleGroup[], managed: api.Told[]): Firing[] {
+  const byLabels = new Map(managed.map((told) => [api.keyOf(told.labels), told]));
+  const all: Firing[] = groups.flatMap(({ rules }) =>
+    rules.flatMap((rule) =>
+      (rule.alerts ?? []).map((alert) => ({ rule, alert, told: byLabels.get(api.keyOf(alert.labels)) })),
+    ),
   );
+  for (const { alert } of all) byLabels.delete(api.keyOf(alert.labels));
+  for (const told of byLabels.values())
+    all.push({ told, alert: { ...told, state: 'firing', activeAt: told.startsAt } });
   const rank = ({ alert }: Firing) => (alert.state === 'firing' ? 0 : 1);
   return all.sort((a, b) => rank(a) - rank(b) || Date.parse(a.alert.activeAt) - Date.parse(b.alert.activeAt));
 }
@@ -186,11 +233,13 @@ function firingOf(groups: api.RuleGroup[]): Firing[] {
 function Verdict({ list, rules }: { list: Firing[]; rules: number }) {
   const firing = list.filter(({ alert }) => alert.state === 'firing').length;
   const state = firing > 0 ? 'bad' : 'good';
-  if (rules === 0) {
+  if (rules === 0 && firing === 0) {
     return (
       <Empty>
         <h1>No alerts yet</h1>
-        <p>There are no rules that could fire. Once there are, what fires stands here, the longest first.</p>
+        <p>
+          There are no rules that could fire. Add some with <code>quorate rules apply FILE</code>.
+        </p>
       </Empty>
     );
   }
@@ -204,51 +253,63 @@ function Verdict({ list, rules }: { list: Firing[]; rules: number }) {
   );
 }
 
-export function Alerts() {
-  const beat = useBeat(ASK_MS);
-  const [changes, setChanges] = useState(0);
-  const [failed, setFailed] = useState<ApiError>();
-  const key = `${beat} ${changes}`;
-  const { data: groups, error } = useAnswer(`rules ${key}`, api.ruleGroups);
-  const silences = useAnswer(`silences ${key}`, api.silences);
-  const { data: told } = useAnswer(`told ${key}`, api.told);
+/** Changes something. If that needs another credential, it asks for one and goes on after the login. */
+function useAct() {
+  const [done, setDone] = useState(0);
+  const [failed, setFailed] = useState<{ error: ApiError; what: () => Promise<void> }>();
   const act: Act = async (what) => {
     setFailed(undefined);
     try {
       await what();
+      setDone((before) => before + 1);
     } catch (reason) {
-      setFailed(reason instanceof ApiError ? reason : new ApiError(0, String(reason)));
+      const error = reason instanceof ApiError ? reason : new ApiError(0, String(reason));
+      setFailed({ error, what });
+      if (error.wantsLogin) loginWanted.set(error.message);
     }
-    setChanges((before) => before + 1);
   };
-  if (error && !groups) return <Problem error={error} />;
-  if (!groups) return <Empty>Asking for alerts…</Empty>;
-  const list = firingOf(groups);
-  const canSilence = silences.data !== undefined;
+  const logins = useStore(round);
+  useEffect(() => {
+    if (failed?.error.wantsLogin) act(failed.what);
+  }, [logins]);
+  return { act, done, refusal: failed?.error };
+}
+
+export function Alerts() {
+  const filter = usePlace().params.get('search') ?? '';
+  const { act, done, refusal } = useAct();
+  const { data, error } = usePolled(ASK_MS, `alerts ${done}`, api.everything);
+  if (!data)
+    return error ? <Problem error={error} /> : <Placeholder height={120}>Asking for alerts…</Placeholder>;
+  const { groups, told, silences, events } = data;
+  const list = firingOf(groups, told);
+  const found = list.filter(({ alert }) => isListed(alert.labels, { filter }));
   return (
     <>
-      <Verdict list={list} rules={groups.reduce((sum, { rules }) => sum + rules.length, 0)} />
-      {failed && <Problem error={failed} />}
+      {error ? (
+        <Problem error={error} />
+      ) : (
+        <Verdict list={list} rules={groups.reduce((sum, { rules }) => sum + rules.length, 0)} />
+      )}
+      {refusal && <Problem error={refusal} />}
+      {(list.length > 8 || filter) && <Search param="search" label="Search alerts" />}
       <ul class="alerts">
-        {list.map((firing, place) => (
+        {found.slice(0, MOST_SHOWN).map((firing, place) => (
           <AlertCard
-            key={JSON.stringify(firing.alert.labels)}
-            {...{ firing, canSilence, act }}
+            key={api.keyOf(firing.alert.labels)}
+            {...{ firing, events, act }}
             isFirst={place < 3 && firing.alert.state === 'firing'}
-            told={told?.find(({ labels }) => api.sameLabels(labels, firing.alert.labels))}
           />
         ))}
       </ul>
+      {found.length > MOST_SHOWN && (
+        <p class="faint">
+          The oldest {MOST_SHOWN} of {many(found.length, 'alert')}. Search for the others.
+        </p>
+      )}
       <section>
         <h2>Silences</h2>
-        {silences.error && <Problem error={silences.error} />}
-        {silences.data && <SilenceList list={silences.data} act={act} />}
-        {!silences.data && !silences.error && !silences.loading && (
-          <p class="faint">
-            This node has no silences: it answers 404 at /alertmanager/api/v2. Silence alerts in your
-            Alertmanager.
-          </p>
-        )}
+        <SilenceList list={silences} act={act} />
       </section>
       <Rules groups={groups} />
     </>

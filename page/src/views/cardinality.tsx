@@ -1,7 +1,7 @@
 // What costs most, and what comes and goes.
 
 import { get } from '../api';
-import { Empty, Problem } from '../parts';
+import { Empty, Placeholder, Problem } from '../parts';
 import { addressOf, usePlace } from '../place';
 import { useAnswer } from '../query';
 import { firstQuestion } from '../questions';
@@ -142,7 +142,8 @@ export function Cardinality() {
     get<Answer>('status/cardinality', { limit: LIMIT }, { signal }),
   );
   if (error) return <Problem error={error} />;
-  if (!data) return <Empty>Counting series. With millions of them this takes seconds.</Empty>;
+  if (!data)
+    return <Placeholder height={120}>Counting series. With millions of them this takes seconds.</Placeholder>;
   const all = data.head.headStats.numSeries;
   const ofMetric = (name: string) => firstQuestion(name);
   const ofLabel = (name: string) => `topk(20, count by (${name}) ({${name}!=""}))`;

@@ -5,7 +5,7 @@ import { Sparkline } from '../chart';
 import { HOST_CPU } from '../dashboards';
 import { compare, type Difference, eventsAround } from '../differences';
 import { Panel } from '../panel';
-import { Empty, Problem, Sign } from '../parts';
+import { Empty, Placeholder, Problem, Sign } from '../parts';
 import { addressOf, change, usePlace } from '../place';
 import { LOCAL, useAnswer } from '../query';
 import { clockText, type TimeRange, timeMs, timeText, useTimeRange } from '../time';
@@ -78,7 +78,7 @@ function Findings({ atMs, time }: { atMs: number; time: TimeRange }) {
   const found = useAnswer(`differences ${atMs}`, (signal) => compare(atMs, span, signal));
   const error = events.error ?? found.error;
   if (error) return <Problem error={error} />;
-  if (!events.data || !found.data) return <Empty>Comparing…</Empty>;
+  if (!events.data || !found.data) return <Placeholder height={120}>Comparing…</Placeholder>;
   const around = `the ten minutes before and after ${clockText(atMs, time.utc)}`;
   return (
     <>
@@ -120,7 +120,7 @@ function Findings({ atMs, time }: { atMs: number; time: TimeRange }) {
 
 export function Changes() {
   const { params } = usePlace();
-  const time = useTimeRange('now-6h');
+  const time = useTimeRange();
   const at = params.get('at');
   const atMs = useMemo(() => (at ? timeMs(at, Date.now(), time.utc) : undefined), [at, time.utc]);
   const pick = (ms: number) => change({ at: new Date(Math.round(ms / 1e3) * 1e3).toISOString() });
@@ -128,13 +128,13 @@ export function Changes() {
     <>
       <Moment atMs={atMs} time={time} />
       <Panel
-        title="CPU of all hosts. Click the moment that you ask about."
-        query={`${HOST_CPU} or on () count by (job) (up)`}
+        title="CPU of all hosts"
+        query={HOST_CPU}
+        empty="No host sent its CPU in this time. Type the moment above."
         unit="ratio"
         time={time}
         with={LOCAL}
         height={130}
-        quiet
         onPick={pick}
         {...(atMs === undefined ? {} : { markMs: atMs })}
       />

@@ -3,11 +3,11 @@
 import { useRef } from 'preact/hooks';
 import { Expression } from '../expression';
 import { Icon, IconButton } from '../parts';
-import { change, usePlace } from '../place';
+import { change, now, usePlace } from '../place';
 import { remember } from '../recent';
 import { type TimeRange, useTimeRange } from '../time';
 import { Beginnings } from './beginnings';
-import { Result } from './result';
+import { CHOICES, paramOf, Result } from './result';
 
 interface QuestionProps {
   place: number;
@@ -23,6 +23,7 @@ function Question({ place, of, asked, time, onAsk, onRemove }: QuestionProps) {
   const run = () => {
     const query = text.current.trim();
     if (query) remember(query);
+    now.set(Date.now());
     onAsk(query);
   };
   const label = of > 1 ? `Query ${place + 1}` : 'Query';
@@ -41,7 +42,7 @@ function Question({ place, of, asked, time, onAsk, onRemove }: QuestionProps) {
         </button>
         {of > 1 && <IconButton icon="close" label={`Remove query ${place + 1}`} onClick={onRemove} />}
       </div>
-      {asked && <Result expression={asked} time={time} />}
+      {asked && <Result key={asked} expression={asked} place={place} time={time} />}
     </section>
   );
 }
@@ -53,7 +54,15 @@ export function Explore() {
   const shown = asked.length > 0 ? asked : [''];
   const set = (place: number, text: string | undefined) => {
     const next = shown.flatMap((old, at) => (at !== place ? [old] : text === undefined ? [] : [text]));
-    change({ q: next.some(Boolean) ? next : undefined });
+    const changes: Record<string, string[]> = { q: next.some(Boolean) ? next : [] };
+    for (const choice of CHOICES) {
+      // What was chosen moves up with its query. Another query has other series.
+      if (text === undefined) {
+        for (let at = place; at < shown.length; at++)
+          changes[paramOf(choice, at)] = params.getAll(paramOf(choice, at + 1));
+      } else if (text !== shown[place] && choice !== 'shape') changes[paramOf(choice, place)] = [];
+    }
+    change(changes);
   };
   return (
     <>

@@ -1,14 +1,16 @@
 // What there is, the busiest first: hosts, containers, processes. Without a query written.
 
-import { useMemo, useState } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import { get, type Labels } from '../api';
 import { Sparkline } from '../chart';
 import { DASHBOARDS, type Dashboard, type Detail, type Figure, questionOf } from '../dashboards';
 import type { Line } from '../matrix';
 import { Panel } from '../panel';
-import { Empty, Icon, Problem } from '../parts';
+import { Empty, Placeholder, Problem, Search } from '../parts';
 import { addressOf, change, usePlace } from '../place';
 import { gridOf, LOCAL, queryRange, useAnswer } from '../query';
+import { shortened } from '../series';
+import { Split, useSplit } from '../split';
 import { type Column, Table } from '../table';
 import { type TimeRange, useTimeRange } from '../time';
 import { show } from '../units';
@@ -71,10 +73,10 @@ function useItems(dashboard: Dashboard, time: TimeRange) {
 
 function columnsOf(dashboard: Dashboard, items: Item[]): Column<Item>[] {
   const name: Column<Item> = {
-    title: dashboard.title.replace(/s$/, ''),
+    title: 'Name',
     cell: ({ name, labels }) => (
       <a href={addressOf('hosts', { kind: dashboard.id, ...chosenBy(dashboard, labels) })}>
-        <bdi>{name}</bdi>
+        <bdi>{shortened(name, 60)}</bdi>
       </a>
     ),
     by: (item) => item.name,
@@ -88,6 +90,7 @@ function columnsOf(dashboard: Dashboard, items: Item[]): Column<Item>[] {
     return {
       title: figure.title,
       figures: true,
+      wide: at > 2,
       by: (item) => last(item.lines[at]),
       cell: (item) => {
         const value = last(item.lines[at]);
@@ -113,27 +116,19 @@ const chosenBy = ({ by }: Dashboard, labels: Labels): Record<string, string> =>
 
 function List({ dashboard, time }: { dashboard: Dashboard; time: TimeRange }) {
   const { data: items, error } = useItems(dashboard, time);
-  const [search, setSearch] = useState('');
+  const search = usePlace().params.get('search') ?? '';
   const found = useMemo(() => {
     const wanted = (items ?? []).filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
-    return wanted.sort((a, b) => heat(b, dashboard.figures) - heat(a, dashboard.figures));
+    const first = (item: Item) => last(item.lines[0]) || 0;
+    return wanted.sort(
+      (a, b) => heat(b, dashboard.figures) - heat(a, dashboard.figures) || first(b) - first(a),
+    );
   }, [items, search, dashboard]);
   if (error && !items) return <Problem error={error} />;
-  if (!items) return <div class="placeholder" style={{ height: '240px' }} />;
+  if (!items) return <Placeholder height={240} />;
   return (
     <>
-      {items.length > 8 && (
-        <label class="search">
-          <Icon name="search" />
-          <input
-            type="search"
-            data-search
-            placeholder={`Search ${items.length} ${dashboard.title.toLowerCase()}`}
-            aria-label="Search"
-            onInput={(event) => setSearch(event.currentTarget.value)}
-          />
-        </label>
-      )}
+      {(items.length > 8 || search) && <Search param="search" label={`Search ${items.length} names`} />}
       <Table
         caption={`${dashboard.title}, the busiest first`}
         columns={columnsOf(dashboard, items)}
@@ -145,7 +140,8 @@ function List({ dashboard, time }: { dashboard: Dashboard; time: TimeRange }) {
 }
 
 function DetailPanel({ detail, matchers, time }: { detail: Detail; matchers: string; time: TimeRange }) {
-  const [split, setSplit] = useState<string>();
+  const wanted = useSplit(detail.title);
+  const split = detail.split?.find((label) => label === wanted);
   const query = questionOf(detail, matchers, split);
   return (
     <Panel
@@ -156,22 +152,7 @@ function DetailPanel({ detail, matchers, time }: { detail: Detail; matchers: str
       with={LOCAL}
       empty="This isn’t measured here."
     >
-      {detail.split && (
-        <p class="split faint">
-          by{' '}
-          {detail.split.map((label) => (
-            <button
-              key={label}
-              type="button"
-              class="link"
-              aria-pressed={label === (split ?? detail.split?.[0])}
-              onClick={() => setSplit(label)}
-            >
-              {label}
-            </button>
-          ))}
-        </p>
-      )}
+      <Split title={detail.title} labels={detail.split ?? []} by={/^\w+ by \((\w+)\)/.exec(query)?.[1]} />
     </Panel>
   );
 }
@@ -213,7 +194,7 @@ export function Hosts() {
   const time = useTimeRange();
   const { data: there, error } = useThere();
   if (error) return <Problem error={error} />;
-  if (!there) return <div class="placeholder" style={{ height: '240px' }} />;
+  if (!there) return <Placeholder height={240} />;
   const dashboard = there.find(({ id }) => id === params.get('kind')) ?? there[0];
   if (!dashboard) {
     return (
@@ -241,7 +222,7 @@ export function Hosts() {
               key={id}
               type="button"
               aria-pressed={id === dashboard.id}
-              onClick={() => change({ kind: id })}
+              onClick={() => change({ kind: id, search: undefined })}
             >
               {title}
             </button>

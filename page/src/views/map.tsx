@@ -1,11 +1,11 @@
 // Zones with their nodes, and how far copies are behind between them.
 
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { answers, type Group, lagOf, leaderOf, type Node, type Status } from '../cluster';
-import { Empty, Problem, Sign, type State } from '../parts';
+import { Placeholder, Problem, Sign, type State } from '../parts';
 import { count, many } from '../units';
 import { standing } from './nodes';
 import { useStatus } from './overview';
+import { Places } from './places';
 
 /** Copies that go from the leaders in one place to the followers in another. */
 interface Way {
@@ -44,104 +44,92 @@ function waysOf(groups: Group[], spots: Spot[]): Way[] {
       const to = spotOf(replica.node);
       if (!to || to === from) continue;
       const way = ways.get(`${from} ${to}`) ?? { from, to, shards: 0, lag: 0, silent: false };
-      way.shards++;
+      // The meta group is no shard.
+      if (group.group !== 0) way.shards++;
       way.lag = Math.max(way.lag, lagOf(group, replica));
       way.silent ||= !replica.report;
       ways.set(`${from} ${to}`, way);
     }
   }
-  return [...ways.values()];
+  return [...ways].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, way]) => way);
 }
 
 const stateOf = ({ lag, silent }: Way): State => (silent ? 'bad' : lag > 5_000 ? 'warn' : 'good');
 
-interface Drawn extends Way {
-  x1: number;
-  y1: number;
-  x2: number;
-  y2: number;
+/** Boxes stand in a circle, so that no line passes behind a third one. In percent of the drawing. */
+function centreOf(place: number, of: number): [number, number] {
+  const angle = 2 * Math.PI * (place / of + (of === 2 ? -0.125 : 0));
+  return [50 + 35 * Math.sin(angle), (of === 3 ? 59 : 50) - (of === 3 ? 42 : 38) * Math.cos(angle)];
 }
 
-/** Lines between the boxes, wherever these stand. */
-function Lines({ ways, box }: { ways: Way[]; box: { current: HTMLElement | null } }) {
-  const [lines, setLines] = useState<Drawn[]>([]);
-  useLayoutEffect(() => {
-    const element = box.current;
-    if (!element) return;
-    const measure = () => {
-      const centre = (name: string) => {
-        const spot = Array.from(element.querySelectorAll<HTMLElement>('[data-spot]')).find(
-          (one) => one.dataset['spot'] === name,
-        );
-        return spot
-          ? [spot.offsetLeft + spot.offsetWidth / 2, spot.offsetTop + spot.offsetHeight / 2]
-          : [0, 0];
-      };
-      setLines(
-        ways.map((way) => {
-          const [x1 = 0, y1 = 0] = centre(way.from);
-          const [x2 = 0, y2 = 0] = centre(way.to);
-          return { ...way, x1, y1, x2, y2 };
-        }),
-      );
-    };
-    measure();
-    const observer = new ResizeObserver(measure);
-    observer.observe(element);
-    return () => observer.disconnect();
-  }, [ways, box]);
-  return (
-    <svg aria-hidden="true">
-      {lines.map((line) => {
-        // Both ways are seen: each is bent to its own side.
-        const [dx, dy] = [line.x2 - line.x1, line.y2 - line.y1];
-        const bend = `${(line.x1 + line.x2) / 2 - dy * 0.18} ${(line.y1 + line.y2) / 2 + dx * 0.18}`;
-        return (
-          <path
-            key={`${line.from} ${line.to}`}
-            class={stateOf(line)}
-            d={`M${line.x1} ${line.y1}Q${bend} ${line.x2} ${line.y2}`}
-          />
-        );
-      })}
-    </svg>
-  );
-}
+/** More boxes than this don't fit into a circle: they stand in rows, and the table tells the ways. */
+const MOST_IN_A_CIRCLE = 6;
 
-function SpotBox({ spot, byZone }: { spot: Spot; byZone: boolean }) {
+function Drawing({ spots, ways, byZone }: { spots: Spot[]; ways: Way[]; byZone: boolean }) {
+  const centre = (name: string) =>
+    centreOf(
+      spots.findIndex((spot) => spot.name === name),
+      spots.length,
+    );
+  const isCircle = spots.length > 1 && spots.length <= MOST_IN_A_CIRCLE;
+  const boxPx = 64 + 22 * Math.max(...spots.map(({ nodes }) => nodes.length));
   return (
-    <li data-spot={spot.name}>
-      <h2>{byZone ? `Zone ${spot.name}` : spot.name}</h2>
-      <ul>
-        {spot.nodes.map((node) => {
-          const { state, word } = standing(node);
-          return (
-            <li key={node.id}>
-              <Sign state={state} /> {byZone && `Node ${node.id}: `}
-              {word}
-              <span class="faint"> {node.http}</span>
-            </li>
-          );
-        })}
+    <div
+      class={`map ${isCircle ? 'circle' : ''}`}
+      style={isCircle ? { height: `${boxPx * (spots.length > 3 ? 5 : 3)}px` } : {}}
+    >
+      {isCircle && (
+        <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
+          {ways.map((way) => {
+            const [[x1, y1], [x2, y2]] = [centre(way.from), centre(way.to)];
+            // Both ways are seen: each is bent to its own side.
+            const bend = `${(x1 + x2) / 2 - (y2 - y1) * 0.08} ${(y1 + y2) / 2 + (x2 - x1) * 0.08}`;
+            return (
+              <path
+                key={`${way.from} ${way.to}`}
+                class={stateOf(way)}
+                d={`M${x1} ${y1}Q${bend} ${x2} ${y2}`}
+              />
+            );
+          })}
+        </svg>
+      )}
+      <ul class="spots">
+        {spots.map(({ name, nodes }) => (
+          <li key={name} style={{ left: `${centre(name)[0]}%`, top: `${centre(name)[1]}%` }}>
+            <h3>{name}</h3>
+            {nodes.map((node) => (
+              <p key={node.id} title={node.http}>
+                <Sign state={standing(node).state} /> {byZone && `Node ${node.id} `}
+                <span class="word">{standing(node).word}</span>
+              </p>
+            ))}
+          </li>
+        ))}
       </ul>
-    </li>
+    </div>
   );
 }
 
-export function ZoneMap() {
+function Zones() {
   const { answer, seen } = useStatus();
-  const box = useRef<HTMLDivElement>(null);
-  if (!seen) return answer.error ? <Problem error={answer.error} /> : <Empty>Asking the cluster…</Empty>;
+  if (!seen)
+    return answer.error ? (
+      <Problem error={answer.error} />
+    ) : (
+      <Placeholder height={320}>Asking the cluster…</Placeholder>
+    );
   const { status } = seen;
   const { spots, byZone } = spotsOf(status);
   const ways = waysOf(status.groups, spots);
   const there = status.nodes.filter(answers).length;
   return (
-    <>
-      <h1>Map</h1>
+    <section class="result" aria-label="Zones">
+      <h2>Zones</h2>
+      {answer.error && <Problem error={answer.error} />}
       <p class="faint">
         {there} of {many(status.nodes.length, 'node')} answer. Lines are copies on their way from the leaders
-        of shards.
+        of shards; the table says how many log entries they are behind.
         {!byZone && (
           <>
             {' '}
@@ -150,41 +138,46 @@ export function ZoneMap() {
           </>
         )}
       </p>
-      <div class="map" ref={box}>
-        <Lines ways={ways} box={box} />
-        <ul class="spots">
-          {spots.map((spot) => (
-            <SpotBox key={spot.name} spot={spot} byZone={byZone} />
-          ))}
-        </ul>
-      </div>
-      {ways.length > 0 && (
-        <div class="scroll ways">
-          <table>
-            <caption class="unseen">Copies between places</caption>
-            <thead>
-              <tr>
-                <th>From</th>
-                <th>To</th>
-                <th class="figures">Shards</th>
-                <th class="figures">Entries behind</th>
-              </tr>
-            </thead>
-            <tbody>
-              {ways.map((way) => (
-                <tr key={`${way.from} ${way.to}`}>
-                  <td>{way.from}</td>
-                  <td>{way.to}</td>
-                  <td class="figures">{count(way.shards)}</td>
-                  <td class="figures">
-                    {way.silent ? 'silent' : count(way.lag)} <Sign state={stateOf(way)} />
-                  </td>
+      <div class="zones">
+        <Drawing {...{ spots, ways, byZone }} />
+        {ways.length > 0 && (
+          <div class="scroll ways" tabIndex={0} role="region" aria-label="Copies between places">
+            <table>
+              <caption class="unseen">Copies between places</caption>
+              <thead>
+                <tr>
+                  <th>From</th>
+                  <th>To</th>
+                  <th class="figures">Shards</th>
+                  <th class="figures">Behind</th>
                 </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
-      )}
+              </thead>
+              <tbody>
+                {ways.map((way) => (
+                  <tr key={`${way.from} ${way.to}`}>
+                    <td>{way.from}</td>
+                    <td>{way.to}</td>
+                    <td class="figures">{count(way.shards)}</td>
+                    <td class="figures">
+                      {way.silent ? 'silent' : count(way.lag)} <Sign state={stateOf(way)} />
+                    </td>
+                  </tr>
+                ))}
+              </tbody>
+            </table>
+          </div>
+        )}
+      </div>
+    </section>
+  );
+}
+
+export function ZoneMap() {
+  return (
+    <>
+      <h1 class="unseen">Map</h1>
+      <Zones />
+      <Places />
     </>
   );
 }

@@ -1,17 +1,19 @@
 // A look at what there is: a small chart of each metric.
 
-import { useMemo, useState } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import { get } from '../api';
 import { Panel } from '../panel';
-import { Empty, Icon, Problem } from '../parts';
+import { Empty, Placeholder, Problem, Search, useSeen } from '../parts';
 import { change, usePlace } from '../place';
 import { LOCAL, useAnswer } from '../query';
-import { familyOf, firstQuestion, guessType } from '../questions';
+import { familyOf, firstQuestion, guessType, quantilesOf, selectorOf } from '../questions';
+import { Split, useSplit } from '../split';
 import { useTimeRange } from '../time';
-import { count } from '../units';
+import { count, many } from '../units';
 
 const MOST_NAMES = 2_000;
-const A_PAGE = 24;
+const MOST_LABELS = 20;
+const A_PAGE = 12;
 
 type Metadata = Record<string, { type: string; help: string; unit: string }[]>;
 
@@ -34,31 +36,13 @@ function useNames(job: string, search: string) {
   );
 }
 
-function Controls({ job, search }: { job: string; search: string }) {
+function Controls({ job }: { job: string }) {
   const { data: jobs = [] } = useAnswer('jobs', (signal) =>
     get<string[]>('label/job/values', { ...LOCAL, limit: 1_000 }, { signal }),
   );
-  const [timer, setTimer] = useState<ReturnType<typeof setTimeout>>();
-  // Asked when the hand rests.
-  const type = (text: string) => {
-    clearTimeout(timer);
-    setTimer(
-      setTimeout(() => change({ search: text || undefined, show: undefined }, { replace: true }), 250),
-    );
-  };
   return (
     <div class="controls">
-      <label class="search">
-        <Icon name="search" />
-        <input
-          type="search"
-          data-search
-          placeholder="Search metrics"
-          aria-label="Search metrics"
-          defaultValue={search}
-          onInput={(event) => type(event.currentTarget.value)}
-        />
-      </label>
+      <Search param="search" label="Search metrics" />
       <select
         aria-label="Job"
         value={job}
@@ -75,9 +59,37 @@ function Controls({ job, search }: { job: string; search: string }) {
   );
 }
 
+function Metric({
+  name,
+  job,
+  about,
+}: {
+  name: string;
+  job: string;
+  about: Metadata[string][number] | undefined;
+}) {
+  const time = useTimeRange();
+  const by = useSplit(name);
+  const [below, seen] = useSeen<HTMLParagraphElement>();
+  const matchers = job ? { job } : {};
+  const match = selectorOf(name, matchers);
+  const { data: labels = [] } = useAnswer(seen ? match : undefined, (signal) =>
+    get<string[]>('labels', { 'match[]': match, limit: MOST_LABELS, ...LOCAL }, { signal }),
+  );
+  const first = firstQuestion(name, guessType(name, about?.type), matchers, by ? [by] : []);
+  const query = by ? first : quantilesOf(first);
+  return (
+    <Panel title={name} query={query} time={time} with={LOCAL} height={110} quiet={!by && query === first}>
+      <p ref={below} class="help faint">
+        {about?.help}
+      </p>
+      <Split title={name} labels={labels.filter((label) => label !== '__name__' && label !== 'le')} by={by} />
+    </Panel>
+  );
+}
+
 export function MetricsBrowser() {
   const { params } = usePlace();
-  const time = useTimeRange();
   const [job, search] = [params.get('job') ?? '', params.get('search') ?? ''];
   const { data, error } = useNames(job, search);
   const { data: metadata = {} } = useAnswer('metadata', (signal) =>
@@ -88,7 +100,8 @@ export function MetricsBrowser() {
   return (
     <>
       <h1>Metrics</h1>
-      <Controls job={job} search={search} />
+      <Controls job={job} />
+      {!data && !error && <Placeholder height={240} />}
       {error && <Problem error={error} />}
       {data && names.length === 0 && (
         <Empty>
@@ -101,20 +114,19 @@ export function MetricsBrowser() {
         <p class="faint">
           {data?.length === MOST_NAMES
             ? `The first ${count(MOST_NAMES)} of more`
-            : `${count(names.length)} metrics`}
-          . Counters are shown as rates, histograms as the time or size that 95 % stay below.
+            : many(names.length, 'metric')}
+          . Counters are shown as rates, histograms as percentiles.
         </p>
       )}
       <div class="panels small">
-        {names.slice(0, shown).map((name) => {
-          const about = (metadata[name] ?? metadata[familyOf(name)])?.[0];
-          const query = firstQuestion(name, guessType(name, about?.type), job ? { job } : {});
-          return (
-            <Panel key={name} title={name} query={query} time={time} with={LOCAL} height={110} quiet>
-              {about?.help && <p class="help faint">{about.help}</p>}
-            </Panel>
-          );
-        })}
+        {names.slice(0, shown).map((name) => (
+          <Metric
+            key={name}
+            name={name}
+            job={job}
+            about={(metadata[name] ?? metadata[familyOf(name)])?.[0]}
+          />
+        ))}
       </div>
       {names.length > shown && (
         <p class="more">

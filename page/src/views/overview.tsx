@@ -2,10 +2,10 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { get } from '../api';
-import { type Group, judge, type Node, type Starting, type Status, type Trouble } from '../cluster';
-import { colourOf } from '../colours';
+import { type Group, judge, leaderOf, type Node, type Starting, type Status, type Trouble } from '../cluster';
+import { styleColourOf } from '../colours';
 import { Panel } from '../panel';
-import { Empty, Problem, Sign } from '../parts';
+import { Placeholder, Problem, Sign } from '../parts';
 import { LOCAL, useAnswer } from '../query';
 import { useTimeRange } from '../time';
 import { count } from '../units';
@@ -13,7 +13,9 @@ import { NodeCards } from './nodes';
 import { Shards } from './shards';
 
 /** How often the cluster is asked while somebody looks. */
-const ASK_MS = 3_000;
+const ASK_MS = 2_500;
+/** A node whose machine is gone refuses nothing: it just never answers. */
+const PATIENCE_MS = 10_000;
 
 /** Of this moment and of the one before, which gives rates. */
 export interface Seen {
@@ -22,20 +24,22 @@ export interface Seen {
   before?: { status: Status; atMs: number };
 }
 
-/** Counts up while the page can be seen. */
-export function useBeat(everyMs: number): number {
+/** Asks again and again while the page can be seen, but never before the last answer is there. */
+export function usePolled<T>(everyMs: number, key: string, fetch: (signal: AbortSignal) => Promise<T>) {
   const [beat, setBeat] = useState(0);
+  const answer = useAnswer(`${key} ${beat}`, fetch);
   useEffect(() => {
+    // A login asks anew by itself.
+    if (answer.loading || answer.error?.wantsLogin) return;
     const timer = setInterval(() => document.hidden || setBeat((before) => before + 1), everyMs);
     return () => clearInterval(timer);
-  }, [everyMs]);
-  return beat;
+  }, [everyMs, answer]);
+  return answer;
 }
 
 export function useStatus() {
-  const beat = useBeat(ASK_MS);
-  const answer = useAnswer(`status ${beat}`, (signal) =>
-    get<Status | Starting>('status/cluster', {}, { signal }),
+  const answer = usePolled(ASK_MS, 'status', () =>
+    get<Status | Starting>('status/cluster', {}, { signal: AbortSignal.timeout(PATIENCE_MS) }),
   );
   const seen = useRef<Seen>(undefined);
   const status = answer.data;
@@ -96,18 +100,21 @@ function Troubles({ troubles }: { troubles: Trouble[] }) {
 }
 
 function Ring({ groups, nodes }: { groups: Group[]; nodes: Node[] }) {
-  const shards = groups.filter(({ slots }) => slots > 0);
+  const shards = groups
+    .filter(({ slots }) => slots > 0)
+    .map((group) => ({ ...group, leaderNode: leaderOf(group) ?? null }));
   const all = shards.reduce((sum, { slots }) => sum + slots, 0);
   const least = Math.min(...shards.map(({ slots }) => slots));
   const most = Math.max(...shards.map(({ slots }) => slots));
   const percent = (slots: number) => `${((slots / all) * 100).toFixed(1)} %`;
   const range = percent(least) === percent(most) ? percent(most) : `${percent(least)} to ${percent(most)}`;
-  const place = (node: number | null) => nodes.findIndex(({ id }) => id === node);
+  const colour = (node: number | null) =>
+    node === null ? 'var(--bad)' : styleColourOf(nodes.findIndex(({ id }) => id === node));
   return (
     <section class="ring">
       <h2>Shares of the series</h2>
       <p class="faint">
-        {count(shards.length)} shards own {range} each. Colours are those of the leading nodes.
+        {count(shards.length)} shards own {range} each.
       </p>
       <div class="bar" role="img" aria-label={`Each shard owns ${range}`}>
         {shards.map(({ group, slots, leaderNode }) => (
@@ -116,13 +123,26 @@ function Ring({ groups, nodes }: { groups: Group[]; nodes: Node[] }) {
             title={`Shard ${group}: ${percent(slots)}, led by ${leaderNode === null ? 'nobody' : `node ${leaderNode}`}`}
             style={{
               flexGrow: slots,
-              background: leaderNode === null ? 'var(--bad)' : colourOf(place(leaderNode)),
+              background: colour(leaderNode),
             }}
           >
             {shards.length <= 32 && <span>{group}</span>}
           </div>
         ))}
       </div>
+      <ul class="legend">
+        {[...nodes.map(({ id }) => id), null].map((id) => {
+          const slots = shards.reduce((sum, shard) => sum + (shard.leaderNode === id ? shard.slots : 0), 0);
+          return (
+            slots > 0 && (
+              <li key={id}>
+                <i class="swatch" style={{ background: colour(id) }} />
+                {id === null ? 'Nobody' : `Node ${id}`} leads <b>{percent(slots)}</b>
+              </li>
+            )
+          );
+        })}
+      </ul>
     </section>
   );
 }
@@ -154,12 +174,12 @@ const CHARTS = [
   },
 ] as const;
 
-function Charts() {
+function Charts({ nodes }: { nodes: Node[] | undefined }) {
   const time = useTimeRange();
   const why =
     'Nothing is stored yet. Nodes store their metrics every own_metrics_interval, unless that is 0.';
   return (
-    <section aria-label="The last hour">
+    <section aria-label="Charts">
       <div class="panels four">
         {CHARTS.map((chart) => (
           // What concerns the cluster belongs to the tenant that nodes write to, whichever is looked at.
@@ -168,6 +188,7 @@ function Charts() {
             {...chart}
             empty={'empty' in chart ? chart.empty : why}
             time={time}
+            instances={nodes?.map(({ id, http }) => [http, `Node ${id}`])}
             with={LOCAL}
             tenant="default"
           />
@@ -180,9 +201,7 @@ function Charts() {
 export function Overview() {
   const { answer, seen } = useStatus();
   const { data, error } = answer;
-  if (error && (!seen || error.status !== 0)) {
-    return error.status === 401 ? <Empty>Log in to see the cluster.</Empty> : <Problem error={error} />;
-  }
+  if (error && (!seen || error.status !== 0)) return <Problem error={error} />;
   if (data && !data.nodes) return <Waiting starting={data} />;
   const { state, sentence, troubles } = seen
     ? judge(seen.status)
@@ -200,12 +219,12 @@ export function Overview() {
           </h1>
         </section>
       ) : (
-        <Empty>Asking the cluster…</Empty>
+        <Placeholder height={304}>Asking the cluster…</Placeholder>
       )}
       <Troubles troubles={troubles} />
       {seen && <NodeCards seen={seen} />}
       {/* They needn't wait for the rest. */}
-      <Charts key="charts" />
+      <Charts key="charts" nodes={seen?.status.nodes} />
       {seen && <Shards status={seen.status} />}
       {seen && <Ring groups={seen.status.groups} nodes={seen.status.nodes} />}
     </>

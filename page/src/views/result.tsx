@@ -1,51 +1,47 @@
 // The answer to a query: a chart, and each series in numbers.
 
-import { useMemo, useState } from 'preact/hooks';
-import type { Labels } from '../api';
+import { useMemo } from 'preact/hooks';
+import type { ApiError } from '../api';
 import { Chart, useWidth } from '../chart';
 import { Mistake } from '../expression';
+import { locationOf, WorldMap } from '../located';
 import type { Matrix, Row } from '../matrix';
 import { LabelList } from '../names';
-import { seriesColumns } from '../panel';
-import { Empty, Problem, Sign } from '../parts';
-import { usePlace } from '../place';
-import { gridOf, queryRange, useAnswer } from '../query';
-import { fullName } from '../series';
+import { Staleness, seriesColumns, useChartKeys } from '../panel';
+import { Empty, IconButton, Placeholder, Problem, Search, Sign } from '../parts';
+import { idOf, type Picked } from '../picked';
+import { addressOf, change, toggled, usePlace } from '../place';
+import { gridOf, LOCAL, queryRange, useAnswer } from '../query';
 import { Table } from '../table';
 import { durationText, type TimeRange } from '../time';
-import { boundUnitOf, count, many, type Unit, unitOf } from '../units';
+import { boundUnitOf, count, many, unitOf } from '../units';
 import { Tree } from './tree';
 
-type Shape = 'lines' | 'heat';
+const SHAPES = { heat: 'Heatmap', lines: 'Lines', table: 'Table', map: 'Map' };
+type Shape = keyof typeof SHAPES;
 
-/** A click shows a series alone, with Ctrl it takes one away. */
-interface Choice {
-  only?: Labels;
-  without: string[];
+/** What the address keeps for each query: `shape` for the first, `shape2` for the second. */
+export const CHOICES = ['shape', 'only', 'without', 'filter', 'sight'] as const;
+export const paramOf = (choice: (typeof CHOICES)[number], place: number) =>
+  place === 0 ? choice : `${choice}${place + 1}`;
+
+/** How an answer can be shown, the best way first. */
+function shapesOf({ heat, rows }: Matrix, { only }: Picked): Shape[] {
+  const shapes: Shape[] = ['lines', 'table'];
+  if (heat) shapes.splice(only ? 1 : 0, 0, 'heat');
+  if (rows.some(({ labels }) => locationOf(labels))) shapes.push('map');
+  return shapes;
 }
 
-const NOTHING: Choice = { without: [] };
-
-function chosen(matrix: Matrix, { only, without }: Choice): Matrix {
-  if (!only && without.length === 0) return matrix;
-  const wanted = only && fullName(only);
-  const keep = (labels: Labels) =>
-    wanted ? fullName(labels) === wanted : !without.includes(fullName(labels));
-  // Lines keep their places, and so their colours.
-  const lines = matrix.lines.map((line) => (keep(line.labels) ? line : { ...line, values: [], odd: [] }));
-  const { rest: _, ...others } = matrix;
-  return { ...others, lines };
-}
-
-function Facts({ matrix, tookMs }: { matrix: Matrix; tookMs: number | undefined }) {
-  const { rows, lines, grid } = matrix;
+function Facts({ matrix, tookMs, hasLines }: { matrix: Matrix; tookMs: number; hasLines: boolean }) {
+  const { rows, rest, grid } = matrix;
+  const drawn = rows.filter(({ line }) => line !== undefined).length;
+  const all = many(rows.length, 'series', 'series');
   return (
     <p class="facts faint">
-      {rows.length > lines.length
-        ? `${count(lines.length)} of ${many(rows.length, 'series', 'series')} drawn, those with the highest peaks; the others are the grey band`
-        : many(rows.length, 'series', 'series')}
-      {` · a value every ${durationText(grid.step * 1e3)}`}
-      {tookMs !== undefined && ` · ${Math.round(tookMs)} ms`}
+      {hasLines && drawn < rows.length ? `${count(drawn)} of ${all} drawn` : all}
+      {hasLines && rest && ', those with the highest peaks; the others are the grey band'}
+      {` · a value every ${durationText(grid.step * 1e3)} · ${Math.round(tookMs)} ms`}
     </p>
   );
 }
@@ -72,124 +68,146 @@ function oddNote(matrix: Matrix): string | undefined {
   return `Some values are no numbers: ${signs.filter(Boolean).join(', ')}.`;
 }
 
-interface DrawnProps {
-  matrix: Matrix;
+interface ResultProps {
   expression: string;
+  /** Among the queries of the view. */
+  place: number;
   time: TimeRange;
-  unit: Unit;
-  choice: Choice;
-  setChoice: (choice: Choice) => void;
 }
 
-function Drawn({ matrix, expression, time, unit, choice, setChoice }: DrawnProps) {
-  const [shape, setShape] = useState<Shape>('heat');
-  const shown = useMemo(() => chosen(matrix, choice), [matrix, choice]);
-  const pick = (row: Row, event: MouseEvent) => {
+interface DrawnProps extends ResultProps {
+  matrix: Matrix;
+  shape: Shape;
+  picked: Picked;
+  isFull: boolean;
+}
+
+function Drawn({ matrix, expression, place, time, shape, picked, isFull }: DrawnProps) {
+  const unit = unitOf(expression);
+  if (shape === 'map') return <WorldMap rows={matrix.rows} unit={unit} param={paramOf('sight', place)} />;
+  const [only, without] = [paramOf('only', place), paramOf('without', place)];
+  const all = { [only]: undefined, [without]: undefined };
+  // A click shows a series alone, with Ctrl it takes one away.
+  const pick = (row: Row, event: MouseEvent | KeyboardEvent) => {
     // Who marks text wants to copy it.
-    if (getSelection()?.toString()) return;
-    const name = fullName(row.labels);
-    if (event.ctrlKey || event.metaKey) {
-      const without = choice.without.includes(name)
-        ? choice.without.filter((other) => other !== name)
-        : [...choice.without, name];
-      setChoice({ without });
-    } else
-      setChoice(choice.only && fullName(choice.only) === name ? NOTHING : { only: row.labels, without: [] });
+    if (event.type === 'click' && getSelection()?.toString()) return;
+    const id = idOf(row.labels);
+    if (event.ctrlKey || event.metaKey) change({ ...all, ...toggled(without, id) });
+    else change({ ...all, [only]: picked.only === id ? undefined : id });
   };
-  const isHeat = !!matrix.heat && shape === 'heat' && !choice.only;
-  const odd = oddNote(shown);
+  const alone = picked.only ? matrix.rows.find(({ labels }) => idOf(labels) === picked.only) : undefined;
+  const odd = shape === 'lines' && oddNote(matrix);
   return (
     <>
-      {matrix.heat && matrix.rows.length > 0 && (
-        <div class="choice">
-          <button type="button" aria-pressed={isHeat} onClick={() => setShape('heat')}>
-            Heatmap
-          </button>
-          <button type="button" aria-pressed={!isHeat} onClick={() => setShape('lines')}>
-            Lines
-          </button>
-        </div>
+      {shape !== 'table' && (
+        <Chart
+          matrix={matrix}
+          heat={shape === 'heat'}
+          unit={shape === 'heat' ? boundUnitOf(expression) : unit}
+          title={expression}
+          span={time}
+          utc={time.utc}
+          height={isFull ? Math.max(320, innerHeight - 200) : 320}
+        />
       )}
-      <Chart
-        matrix={shown}
-        heat={isHeat}
-        unit={isHeat ? boundUnitOf(expression) : unit}
-        title={expression}
-        span={time}
-        utc={time.utc}
-        height={320}
-      />
-      {odd && <p class="faint">{odd}</p>}
-      {choice.only && (
+      {odd && <p class="help faint">{odd}</p>}
+      {(picked.only || !!picked.without?.length) && (
         <p class="only">
-          <LabelList labels={choice.only} most={5_000} />{' '}
-          <button type="button" onClick={() => setChoice(NOTHING)}>
+          {alone && <LabelList labels={alone.labels} most={5_000} />}{' '}
+          <button type="button" onClick={() => change(all)}>
             Show all
           </button>
         </p>
       )}
-      {matrix.rows.length > 0 && (
-        <Table
-          caption="Series"
-          columns={seriesColumns(unit)}
-          rows={matrix.rows}
-          onRow={pick}
-          isMarked={(row) => !!choice.only && fullName(row.labels) === fullName(choice.only)}
-          maxHeight={376}
-        />
-      )}
+      <Table
+        caption="Series"
+        columns={seriesColumns(unit)}
+        rows={matrix.rows}
+        onRow={pick}
+        isMarked={(row) => row === alone}
+        maxHeight={shape === 'table' ? 716 : 376}
+      />
     </>
   );
 }
 
-export function Result({ expression, time }: { expression: string; time: TimeRange }) {
+function Refusal({ error, expression }: { error: ApiError; expression: string }) {
+  const isLocal = usePlace().params.get('read') === LOCAL.read;
+  if (error.kind !== 'bad_data') {
+    return (
+      <Problem error={error}>
+        {error.status === 503 && !isLocal && (
+          <button type="button" onClick={() => change(LOCAL)}>
+            Show what this node has
+          </button>
+        )}
+      </Problem>
+    );
+  }
+  return (
+    <div class="note bad" role="alert">
+      <Sign state="bad" />
+      <div>
+        <Mistake message={error.message} expression={expression} />
+      </div>
+    </div>
+  );
+}
+
+export function Result({ expression, place, time }: ResultProps) {
   const { params } = usePlace();
   const [box, width] = useWidth<HTMLDivElement>();
-  const [choice, setChoice] = useState<Choice>(NOTHING);
-  const [took, setTook] = useState<number>();
-  const grid = useMemo(() => gridOf(time, width / 2), [time.fromMs, time.toMs, width]);
-  // A series that isn't drawn is asked for when somebody clicks it.
-  const first = choice.only && fullName(choice.only);
-  const key =
-    width > 0
-      ? JSON.stringify([expression, grid, params.get('tenant'), params.get('read'), first])
-      : undefined;
-  const answer = useAnswer(key, async (signal) => {
+  const grid = gridOf(time, width);
+  const picked: Picked = {
+    only: params.get(paramOf('only', place)) ?? undefined,
+    without: params.getAll(paramOf('without', place)),
+    filter: params.get(paramOf('filter', place)) ?? '',
+  };
+  const read = params.get('read') ?? undefined;
+  // Only values that are drawn are kept, so another pick is another question.
+  const key = width > 0 ? JSON.stringify([expression, grid, params.get('tenant'), read, picked]) : undefined;
+  const { data, error, loading } = useAnswer(key, async (signal) => {
     const begun = performance.now();
-    const read = params.get('read') ?? undefined;
-    const matrix = await queryRange(expression, grid, { signal, with: { read }, first });
-    setTook(performance.now() - begun);
-    return matrix;
+    const matrix = await queryRange(expression, grid, { signal, with: { read }, picked });
+    return { matrix, tookMs: performance.now() - begun, isFiltered: !!picked.filter };
   });
-  const { data: matrix, error, loading } = answer;
-  const unit = unitOf(expression);
+  const shapes = useMemo(() => (data ? shapesOf(data.matrix, picked) : []), [data]);
+  const shape = shapes.find((one) => one === params.get(paramOf('shape', place))) ?? shapes[0] ?? 'lines';
+  const showAs = (next: Shape | undefined) => change({ [paramOf('shape', place)]: next }, { replace: true });
+  const { isFull, full, keys } = useChartKeys(box, () => showAs(shape === 'table' ? undefined : 'table'));
+  const found = data?.matrix.rows.length ?? 0;
   return (
-    <div ref={box} class={`result ${loading ? 'loading' : ''}`}>
-      {error?.kind === 'bad_data' ? (
-        <div class="note bad" role="alert">
-          <Sign state="bad" />
-          <div>
-            <Mistake message={error.message} expression={expression} />
-          </div>
-        </div>
-      ) : (
-        error && <Problem error={error} />
-      )}
-      {!matrix && !error && <div class="placeholder" style={{ height: '320px' }} />}
-      {matrix && !error && (
+    <div ref={box} class={`result ${loading ? 'loading' : ''}`} {...keys}>
+      {error && <Refusal error={error} expression={expression} />}
+      {!data && !error && <Placeholder height={320} />}
+      {data && !error && (
         <>
-          <Notes notes={matrix.notes} />
-          {matrix.rows.length === 0 && !matrix.heat ? (
+          <Notes notes={data.matrix.notes} />
+          {(found > 0 || data.isFiltered) && (
+            <div class="controls">
+              <div class="choice">
+                {shapes.map((one) => (
+                  <button key={one} type="button" aria-pressed={one === shape} onClick={() => showAs(one)}>
+                    {SHAPES[one]}
+                  </button>
+                ))}
+              </div>
+              <Facts matrix={data.matrix} tookMs={data.tookMs} hasLines={shape === 'lines'} />
+              <Search param={paramOf('filter', place)} label="Filter series" />
+              <IconButton icon="full" label={isFull ? 'Leave full size' : 'Full size'} onClick={full} />
+            </div>
+          )}
+          {found > 0 ? (
+            <Drawn matrix={data.matrix} {...{ expression, place, time, shape, picked, isFull }} />
+          ) : data.isFiltered ? (
+            <Empty>No series has this text in its labels.</Empty>
+          ) : (
             <Empty>
               Nothing matches in this time. Look at a longer one, or see under{' '}
-              <a href="./metrics-browser">Metrics</a> which there are.
+              <a href={addressOf('metrics-browser')}>Metrics</a> which there are.
             </Empty>
-          ) : (
-            <>
-              <Facts matrix={matrix} tookMs={took} />
-              <Drawn {...{ matrix, expression, time, unit, choice, setChoice }} />
-            </>
           )}
+          <Staleness matrix={data.matrix} />
           <Tree expression={expression} time={time} />
         </>
       )}

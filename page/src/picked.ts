@@ -1,0 +1,31 @@
+// Which series of an answer somebody wants to see.
+
+import type { Labels } from './api';
+import { fullName } from './series';
+
+export interface Picked {
+  /** The id of the one series that is drawn. */
+  only?: string | undefined;
+  /** Ids of series that aren't drawn. */
+  without?: string[];
+  /** Series without this text in their labels are neither drawn nor listed. */
+  filter?: string;
+}
+
+/** Stands for a series in the address, where its labels may be too long. It is FNV-1a. */
+export function idOf(labels: Labels): string {
+  const name = fullName(labels);
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < name.length; at++) hash = Math.imul(hash ^ name.charCodeAt(at), 0x01000193);
+  return (hash >>> 0).toString(36);
+}
+
+export function isListed(labels: Labels, { filter }: Picked): boolean {
+  if (!filter) return true;
+  const plain = (text: string) => text.replaceAll('"', '').toLowerCase();
+  return plain(fullName(labels)).includes(plain(filter));
+}
+
+export function isDrawn(labels: Labels, { only, without = [] }: Picked): boolean {
+  return only ? idOf(labels) === only : without.length === 0 || !without.includes(idOf(labels));
+}

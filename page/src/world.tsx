@@ -1,0 +1,205 @@
+// Series as dots on a map of the world, and as a list beside it.
+
+import { COUNTRIES, OUTLINE } from 'virtual:atlas';
+import { useMemo, useRef, useState } from 'preact/hooks';
+import { useWidth } from './chart';
+import { LOCATION_LABELS, locationOf } from './located';
+import type { Row } from './matrix';
+import { IconButton } from './parts';
+import { useSettling } from './place';
+import { project, WORLD, type XY } from './projection';
+import { differing, shortened, shortName } from './series';
+import { type Column, Table } from './table';
+import { count, show, type Unit } from './units';
+
+const MOST_DOTS = 1_000;
+const MOST_ZOOM = 16;
+const ARROWS_PX: Record<string, XY> = {
+  ArrowLeft: [-40, 0],
+  ArrowRight: [40, 0],
+  ArrowUp: [0, -40],
+  ArrowDown: [0, 40],
+};
+
+export interface WorldProps {
+  rows: Row[];
+  unit: Unit;
+  /** The parameter of the address that keeps which part of the world is seen. */
+  param: string;
+}
+
+interface Dot {
+  name: string;
+  value: number;
+  at: XY | undefined;
+}
+
+const sizeOf = ({ value }: Dot) => (Number.isFinite(value) ? Math.abs(value) : 0);
+
+/** The largest first, so that they cover no others. */
+function dotsOf(rows: Row[]): Dot[] {
+  const countries = new Intl.DisplayNames('en', { type: 'region' });
+  const by = differing(rows.map(({ labels }) => labels)).filter((label) => !LOCATION_LABELS.includes(label));
+  const dots = rows.map(({ labels, last: value }): Dot => {
+    const location = locationOf(labels);
+    const own = by.some((label) => label in labels) ? shortName(labels, by) : '';
+    if (Array.isArray(location)) return { name: own || location.join(', '), value, at: project(...location) };
+    const country = location ? countries.of(location) : labels['country'];
+    const name = [country, own].filter(Boolean).join(' · ') || 'the rest';
+    return { name, value, at: COUNTRIES[location ?? ''] };
+  });
+  return dots.sort((a, b) => sizeOf(b) - sizeOf(a));
+}
+
+/** The zoom, and the point of the map that is in the middle. */
+type Sight = [number, number, number];
+
+/** Never beyond the edges, whatever the address says. */
+function bounded([wanted, x, y]: number[]): Sight {
+  const zoom = Math.min(MOST_ZOOM, Math.max(1, wanted || 1));
+  const within = (size: number, at = 0) =>
+    Math.min(size - size / zoom / 2, Math.max(size / zoom / 2, at || 0));
+  return [zoom, within(WORLD.width, x), within(WORLD.height, y)];
+}
+
+function useSight(param: string) {
+  const [text, setText] = useSettling(param);
+  const look = (wanted: Sight) => {
+    const sight = bounded(wanted);
+    setText(sight[0] === 1 ? '' : sight.map((part) => Number(part.toFixed(2))).join('_'));
+  };
+  return [bounded(text.split('_').map(Number)), look] as const;
+}
+
+interface EarthProps {
+  dots: Dot[];
+  unit: Unit;
+  sight: Sight;
+  look: (sight: Sight) => void;
+  marked: Dot | undefined;
+  mark: (dot: Dot | undefined) => void;
+}
+
+function Earth({ dots, unit, sight: [zoom, x, y], look, marked, mark }: EarthProps) {
+  const [box, widthPx] = useWidth<HTMLDivElement>();
+  const held = useRef<XY>([0, 0]);
+  const [width, height] = [WORLD.width / zoom, WORLD.height / zoom];
+  const pixel = width / (widthPx || 1);
+  const largest = Math.max(0, ...dots.map(sizeOf)) || 1;
+  const radius = (dot: Dot) => pixel * Math.max(3, (6 + widthPx / 60) * Math.sqrt(sizeOf(dot) / largest));
+  /** What is so many pixels from the middle stays where it is. */
+  const zoomBy = (factor: number, [right, down]: XY = [0, 0]) => {
+    const [next] = bounded([zoom * factor]);
+    const shift = pixel * (1 - zoom / next);
+    look([next, x + right * shift, y + down * shift]);
+  };
+  const wheel = (event: WheelEvent) => {
+    const edges = box.current?.getBoundingClientRect();
+    // With the whole world in sight, the wheel scrolls on.
+    if (!edges || (zoom === 1 && event.deltaY >= 0)) return;
+    event.preventDefault();
+    zoomBy(2 ** (-event.deltaY / 300), [
+      event.x - edges.x - edges.width / 2,
+      event.y - edges.y - edges.height / 2,
+    ]);
+  };
+  const keys = (event: KeyboardEvent) => {
+    if (event.ctrlKey || event.metaKey || event.altKey) return;
+    const arrow = ARROWS_PX[event.key];
+    if (arrow) look([zoom, x + arrow[0] * pixel, y + arrow[1] * pixel]);
+    else if (['+', '=', '-'].includes(event.key)) zoomBy(event.key === '-' ? 0.5 : 2);
+    else return;
+    event.preventDefault();
+  };
+  return (
+    <div
+      ref={box}
+      class={`earth ${zoom > 1 ? 'zoomed' : ''}`}
+      role="group"
+      tabIndex={0}
+      aria-label="World map. Plus and minus zoom, arrow keys move. The list has the same values."
+      onKeyDown={keys}
+      onWheel={wheel}
+    >
+      <svg
+        viewBox={`${x - width / 2} ${y - height / 2} ${width} ${height}`}
+        aria-hidden="true"
+        onPointerDown={(event) => {
+          held.current = [x + event.x * pixel, y + event.y * pixel];
+          event.currentTarget.setPointerCapture(event.pointerId);
+        }}
+        onPointerMove={(event) => {
+          if (event.currentTarget.hasPointerCapture(event.pointerId))
+            look([zoom, held.current[0] - event.x * pixel, held.current[1] - event.y * pixel]);
+        }}
+      >
+        <path d={OUTLINE} />
+        {dots.map((dot, at) => (
+          <circle
+            key={at}
+            class={dot === marked ? 'marked' : ''}
+            cx={dot.at?.[0]}
+            cy={dot.at?.[1]}
+            r={radius(dot)}
+            onPointerEnter={() => mark(dot)}
+          />
+        ))}
+      </svg>
+      <div class="zoom">
+        <IconButton icon="plus" label="Zoom in" onClick={() => zoomBy(2)} />
+        <IconButton icon="minus" label="Zoom out" onClick={() => zoomBy(0.5)} />
+      </div>
+      {marked && (
+        <div class="values value on-right" role="status">
+          <bdi>{shortened(marked.name, 60)}</bdi> <b>{show(marked.value, unit)}</b>
+        </div>
+      )}
+    </div>
+  );
+}
+
+export function World({ rows, unit, param }: WorldProps) {
+  const all = useMemo(() => dotsOf(rows), [rows]);
+  const placed = useMemo(() => all.filter(({ at }) => at), [all]);
+  const [sight, look] = useSight(param);
+  const [chosen, mark] = useState<Dot>();
+  const marked = all.find((dot) => dot === chosen);
+  const columns: Column<Dot>[] = [
+    {
+      title: 'Place',
+      by: ({ name }) => name,
+      cell: ({ name, at }) => (
+        <>
+          <bdi>{shortened(name, 80)}</bdi>
+          {!at && <span class="faint"> not on the map</span>}
+        </>
+      ),
+    },
+    { title: 'Last', figures: true, by: ({ value }) => value, cell: ({ value }) => show(value, unit) },
+  ];
+  const visit = (dot: Dot) => {
+    mark(dot);
+    if (dot.at) look([Math.max(3, sight[0]), ...dot.at]);
+  };
+  return (
+    <div class="world">
+      <div>
+        <Earth dots={placed.slice(0, MOST_DOTS)} {...{ unit, sight, look, marked, mark }} />
+        <p class="help faint">
+          The area of a dot is its last value.
+          {placed.length > MOST_DOTS &&
+            ` The largest ${count(MOST_DOTS)} of ${count(placed.length)} are drawn.`}
+          {' Outlines: Natural Earth.'}
+        </p>
+      </div>
+      <Table
+        caption="Places"
+        columns={columns}
+        rows={all}
+        onRow={visit}
+        isMarked={(dot) => dot === marked}
+        maxHeight={410}
+      />
+    </div>
+  );
+}

@@ -1,0 +1,44 @@
+// What every view must keep in every width and theme. With QUORATE_SHOTS=FOLDER, each leaves a picture there.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { settled } from './browser.mjs';
+
+const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
+const WIDTHS = [390, 1_920, 1_024];
+/** The theme changes colours alone. */
+const RULES = {
+  dark: ['color-contrast', 'link-in-text-block'],
+  light: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa'],
+};
+
+async function violations(runOnly) {
+  const found = await window.axe.run({
+    runOnly,
+    resultTypes: ['violations'],
+    selectors: false,
+    preload: false,
+  });
+  return found.violations.flatMap(({ id, nodes }) =>
+    nodes.map(({ html, failureSummary }) => `${id}: ${html} ${failureSummary}`),
+  );
+}
+
+export async function assertAccessible(page, name) {
+  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(AXE);
+  const folder = process.env.QUORATE_SHOTS;
+  for (const width of WIDTHS) {
+    await page.setViewportSize({ width, height: 900 });
+    await settled(page);
+    const sideways = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
+    for (const [colorScheme, rules] of Object.entries(RULES)) {
+      await page.emulateMedia({ colorScheme });
+      if (folder)
+        await page.screenshot({ path: join(folder, `${name}-${width}-${colorScheme}.png`), fullPage: true });
+      assert.deepEqual(await page.evaluate(violations, rules), [], `${width} pixels, ${colorScheme}`);
+    }
+    assert.ok(sideways <= 0, `${sideways} pixels too wide at ${width}`);
+  }
+}
