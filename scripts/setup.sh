@@ -144,10 +144,10 @@ if [[ $need != build ]]; then
     want python3 python3
     want pip3 python3-pip
     # The page is tested in a browser.
+    want chromium-headless-shell chromium-headless-shell
     want node nodejs
     want npm npm
     want chromium chromium
-    want chromium-headless-shell chromium-headless-shell
     # Nodes in network namespaces with disks of their own, see jepsen-like-tests/src/bed.
     want ip iproute2
     want nft nftables

@@ -15,6 +15,8 @@ export interface Rule {
   type: 'alerting' | 'recording';
   name: string;
   query: string;
+  /** What it sets, in place of what the series have. */
+  labels?: Labels;
   health: string;
   lastError?: string;
   /** Seconds. */

@@ -13,6 +13,8 @@ import { show, type Unit } from './units';
 
 /** Values beside the cursor. More can't be read at once. */
 const MOST_NAMED = 12;
+/** These are drawn in a task of their own, so that the page takes keys and clicks in between. */
+const MANY_LINES = 50;
 
 export interface ChartProps {
   matrix: Matrix;
@@ -44,7 +46,8 @@ export function useWidth<E extends HTMLElement>() {
     const element = ref.current;
     if (!element) return;
     setWidth(element.clientWidth);
-    const observer = new ResizeObserver(() => setWidth(element.clientWidth));
+    // What is hidden for a while keeps its chart.
+    const observer = new ResizeObserver(() => setWidth((before) => element.clientWidth || before));
     observer.observe(element);
     return () => observer.disconnect();
   }, []);
@@ -173,14 +176,19 @@ export function Chart(props: ChartProps) {
     const onCursor = (step: number | null, yShare: number) => {
       setCursor(step === null || step >= matrix.grid.count ? undefined : { step, yShare });
     };
-    const drawn = draw(into, {
-      ...{ matrix, span, unit, utc, width, height, threshold, markMs, heat, onCursor },
-      onSelect: (selected) => select.current(selected),
-    });
-    plot.current = drawn;
-    mark.current.from = null;
-    return () => drawn.destroy();
+    const redraw = () => {
+      plot.current?.destroy();
+      plot.current = draw(into, {
+        ...{ matrix, span, unit, utc, width, height, threshold, markMs, heat, onCursor },
+        onSelect: (selected) => select.current(selected),
+      });
+      mark.current.from = null;
+    };
+    if (matrix.lines.length < MANY_LINES) return redraw();
+    const timer = setTimeout(redraw);
+    return () => clearTimeout(timer);
   }, [matrix, width, height, unit, utc, threshold, markMs, heat, dark]);
+  useLayoutEffect(() => () => plot.current?.destroy(), []);
   const Read = heat && matrix.heat ? HeatValue : Values;
   return (
     <div
@@ -217,6 +225,7 @@ export function Sparkline({
   const numbers = values.filter((value): value is number => value !== null);
   const top = Math.max(max ?? 0, ...numbers) || 1;
   let path = '';
+  let area = '';
   let open = false;
   for (const [at, value] of values.entries()) {
     if (value === null) {
@@ -227,6 +236,7 @@ export function Sparkline({
     const y = height - 2 - (Math.max(0, value) / top) * (height - 4);
     // A step that stands alone is a dot.
     path += `${open ? 'L' : 'M'}${x.toFixed(1)} ${y.toFixed(1)}${open ? '' : 'h.01'}`;
+    area += `${open ? 'L' : `V${height}M${x.toFixed(1)} ${height}L`}${x.toFixed(1)} ${y.toFixed(1)}`;
     open = true;
   }
   return (
@@ -237,6 +247,7 @@ export function Sparkline({
       role="img"
       aria-label={label}
     >
+      <path d={`M0 ${height}${area}V${height}`} fill="currentColor" opacity="0.14" />
       <path
         d={path}
         fill="none"

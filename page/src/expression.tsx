@@ -13,7 +13,7 @@ export interface ExpressionProps {
   focused?: boolean;
 }
 
-const HINT = 'Ask in PromQL: rate(node_cpu_seconds_total[5m])';
+const HINT = 'A metric, or any PromQL';
 
 let loaded: Promise<typeof import('./editor')> | undefined;
 

@@ -42,7 +42,7 @@ export function drawHeat(plot: uPlot, { grid }: Matrix, heat: Heat) {
       ctx.globalAlpha = 0.08 + 0.92 * (Math.sqrt(value) / most);
       // A value stands for the step before it. Whole pixels leave no seams.
       const left = Math.round(x(at - 1));
-      ctx.fillRect(left, top, Math.max(1, Math.round(x(at)) - left), height);
+      ctx.fillRect(left, top, Math.round(x(at)) - left, height);
     }
   }
   ctx.restore();

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, RefObject } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import type { Params } from './api';
+import type { Labels, Params } from './api';
 import { Chart, useWidth } from './chart';
 import { styleColourOf } from './colours';
 import type { Matrix, Row } from './matrix';
@@ -18,6 +18,8 @@ import { show, type Unit, unitOf } from './units';
 const HEIGHT_PX = 170;
 /** Series named under a chart; the table has all. */
 const MOST_NAMED = 8;
+/** In so small a chart; the others are the grey band. */
+const MOST_LINES = 30;
 
 /** Columns of series in numbers. */
 export function seriesColumns(unit: Unit): Column<Row>[] {
@@ -50,7 +52,11 @@ export function seriesColumns(unit: Unit): Column<Row>[] {
 
 export function Legend({ matrix, unit, onMore }: { matrix: Matrix; unit: Unit; onMore?: () => void }) {
   const by = differing(matrix.rows.map((row) => row.labels));
-  if (matrix.rows.length === 1 && by.length === 0) return null;
+  const nameOf = (labels: Labels) => {
+    if (by.length > 0) return shortName(labels, by);
+    const [only = 'last', ...more] = Object.values(labels);
+    return more.length === 0 ? only : 'last';
+  };
   const named = matrix.rows.slice(0, MOST_NAMED);
   const rest = matrix.rows.length - named.length;
   return (
@@ -58,7 +64,7 @@ export function Legend({ matrix, unit, onMore }: { matrix: Matrix; unit: Unit; o
       {named.map((row, place) => (
         <li key={place}>
           <i class="swatch" style={{ background: styleColourOf(row.line ?? place) }} />
-          <bdi>{shortened(shortName(row.labels, by), 40)}</bdi> <b>{show(row.last, unit)}</b>
+          <bdi>{shortened(nameOf(row.labels), 40)}</bdi> <b>{show(row.last, unit)}</b>
         </li>
       ))}
       {rest > 0 && (
@@ -89,9 +95,11 @@ export interface PanelProps {
   onPick?: (ms: number) => void;
   /** Names for values of the label `instance`, in the order of their colours. */
   instances?: [string, string][] | undefined;
+  /** Only series that agree with these labels. */
+  like?: Labels;
   /** Without a legend. */
   quiet?: boolean;
-  /** Below the chart. */
+  /** Below the chart, once that is there. */
   children?: ComponentChildren;
 }
 
@@ -156,7 +164,13 @@ function usePanelMatrix(props: PanelProps, width: number, seen: boolean) {
   const tenant = props.tenant ?? params.get('tenant') ?? '';
   const key = seen && width > 0 ? JSON.stringify([query, grid, tenant, props.with]) : undefined;
   return useAnswer(key, (signal) =>
-    queryRange(query, grid, { signal, with: props.with ?? {}, ...(tenant ? { tenant } : {}) }),
+    queryRange(query, grid, {
+      signal,
+      most: MOST_LINES,
+      picked: { like: props.like },
+      with: props.with ?? {},
+      ...(tenant ? { tenant } : {}),
+    }),
   );
 }
 
@@ -170,7 +184,7 @@ interface ShownProps {
 
 function Shown({ props, matrix, isTable, isFull, onMore }: ShownProps) {
   const { title, time, height = HEIGHT_PX, threshold, markMs, onSelect, onPick } = props;
-  const unit = props.unit ?? unitOf(props.query);
+  const unit = props.unit ?? unitOf(props.query, matrix);
   if (matrix.rows.length === 0) return <Empty>{props.empty ?? 'No data in this time.'}</Empty>;
   if (isTable) {
     const maxHeight = isFull ? innerHeight - 100 : height + 60;
@@ -226,7 +240,7 @@ export function Panel(props: PanelProps) {
         {matrix && <Shown {...{ props, matrix, isTable, isFull }} onMore={flip} />}
         {matrix && <Staleness matrix={matrix} />}
       </div>
-      {props.children}
+      {(matrix || error) && props.children}
     </section>
   );
 }

@@ -10,6 +10,8 @@ export interface Picked {
   without?: string[];
   /** Series without this text in their labels are neither drawn nor listed. */
   filter?: string;
+  /** The same for series that have another value of one of these labels. */
+  like?: Labels | undefined;
 }
 
 /** Stands for a series in the address, where its labels may be too long. It is FNV-1a. */
@@ -20,7 +22,8 @@ export function idOf(labels: Labels): string {
   return (hash >>> 0).toString(36);
 }
 
-export function isListed(labels: Labels, { filter }: Picked): boolean {
+export function isListed(labels: Labels, { filter, like }: Picked): boolean {
+  if (like && Object.entries(like).some(([name, value]) => (labels[name] ?? value) !== value)) return false;
   if (!filter) return true;
   const plain = (text: string) => text.replaceAll('"', '').toLowerCase();
   return plain(fullName(labels)).includes(plain(filter));

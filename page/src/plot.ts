@@ -42,7 +42,8 @@ function rangeOf(low: number | null, high: number | null, unit: Unit, threshold?
   if (low === null || high === null) return [0, 1];
   let [min, max] = [low, high];
   if (threshold !== undefined) [min, max] = [Math.min(min, threshold), Math.max(max, threshold)];
-  const size = max - min;
+  // Errors of rounding are no change.
+  const size = max - min > Math.abs(max) * 1e-10 ? max - min : 0;
   // 1970 is no zero that anybody compares with.
   if (unit === 'time') return [min - size * 0.08 - 60, max + size * 0.08 + 60];
   const room = size > 0 ? size * 0.08 : Math.abs(max) * 0.1 || 1;
@@ -92,13 +93,17 @@ function binarySplits(_: uPlot, _axis: number, min: number, max: number, step: n
 /** Marks of values that are no numbers: infinite ones at the edge where they went, others on the bottom. */
 function drawOdd(plot: uPlot, matrix: Matrix) {
   const { ctx, bbox } = plot;
-  const size = 4 * devicePixelRatio;
+  const size = 5 * devicePixelRatio;
   ctx.save();
   for (const [place, line] of matrix.lines.entries()) {
     ctx.fillStyle = ctx.strokeStyle = colourOf(place);
     ctx.lineWidth = 1.5 * devicePixelRatio;
-    for (const { at, value } of line.odd.slice(0, 1_000)) {
+    const free = { NaN: 0, '+Inf': 0, '-Inf': 0 };
+    for (const { at, value } of line.odd) {
       const x = plot.valToPos(matrix.grid.start + at * matrix.grid.step, 'x', true);
+      // Marks that touch can't be told apart.
+      if (x < free[value]) continue;
+      free[value] = x + 2.5 * size;
       const up = value === '+Inf';
       const y = up ? bbox.top + size : bbox.top + bbox.height - size;
       ctx.beginPath();
@@ -199,7 +204,7 @@ export function draw(into: HTMLElement, drawing: Drawing): uPlot {
     ticks: { show: false },
     gap: 6,
     size: 26,
-    space: 76,
+    space: (span.toMs - span.fromMs) / width < 630 ? 72 : 48,
     values: timeLabels(utc),
   };
   const values = valueAxis(unit, colour, grid);

@@ -5,7 +5,7 @@ import { isLoggedIn, logIn, loginWanted, logOut, round } from './api';
 import { Icon, IconButton, isShortcut } from './parts';
 import { addressOf, change, now, usePlace, type View } from './place';
 import { useStore } from './store';
-import { durationMs, spanOf, timeText, useTimeRange } from './time';
+import { clockText, dayText, durationMs, spanOf, timeText, useTimeRange } from './time';
 
 const LINKS: [View, string][] = [
   ['', 'Overview'],
@@ -41,7 +41,9 @@ function useRefresh(everyMs: number) {
 function TimeField() {
   const time = useTimeRange();
   // A zoom leaves times in UTC in the address; people read those of the axes.
-  const readable = (given: string, ms: number) => (given.endsWith('Z') ? timeText(ms, time.utc) : given);
+  const isToday = time.toMs <= Date.now() && dayText(time.fromMs, time.utc) === dayText(Date.now(), time.utc);
+  const readable = (given: string, ms: number) =>
+    given.endsWith('Z') ? (isToday ? clockText : timeText)(ms, time.utc) : given;
   const text = `${readable(time.from, time.fromMs)} to ${readable(time.to, time.toMs)}`;
   const [wrong, setWrong] = useState(false);
   const field = useRef<HTMLInputElement>(null);

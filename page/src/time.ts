@@ -127,7 +127,7 @@ export function useTimeRange(): TimeRange {
   const { view, params } = usePlace();
   const nowMs = useStore(now);
   const utc = params.get('tz') === 'utc';
-  const from = params.get('from') ?? (view === 'changes' || view === 'alerts' ? 'now-6h' : 'now-1h');
+  const from = params.get('from') ?? (view === 'changes' ? 'now-6h' : 'now-1h');
   const to = params.get('to') ?? 'now';
   const span = spanOf(from, to, nowMs, utc) ?? { fromMs: nowMs - 3_600e3, toMs: nowMs };
   return { ...span, from, to, utc };

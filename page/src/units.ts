@@ -65,8 +65,10 @@ function shown(value: number, unit: Unit): string {
 }
 
 /** What an expression's values are measured in, as far as the names in it tell. */
-export function unitOf(expression: string): Unit {
+export function unitOf(expression: string, answer: { heat?: unknown } = {}): Unit {
   const isRate = /\b(i?rate|deriv)\s*\(/.test(expression);
+  // A histogram's name tells the unit of its bounds; its values are counts.
+  if (answer.heat) return isRate ? '/s' : 'plain';
   const isCount = /^\s*(count|group|absent|changes|resets)\b/.test(expression);
   if (isCount || /[*/]/.test(expression.replace(/"[^"]*"|\[[^\]]*\]/g, ''))) return 'plain';
   if (/histogram_quantile/.test(expression)) return /_seconds/.test(expression) ? 'seconds' : 'plain';

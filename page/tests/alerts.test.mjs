@@ -52,6 +52,7 @@ test('the chart has what is measured, and the threshold as a line across it', as
     .getByRole('link', { name: /^Explore/ })
     .getAttribute('href');
   assert.match(new URL(link, page.url()).searchParams.get('q'), /size_bytes\[1h\]\)$/);
+  assert.match(await card('DiskFull').locator('.legend').innerText(), /^last\s*0\.092$/, 'its series alone');
   const redShare = await card('DiskFull')
     .locator('canvas')
     .evaluate((canvas) => {

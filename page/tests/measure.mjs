@@ -1,6 +1,7 @@
 // How quick the page is, with the bounds that it should keep on an idle machine: npm run measure
 
 import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { launch, open, settled } from './browser.mjs';
 import { Cluster } from './cluster.mjs';
 import { crowd, hosts, ownPast } from './data.mjs';
@@ -33,10 +34,11 @@ function tell(what, value, bound, unit = 'ms') {
 
 /** In the page: milliseconds from the navigation, or from a click on a link, to the frame after something is there. */
 async function drawn([selector, link]) {
+  const deadline = performance.now() + 10_000;
   const begun = link ? performance.now() : 0;
   [...document.querySelectorAll('nav a')].find(({ text }) => text === link)?.click();
   do await new Promise(requestAnimationFrame);
-  while (!document.querySelector(selector) && performance.now() - begun < 10_000);
+  while (!document.querySelector(selector) && performance.now() < deadline);
   await new Promise(requestAnimationFrame);
   return performance.now() - begun;
 }
@@ -74,6 +76,7 @@ async function largeAnswer(browser, cluster, endMs) {
   await page.goto(`${cluster.url()}/explore?q=${query}&from=${to - 999}&to=${to}`);
   await settled(page);
   assert.match(await page.locator('.facts').innerText(), /of 1\s000 series.* every 1s/);
+  await page.evaluate(drawn, ['.chart canvas']);
   const chart = await page.locator('.u-over').boundingBox();
   const begun = performance.now();
   // Each move waits for its frame.
@@ -91,9 +94,11 @@ async function watching(browser, cluster) {
   };
   const percent = async () => {
     const before = await used();
-    await new Promise((resolve) => setTimeout(resolve, WATCH_MS));
+    await sleep(WATCH_MS);
     return (((await used()) - before) / (WATCH_MS / 1e3)) * 100;
   };
+  // For so long after a query, a node asks leaders more often how fresh it is. That counts as the page's cost.
+  await sleep(10_000);
   const idle = await percent();
   const { page } = await open(browser, { height: 1_200 });
   await page.goto(cluster.url());

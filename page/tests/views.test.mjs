@@ -13,6 +13,7 @@ import { assertAccessible } from './looks.mjs';
 const VIEWS = {
   explore: 'explore?',
   hurting: 'explore?q=hurting',
+  heatmap: 'explore?q=rate(waiting_seconds_bucket[5m])&q=rate(up[5m)',
   hosts: 'hosts?',
   host: 'hosts?l.instance=db-1:9100',
   changes: 'changes?at=now-25m',
@@ -64,6 +65,7 @@ const during = (minutes) => {
 };
 
 async function visit(view) {
+  await page.mouse.move(0, 0);
   await page.goto(at(view));
   await settled(page);
 }
@@ -97,13 +99,13 @@ for (const [name, view] of Object.entries(VIEWS)) {
 }
 
 test('the overview says that all is well, and draws what nodes store of themselves', async () => {
-  await visit('?from=now-5m');
+  await visit('?from=now-10m');
   const sentence = page.getByRole('heading', { level: 1 });
   await until('the sentence', async () =>
     /All is well: all 8 shards have a leader, and 3 of 3 nodes answer\./.test(await sentence.innerText()),
   );
   assert.equal(await page.locator('.card').count(), 3);
-  assert.equal(await page.locator('.grid .leads').count(), 9, 'each group has a leader');
+  await until('a leader in each group', async () => (await page.locator('.grid .leads').count()) === 9);
   const received = page.getByRole('region', { name: 'Samples received' });
   await until('the first figures', async () => {
     await refresh(page);
@@ -220,6 +222,24 @@ test('a click on a label splits a chart, T gives its table, and the address keep
   }
 });
 
+test('a zoom into one of many charts is one step for Back', async () => {
+  await visit(`hosts?l.instance=db-1:9100&${during(50)}`);
+  const whole = page.url();
+  const chart = page.locator('.u-over').first();
+  await chart.dragTo(chart, { targetPosition: { x: 30, y: 30 } });
+  await page.waitForURL((now) => now.href !== whole);
+  await page.goBack();
+  assert.equal(page.url(), whole);
+});
+
+test('the nodes have a dashboard that appears by itself', async () => {
+  await visit(`hosts?kind=quorate&l.job=quorate&l.instance=${cluster.nodes[0].http}&from=now-10m`);
+  await until('all four charts', async () => {
+    await refresh(page);
+    return (await page.locator('canvas').count()) === 4;
+  });
+});
+
 test('histograms are heatmaps, classic and native ones, and percentiles among the metrics', async () => {
   for (const [query, cell] of [
     ['rate(waiting_seconds_bucket[5m])', /(50|100) ms to \d+ ms\s*[37]/],
@@ -252,7 +272,7 @@ test('series with places are dots on the world, which can be zoomed and moved', 
         };
       }),
     );
-  const list = () => page.getByRole('table', { name: 'Places' }).innerText();
+  const list = () => page.getByRole('table', { name: 'Places', exact: true }).innerText();
   await visit(`map?${during(20)}`);
   assert.match(
     await list(),
@@ -266,6 +286,7 @@ test('series with places are dots on the world, which can be zoomed and moved', 
   await visit(`explore?q=way_seconds&${during(20)}`);
   await page.getByRole('button', { name: 'Map' }).click();
   assert.match(await list(), /Sydney\s*300 ms\s*Nowhere not on the map/);
+  await assertAccessible(page, 'world');
   const [, kassel] = await dots();
   assert.ok(
     Math.hypot(kassel.x - germany.x, kassel.y - germany.y) < 15,
@@ -283,7 +304,7 @@ test('series with places are dots on the world, which can be zoomed and moved', 
     const [seen, address] = [await sight(), page.url()];
     await act();
     await page.waitForURL((now) => now.href !== address);
-    assert.notEqual(await sight(), seen);
+    await until('another sight', async () => (await sight()) !== seen);
   }
   await page.reload();
   assert.ok(Number((await sight()).split(' ')[2]) <= 1_800, 'the address has lost the zoom');

@@ -7,10 +7,10 @@ import { LabelList } from '../names';
 import { Panel } from '../panel';
 import { Empty, Placeholder, Problem, Search, Sign } from '../parts';
 import { isListed } from '../picked';
-import { usePlace } from '../place';
+import { addressOf, go, now, usePlace } from '../place';
 import { LOCAL } from '../query';
 import { useStore } from '../store';
-import { durationMs, durationText, lengthText, timeText, useTimeRange } from '../time';
+import { durationMs, durationText, lengthText, type Span, timeText, useTimeRange } from '../time';
 import { many, show } from '../units';
 import { usePolled } from './overview';
 
@@ -76,11 +76,41 @@ function Deliveries({ told, events }: { told: api.Told; events: api.AlertEvent[]
         return (
           <li key={name}>
             <Sign state={isTold ? 'good' : 'bad'} /> {name} {isTold ? 'was told' : 'could not be told'}{' '}
-            {lengthText(Date.now() - Date.parse(last.time))} ago: {last.detail}
+            {lengthText(Date.now() - Date.parse(last.time))} ago ({last.detail.replace(/:\s*$/, '')})
           </li>
         );
       })}
     </ul>
+  );
+}
+
+/** The alert's own series, from an hour before it began, but at most for a week. */
+function AlertChart({ alert, rule }: { alert: api.Alert; rule: api.Rule }) {
+  const [markMs, toMs] = [Date.parse(alert.activeAt), useStore(now)];
+  const time = {
+    ...useTimeRange(),
+    fromMs: Math.max(Math.min(markMs, toMs) - 3_600e3, toMs - 7 * 86_400e3),
+    toMs,
+  };
+  const drawn = api.thresholdOf(rule.query);
+  const own = Object.entries(alert.labels).filter(([name]) => name !== 'alertname' && !rule.labels?.[name]);
+  const explore = (span: Span) =>
+    go(
+      addressOf('explore', {
+        q: drawn.query,
+        from: new Date(span.fromMs).toISOString(),
+        to: new Date(span.toMs).toISOString(),
+      }),
+    );
+  return (
+    <Panel
+      title={rule.query}
+      {...drawn}
+      {...{ time, markMs }}
+      like={Object.fromEntries(own)}
+      with={LOCAL}
+      onSelect={explore}
+    />
   );
 }
 
@@ -104,7 +134,7 @@ function AlertCard({ firing, events, act, isFirst }: AlertCardProps) {
     : alert.state === 'firing'
       ? (SEVERITY[severity ?? ''] ?? 'warn')
       : 'unknown';
-  const { query, threshold } = api.thresholdOf(rule?.query ?? '');
+
   const text =
     alert.annotations['summary'] ?? alert.annotations['description'] ?? alert.annotations['message'];
   return (
@@ -130,23 +160,14 @@ function AlertCard({ firing, events, act, isFirst }: AlertCardProps) {
       <p>
         {Object.keys(labels).length > 0 && <LabelList labels={labels} />}{' '}
         {alert.value && (
-          <span class="faint">value {show(Number(alert.value.replace('Inf', 'Infinity')))}</span>
+          <span class="label faint">value {show(Number(alert.value.replace('Inf', 'Infinity')))}</span>
         )}
       </p>
       {told && <Deliveries told={told} events={events} />}
       {rule && (
         <details open={isFirst} onToggle={(event) => setOpen(event.currentTarget.open)}>
           <summary>Chart</summary>
-          {open && (
-            <Panel
-              title={rule.query}
-              with={LOCAL}
-              markMs={since}
-              query={query}
-              time={time}
-              {...(threshold === undefined ? {} : { threshold })}
-            />
-          )}
+          {open && <AlertChart alert={alert} rule={rule} />}
         </details>
       )}
     </li>
@@ -192,7 +213,7 @@ function Rules({ groups }: { groups: api.RuleGroup[] }) {
     <details>
       <summary>All rules ({all})</summary>
       {groups.map(({ name, file, interval, rules }) => (
-        <section key={`${file} ${name}`} class="rules">
+        <section key={`${file} ${name}`} class="rules sheet">
           <h3>
             {name} <span class="faint">every {durationText(interval * 1e3)}</span>
           </h3>
@@ -307,7 +328,7 @@ export function Alerts() {
           The oldest {MOST_SHOWN} of {many(found.length, 'alert')}. Search for the others.
         </p>
       )}
-      <section>
+      <section class="sheet">
         <h2>Silences</h2>
         <SilenceList list={silences} act={act} />
       </section>

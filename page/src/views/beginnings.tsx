@@ -33,14 +33,14 @@ function Questions({
 }) {
   if (list.length === 0) return null;
   return (
-    <section>
+    <section class="sheet">
       <h2>{title}</h2>
       <ul class="questions">
         {list.map(({ query, text, note }) => (
           <li key={query}>
             <a href={addressOf('explore', { q: query })}>
               {text && <span>{text}</span>}
-              {text !== query && <code>{query}</code>}
+              {!note && <code>{query}</code>}
             </a>
             {note && <span class="faint">{note}</span>}
           </li>
@@ -51,7 +51,7 @@ function Questions({
 }
 
 export function Beginnings() {
-  const { data } = useAnswer('largest', (signal) => get<Head>('status/tsdb', { limit: 12 }, { signal }));
+  const { data } = useAnswer('largest', (signal) => get<Head>('status/tsdb', { limit: 8 }, { signal }));
   const largest = data?.seriesCountByMetricName ?? [];
   return (
     <div class="beginnings">

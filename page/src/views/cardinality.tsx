@@ -33,7 +33,7 @@ interface Answer {
   flushedBytes: number;
 }
 
-const LIMIT = 15;
+const LIMIT = 10;
 
 /** `name=value` as a selector. */
 const pairSelector = (pair: string) => {
@@ -52,7 +52,7 @@ function Bars(props: {
   if (entries.length === 0) return null;
   const most = Math.max(...entries.map(({ value }) => value));
   return (
-    <section class="bars">
+    <section class="bars sheet">
       <h2>{title}</h2>
       <p class="faint">{about}</p>
       <ol>
@@ -80,7 +80,7 @@ function Summary({ data }: { data: Answer }) {
   const perSample =
     data.flushedSamples > 0 ? `${(data.flushedBytes / data.flushedSamples).toFixed(1)} B each` : '';
   const figures: [string, string, string][] = [
-    ['Active series', count(data.head.headStats.numSeries), 'with a sample in the last hour'],
+    ['Active series', count(data.head.headStats.numSeries), 'in the last hour'],
     ['All series', count(data.registeredSeries), 'within the retention'],
     ['Came or went', count(data.churn.series), 'in the last day'],
     ['Memory for series', show(memory, 'bytes'), 'of all tenants'],
@@ -166,7 +166,7 @@ export function Cardinality() {
         />
         <Bars
           title="Labels"
-          about="by how many values they have: ids and addresses are the usual culprits"
+          about="by their values; look for ids and addresses"
           entries={data.head.labelValueCountByLabelName}
           all={0}
           link={ofLabel}
@@ -180,7 +180,7 @@ export function Cardinality() {
         />
         <Bars
           title="Came and went"
-          about="metrics by series that began or ended in the last day"
+          about="series that began or ended in the last day"
           entries={data.churn.seriesCountByMetricName}
           all={data.churn.series}
           link={ofMetric}

@@ -83,7 +83,7 @@ function Findings({ atMs, time }: { atMs: number; time: TimeRange }) {
   return (
     <>
       {events.data.length > 0 && (
-        <section>
+        <section class="sheet">
           <h2>What happened</h2>
           <ul class="events">
             {events.data.map(({ state, text }) => (
@@ -95,7 +95,7 @@ function Findings({ atMs, time }: { atMs: number; time: TimeRange }) {
           </ul>
         </section>
       )}
-      <section>
+      <section class="sheet">
         <h2>What looks different</h2>
         {found.data.length === 0 ? (
           <Empty>Nothing stands out between {around}.</Empty>
@@ -134,7 +134,7 @@ export function Changes() {
         unit="ratio"
         time={time}
         with={LOCAL}
-        height={130}
+        height={200}
         onPick={pick}
         {...(atMs === undefined ? {} : { markMs: atMs })}
       />

@@ -133,8 +133,13 @@ function List({ dashboard, time }: { dashboard: Dashboard; time: TimeRange }) {
         caption={`${dashboard.title}, the busiest first`}
         columns={columnsOf(dashboard, items)}
         rows={found}
-        maxHeight={720}
+        maxHeight={580}
       />
+      <div class={`panels ${dashboard.figures.length === 4 ? 'four' : ''}`}>
+        {dashboard.figures.map(({ title, query, unit }) => (
+          <Panel key={title} {...{ title, query, unit, time }} with={LOCAL} />
+        ))}
+      </div>
     </>
   );
 }

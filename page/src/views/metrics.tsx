@@ -3,7 +3,7 @@
 import { useMemo } from 'preact/hooks';
 import { get } from '../api';
 import { Panel } from '../panel';
-import { Empty, Placeholder, Problem, Search, useSeen } from '../parts';
+import { Empty, Placeholder, Problem, Search } from '../parts';
 import { change, usePlace } from '../place';
 import { LOCAL, useAnswer } from '../query';
 import { familyOf, firstQuestion, guessType, quantilesOf, selectorOf } from '../questions';
@@ -59,6 +59,14 @@ function Controls({ job }: { job: string }) {
   );
 }
 
+function Splits({ name, match }: { name: string; match: string }) {
+  const { data = [] } = useAnswer(match, (signal) =>
+    get<string[]>('labels', { 'match[]': match, limit: MOST_LABELS, ...LOCAL }, { signal }),
+  );
+  const labels = data.filter((label) => label !== '__name__' && label !== 'le');
+  return <Split title={name} labels={labels} by={useSplit(name)} />;
+}
+
 function Metric({
   name,
   job,
@@ -70,20 +78,13 @@ function Metric({
 }) {
   const time = useTimeRange();
   const by = useSplit(name);
-  const [below, seen] = useSeen<HTMLParagraphElement>();
   const matchers = job ? { job } : {};
-  const match = selectorOf(name, matchers);
-  const { data: labels = [] } = useAnswer(seen ? match : undefined, (signal) =>
-    get<string[]>('labels', { 'match[]': match, limit: MOST_LABELS, ...LOCAL }, { signal }),
-  );
   const first = firstQuestion(name, guessType(name, about?.type), matchers, by ? [by] : []);
   const query = by ? first : quantilesOf(first);
   return (
     <Panel title={name} query={query} time={time} with={LOCAL} height={110} quiet={!by && query === first}>
-      <p ref={below} class="help faint">
-        {about?.help}
-      </p>
-      <Split title={name} labels={labels.filter((label) => label !== '__name__' && label !== 'le')} by={by} />
+      {about?.help && <p class="help faint">{about.help}</p>}
+      <Splits name={name} match={selectorOf(name, matchers)} />
     </Panel>
   );
 }

@@ -10,8 +10,8 @@ function cores(seen: Seen, node: Node): number | undefined {
   const before = seen.before?.status.nodes.find(({ id }) => id === node.id)?.report;
   if (!before || !node.report || !seen.before) return undefined;
   const used = node.report.cpuSeconds - before.cpuSeconds;
-  // It was started anew in between.
-  return used < 0 ? undefined : used / ((seen.atMs - seen.before.atMs) / 1e3);
+  // It was started anew in between, or the node has repeated its last answer.
+  return used <= 0 ? undefined : used / ((seen.atMs - seen.before.atMs) / 1e3);
 }
 
 /** A word on how a node stands. */

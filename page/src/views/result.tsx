@@ -83,7 +83,7 @@ interface DrawnProps extends ResultProps {
 }
 
 function Drawn({ matrix, expression, place, time, shape, picked, isFull }: DrawnProps) {
-  const unit = unitOf(expression);
+  const unit = unitOf(expression, matrix);
   if (shape === 'map') return <WorldMap rows={matrix.rows} unit={unit} param={paramOf('sight', place)} />;
   const [only, without] = [paramOf('only', place), paramOf('without', place)];
   const all = { [only]: undefined, [without]: undefined };
