@@ -54,9 +54,7 @@ async function fromDist(context) {
     ({ pathname }) => !/^\/(api|-|alertmanager|metrics$)/.test(pathname),
     async (route) => {
       const name = new URL(route.request().url()).pathname.slice(1);
-      const answer = await route.fetch(
-        name.endsWith('.js') ? { url: new URL('app.js', route.request().url()).href } : {},
-      );
+      const answer = await route.fetch();
       const { 'content-encoding': _, 'content-length': __, ...headers } = answer.headers();
       const file = new URL(name.includes('.') ? name : 'index.html', DIST);
       await route.fulfill({ status: 200, headers, body: readFileSync(file) });
