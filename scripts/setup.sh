@@ -149,6 +149,7 @@ if [[ $need != build ]]; then
         packages+=(python3-aiosmtpd)
     }
     # The page is tested in a browser.
+    want chromium-headless-shell chromium-headless-shell
     want node nodejs
     want npm npm
     want chromium chromium
