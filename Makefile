@@ -141,6 +141,12 @@ bench-dashboard: ## Measure 30 panels over a day: make bench-dashboard ARGS="--s
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))dashboard" $(ARGS)
 
+.PHONY: bench-protocols
+bench-protocols: ## Measure the CPU time of a sample by OpenTelemetry, Influx and Graphite, beside VictoriaMetrics
+	@scripts/setup.sh bench
+	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
+	@exec "$(dir $(QUORATE))protocols" $(ARGS)
+
 .PHONY: bench-restart
 bench-restart: ## Measure how long a killed cluster takes to be ready again, with a gigabyte of log to apply
 	@scripts/setup.sh build

@@ -143,9 +143,65 @@ write:
   # How often leaders close their batches and propose them, all shards together. A round costs the
   # same for many samples as for few, and a write waits half of this for company on average.
   linger: 10ms
-  # Stores since when counters count, where remote write 2.0 says so with their samples, and uses it in queries.
+  # Stores since when counters count, where remote write 2.0 or OpenTelemetry says so, and uses it in queries.
   # Each series that has it counts as two.
   start_timestamps: false
+  # Writes _ for dots and other characters that PromQL takes only in quotes, in names that come by Graphite, Influx,
+  # StatsD and the like. Remote write and OpenTelemetry are not meant.
+  escape_names: false
+
+# How OpenTelemetry's metrics become series, with the keys of Prometheus. Give all nodes the same.
+otlp:
+  # UnderscoreEscapingWithSuffixes, UnderscoreEscapingWithoutSuffixes, NoUTF8EscapingWithSuffixes or NoTranslation.
+  translation_strategy: UnderscoreEscapingWithSuffixes
+  # Resource attributes that become labels of every series: a list, or separated by commas.
+  promote_resource_attributes: ""
+  # All resource attributes become labels of every series, as in VictoriaMetrics…
+  promote_all_resource_attributes: false
+  # …but these.
+  ignore_resource_attributes: ""
+  # target_info has service.name, service.namespace and service.instance.id beside job and instance.
+  keep_identifying_resource_attributes: false
+  # Name, version and attributes of the scope become labels that begin with otel_scope_.
+  promote_scope_metadata: false
+  # A histogram with explicit bounds becomes one native histogram instead of a series for each bucket.
+  convert_histograms_to_nhcb: false
+
+# Protocols with ports of their own. They have no credentials and no encryption, and are off unless they have an
+# address.
+sockets:
+  # Where Graphite's lines are taken, by TCP and UDP. Its usual port is 2003. Empty: nowhere.
+  graphite_listen: ""
+  # The same for Graphite's pickle protocol, by TCP: 2004.
+  graphite_pickle_listen: ""
+  # The same for InfluxDB's line protocol, by TCP and UDP: 8089.
+  influx_listen: ""
+  # The same for OpenTSDB's lines, by TCP and UDP: 4242.
+  opentsdb_listen: ""
+  # The same for StatsD and DogStatsD, by TCP and UDP: 8125.
+  statsd_listen: ""
+  # The same for Zabbix's senders and active agents, by TCP: 10051.
+  zabbix_listen: ""
+  # Networks that may send beside this machine's loopback, such as 10.0.0.0/8: a list, or separated by commas.
+  allow_from: ""
+  # The tenant that gets the samples.
+  tenant: default
+  # Most connections at a time, on all these ports together. Further ones are closed at once.
+  max_connections: 1024
+  # A connection that sends nothing for so long is closed.
+  idle_timeout: 1h
+  # How long samples are kept and tried again while the cluster can't store them. Their senders never resend.
+  hold_timeout: 10m
+  # How often what StatsD has gathered is stored.
+  statsd_flush_interval: 10s
+  # A series of StatsD gets samples until nothing was heard of it for so long.
+  statsd_forget_after: 1h
+  # Most memory for what StatsD gathers. A series needs about 1.5 KiB of it.
+  statsd_max_bytes: 128MiB
+  # The keys of the items that Zabbix's active agents are asked for: a list, or separated by commas.
+  zabbix_items: agent.ping,system.uptime,system.cpu.load[all,avg1],vm.memory.size[pavailable],vfs.fs.size[/,pused]
+  # How often the agents check them.
+  zabbix_interval: 1m
 
 # Queries.
 read:

@@ -27,6 +27,10 @@ want() { # want COMMAND PACKAGE: the command, or else the package
     packages+=("$2")
 }
 
+want_library() { # want_library FILE PACKAGE: only Debian and its kin split their packages so
+    [[ ! -e /etc/debian_version ]] || compgen -G "/usr/lib/*/$1" >/dev/null || want "$1" "$2"
+}
+
 # RocksDB's bindings are generated from its headers: that takes libclang and the headers that come with
 # the compiler (stddef.h and such). LIBCLANG_PATH, if set, is believed.
 have_libclang() {
@@ -117,7 +121,8 @@ install_packages() {
     local package
     for package in "${packages[@]}"; do
         case "$package" in
-            prometheus | prometheus-alertmanager | prometheus-node-exporter | victoria-metrics) keep_from_starting "$package" ;;
+            prometheus | prometheus-alertmanager | prometheus-node-exporter | victoria-metrics | zabbix-agent) keep_from_starting "$package" ;;
+            collectd-core) keep_from_starting collectd ;;
         esac
     done
 }
@@ -143,6 +148,12 @@ if [[ $need != build ]]; then
     # With them a test installs a client of Prometheus's API.
     want python3 python3
     want pip3 python3-pip
+    # Agents that push. collectd only suggests what its write_http needs. From Debian 13 on, the sender has a package.
+    want /usr/sbin/collectd collectd-core
+    want_library libyajl.so.2 libyajl2
+    want_library libcurl-gnutls.so.4 libcurl3-gnutls
+    want /usr/sbin/zabbix_agentd zabbix-agent
+    grep -qs '^12' /etc/debian_version || want zabbix_sender zabbix-sender
     # The page is tested in a browser.
     want node nodejs
     want npm npm

@@ -6,6 +6,7 @@ pub mod fleet;
 pub mod history;
 pub mod load;
 pub mod measure;
+pub mod pushes;
 mod random;
 pub mod servers;
 pub mod table;

@@ -141,6 +141,11 @@ impl Product {
 
     /// Starts it over what an earlier one left below `directory`, and waits until it takes writes.
     pub fn start_again(self, directory: &Path) -> Result<Running> {
+        self.start_with(directory, |_| {})
+    }
+
+    /// The same with more flags or variables.
+    pub fn start_with(self, directory: &Path, more: impl FnOnce(&mut Command)) -> Result<Running> {
         let data = directory.join(self.name());
         // The kernel kills it when the benchmark dies, however that happens.
         let mut command = Command::new("setpriv");
@@ -174,6 +179,7 @@ impl Product {
                 command.arg(format!("-httpListenAddr={address}"));
             }
         }
+        more(&mut command);
         let log = |name: &str| directory.join(format!("{}.{name}", self.name()));
         let (out, errors) = (log("out"), log("err"));
         command

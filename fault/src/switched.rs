@@ -14,6 +14,7 @@ pub const MUTANTS: &[&str] = &[
     "apply_local_clock",
     "canonical_nan",
     "deletion_not_durable",
+    "delta_added_twice",
     "drop_400_for_retryable",
     "eio_ignored",
     "ends_forgotten_at_restart",

@@ -46,11 +46,13 @@ pub enum InvalidReason {
     BadSymbolReference,
     /// There is neither a sample nor a histogram nor an exemplar. Only of remote write 2.0, which forbids it.
     NoSamples,
+    /// A line, a data point or an element that is not of its format. Only of [`crate::push`].
+    Unreadable,
 }
 
 impl InvalidReason {
     /// Every reason.
-    pub const ALL: [InvalidReason; 11] = [
+    pub const ALL: [InvalidReason; 12] = [
         InvalidReason::MissingMetricName,
         InvalidReason::DuplicateLabelName,
         InvalidReason::EmptyLabelName,
@@ -62,6 +64,7 @@ impl InvalidReason {
         InvalidReason::MalformedLabels,
         InvalidReason::BadSymbolReference,
         InvalidReason::NoSamples,
+        InvalidReason::Unreadable,
     ];
 
     /// The stable, machine-readable name, in snake case.
@@ -78,6 +81,7 @@ impl InvalidReason {
             InvalidReason::MalformedLabels => "malformed_labels",
             InvalidReason::BadSymbolReference => "bad_symbol_reference",
             InvalidReason::NoSamples => "no_samples",
+            InvalidReason::Unreadable => "unreadable",
         }
     }
 }
@@ -236,7 +240,7 @@ fn not_utf8(part: &str, name: &[u8]) -> Violation {
 }
 
 /// `text` quoted, shortened, and printable whatever it is.
-fn shown(text: &[u8]) -> String {
+pub(crate) fn shown(text: &[u8]) -> String {
     let kept = &text[..text.len().min(SHOWN_TEXT_BYTES)];
     let more = if kept.len() < text.len() { "…" } else { "" };
     format!("\"{}{more}\"", String::from_utf8_lossy(kept).escape_debug())

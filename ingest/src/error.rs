@@ -17,6 +17,9 @@ pub enum DecodeError {
         /// What is wrong there.
         what: &'static str,
     },
+    /// The body as a whole, or a parameter, is not of the format: it says what is wrong, and where.
+    #[error("{0}")]
+    Unreadable(String),
     /// The message is a remote write 2.0 request. Read as 1.0 it would look empty, and be
     /// acknowledged with nothing stored.
     #[error(

@@ -3,6 +3,7 @@
 //! * [`decode_snappy_write_request`] reads Prometheus remote write 1.0 into a reusable [`Batch`],
 //!   [`decode_snappy_write_request_2`] remote write 2.0; [`Batch::push_series`] takes the series of any
 //!   other frontend through the same checks.
+//! * [`push`] reads what other agents send: OpenTelemetry, Influx, Graphite and more.
 //! * [`SeriesRef::raw_labels`] is the key of the series cache, hashed by [`CacheHasher`]. On a hit
 //!   nothing else of the labels is looked at.
 //! * [`SeriesRef::canonicalize`], on a miss, validates the labels and writes the canonical bytes by
@@ -19,6 +20,7 @@ mod error;
 mod extras;
 mod histogram;
 mod limits;
+pub mod push;
 mod refused;
 mod remote_write;
 mod remote_write_2;

@@ -1,6 +1,6 @@
 //! Start timestamps: since when the counters of a request's samples count.
 
-/// The start of one sample or native histogram. Only of remote write 2.0.
+/// The start of one sample or native histogram. Only of remote write 2.0 and OpenTelemetry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Start {
     /// The position of its series in the batch.

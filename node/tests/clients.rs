@@ -4,13 +4,13 @@
 
 mod support;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use quorate_proto::v1::histogram::{Count, ZeroCount};
 use quorate_proto::v1::{BucketSpan, Histogram, Sample};
 use serde_json::json;
-use support::{Cluster, Prometheus, alike, data, is_missing, not_run, now_ms, remote_write, series};
+use support::{Cluster, Prometheus, alike, data, is_missing, now_ms, packages, remote_write, series};
 
 /// Between samples.
 const STEP_MS: i64 = 15_000;
@@ -236,37 +236,11 @@ fn a_prometheus_that_reads_from_a_node_answers_as_the_node() {
     assert_eq!(as_text(ask(cluster.http(0))), as_text(ask(&prometheus.address)));
 }
 
-/// Where the Python client and what it needs are installed, once for each target directory. `None` if that can't be done
-/// here and needn't be.
-fn python_client() -> Option<PathBuf> {
-    let test = "the Python client";
-    if is_missing(test, &["python3"]) {
-        return None;
-    }
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("prometheus-api-client-0.7.2");
-    if directory.exists() {
-        return Some(directory);
-    }
-    let unfinished = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let requirements = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/requirements.txt");
-    let output = Command::new("python3")
-        .args(["-m", "pip", "install", "--quiet", "--no-deps", "--target"])
-        .arg(unfinished.path())
-        .args(["--requirement", requirements])
-        .output()
-        .unwrap();
-    if !output.status.success() {
-        not_run(test, &String::from_utf8_lossy(&output.stderr));
-        return None;
-    }
-    // Another run may have been faster.
-    let _ = std::fs::rename(unfinished.path(), &directory);
-    Some(directory)
-}
-
 #[test]
 fn the_python_client_gets_what_it_asks_for() {
-    let Some(packages) = python_client() else { return };
+    let Some(packages) = packages::python("clients/requirements.txt") else {
+        return;
+    };
     let dir = tempfile::tempdir().unwrap();
     let (cluster, last_ms) = filled(dir.path());
     let last = last_ms / 1_000;

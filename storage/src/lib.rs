@@ -29,9 +29,9 @@ pub use disk::compact::{Merge, MergedGeneration};
 pub use disk::flush::{PendingFlush, RiderRow};
 pub use disk::rows::{CF_CHUNKS, CF_SERIES, CF_SHARD_META};
 pub use entry::{
-    Deletion, EntryError, MAX_DELETION_MATCHERS, PartBuilder, PartInfo, PartOutcome, RejectReason, Rejection,
-    check_part, encode_deletion_entry, encode_limits_entry, encode_quota_entry, encode_retentions_entry,
-    encode_write_entry,
+    Deletion, Delta, DeltaSeries, EntryError, MAX_DELETION_MATCHERS, PartBuilder, PartInfo, PartOutcome,
+    RejectReason, Rejection, check_part, encode_deletion_entry, encode_limits_entry, encode_quota_entry,
+    encode_retentions_entry, encode_write_entry,
 };
 pub use error::StorageError;
 pub use extras::ExtraCounts;
@@ -40,7 +40,9 @@ pub use extras::metadata::MAX_METADATA_BYTES;
 pub use index::activity::ACTIVITY_SPAN_MS;
 pub use read::changes::{CHANGE_SPAN_MS, Changed};
 pub use read::select::{SelectLimits, SelectedSeries};
-pub use read::starts::{START_TIMESTAMP_LABEL, companion_labels, labels_for_placement};
+pub use read::starts::{
+    DELTA_LABEL, START_TIMESTAMP_LABEL, companion_labels, delta_companion_labels, labels_for_placement,
+};
 pub use shard::apply::ApplyOutcome;
 pub use shard::limits::Limits;
 pub use shard::quota::Quota;

@@ -212,7 +212,7 @@ impl Scenario {
 
 /// Planted bugs that no scenario shows, each with the test that fails by it and its file.
 #[cfg(test)]
-const TESTED: [(&str, &str, &str); 8] = [
+const TESTED: [(&str, &str, &str); 9] = [
     (
         "any_caller",
         "node/src/grpc/guard_tests.rs",
@@ -227,6 +227,11 @@ const TESTED: [(&str, &str, &str); 8] = [
         "any_role",
         "node/http/src/tests/access.rs",
         "each_route_lets_in_who_has_its_role_and_nobody_else",
+    ),
+    (
+        "delta_added_twice",
+        "storage/tests/deltas.rs",
+        "every_delta_is_added_once",
     ),
     (
         "left_before_commit",

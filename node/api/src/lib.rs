@@ -49,4 +49,4 @@ pub use watching::{
     NotifySource, Tested, ToldAlert, WatchAnswer, WatchApi, WatchRequest, WatchedGroup, WatchedRule,
 };
 pub use worker::off_worker;
-pub use write::{Receipt, Refused, WriteApi, WriteObserver, WriteOutcome, WriteReport, limit_behind};
+pub use write::{Receipt, Refused, WriteApi, WriteObserver, WriteOutcome, WriteReport, hold, limit_behind};

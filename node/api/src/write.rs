@@ -1,8 +1,10 @@
 //! The way in.
 
+use std::time::{Duration, Instant};
+
 use futures_util::future::BoxFuture;
 use quorate_ingest::{Batch, DecodeError, DecodeLimits};
-use quorate_proto::ErrorCode;
+use quorate_proto::{ErrorCode, RETRY_AFTER_MS};
 
 use crate::{ApiError, Caller, LentBatch};
 
@@ -19,6 +21,37 @@ pub struct WriteReport {
     pub exemplars: u64,
     /// Samples refused for good, by reason, in the order in which they were met.
     pub rejections: Vec<Refused>,
+}
+
+impl WriteReport {
+    /// Samples refused for good.
+    pub fn refused_samples(&self) -> u64 {
+        self.rejections.iter().map(|refused| refused.samples).sum()
+    }
+
+    /// What was refused, if anything, for the sender's log: totals first, then each reason with its first case.
+    pub fn refusals(&self) -> Option<String> {
+        self.rejections.first()?;
+        let refused = self.refused_samples();
+        let all = refused
+            .saturating_add(self.stored)
+            .saturating_add(self.duplicates);
+        let mut out = format!("{refused} of {all} samples were refused, the others are stored");
+        for rejection in &self.rejections {
+            out.push_str("; ");
+            if rejection.samples > 0 {
+                out.push_str(&format!("{} ", rejection.samples));
+            }
+            out.push_str(&format!("{}, first: {}", rejection.reason, rejection.first));
+        }
+        Some(out)
+    }
+
+    /// How many of OpenTelemetry's data `points` were refused at most, and why. Shards count samples, and one point may
+    /// have many.
+    pub fn rejected_points(&self, points: u64) -> Option<(u64, String)> {
+        Some((self.refused_samples().min(points), self.refusals()?))
+    }
 }
 
 /// Samples refused for one reason.
@@ -88,13 +121,33 @@ pub trait WriteApi: Send + Sync {
     ) -> BoxFuture<'a, WriteOutcome>;
 }
 
+/// Repeats an `attempt` while its failure may pass, but begins none after `until`. For senders that never resend.
+pub async fn hold<T, F>(until: Instant, attempt: impl Fn() -> F) -> Result<T, ApiError>
+where
+    F: Future<Output = Result<T, ApiError>>,
+{
+    loop {
+        let error = match attempt().await {
+            Err(error) if error.code.retryable() => error,
+            resolved => return resolved,
+        };
+        let pause = Duration::from_millis(error.retry_after_ms.unwrap_or(RETRY_AFTER_MS));
+        if pause >= until.saturating_duration_since(Instant::now()) {
+            return Err(error);
+        }
+        tokio::time::sleep(pause).await;
+    }
+}
+
 /// What a client sees of a request that can't be read.
 impl From<DecodeError> for ApiError {
     fn from(error: DecodeError) -> ApiError {
         let code = match error {
             DecodeError::TooLarge { .. } => ErrorCode::TooLarge,
             DecodeError::RemoteWrite1 | DecodeError::RemoteWrite2 => ErrorCode::UnsupportedMedia,
-            DecodeError::Snappy { .. } | DecodeError::Protobuf { .. } => ErrorCode::BadData,
+            DecodeError::Snappy { .. } | DecodeError::Protobuf { .. } | DecodeError::Unreadable(_) => {
+                ErrorCode::BadData
+            }
         };
         ApiError::new(code, error.to_string())
     }

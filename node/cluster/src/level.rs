@@ -10,6 +10,7 @@
 //! | 1 | the formats of 0.1.0 |
 //! | 2 | version 3 of the meta state, which holds the level |
 //! | 3 | the watch group, which holds rules and alerts |
+//! | 4 | parts with deltas |
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,9 +28,11 @@ pub const FIRST: u32 = 1;
 /// The oldest level at which this version can take part in a cluster.
 pub const LOWEST: u32 = FIRST;
 /// The newest formats that this version knows.
-pub const HIGHEST: u32 = 3;
+pub const HIGHEST: u32 = 4;
 /// From here on, every node can hold a replica of [`WATCH_GROUP`](crate::meta::WATCH_GROUP).
 pub const WATCHES: u32 = 3;
+/// From here on, parts may hold deltas.
+pub const DELTAS: u32 = 4;
 
 const ROUND: Duration = Duration::from_secs(1);
 /// How long this node may take to hear of the new level.

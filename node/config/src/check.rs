@@ -1,5 +1,7 @@
 //! Relations between values: each alone may be right and still contradict another.
 
+mod push;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -28,6 +30,7 @@ pub(super) fn check(config: &Config, origins: &BTreeMap<String, Origin>, bad: &[
     checker.placement(config);
     checker.raft(config);
     checker.write(config);
+    checker.push(config);
     checker.read(config);
     checker.storage(config);
     checker.verdict

@@ -12,6 +12,7 @@ pub mod duration;
 mod example;
 mod load;
 mod peers;
+mod push;
 mod slot;
 #[cfg(test)]
 mod tests;
@@ -29,9 +30,11 @@ pub use args::{read_file, report};
 pub use example::{effective, example};
 pub use load::{Environment, Loaded, Mistake, Origin, Sources, environment_variable, flag, load};
 pub use peers::{Peer, Peers};
+pub use push::{Names, Networks, OtlpConfig, SocketProtocol, SocketsConfig};
 use slot::section;
 pub use values::{
     Balance, ByteSize, HostPort, LogFilter, LogFormat, OriginPattern, QueryFeatures, ReadBalance,
+    TranslationStrategy,
 };
 
 const fn loopback(port: u16) -> SocketAddr {
@@ -105,6 +108,11 @@ section! {
         pub raft: RaftConfig = RaftConfig::default(),
         /// The way of samples in.
         pub write: WriteConfig = WriteConfig::default(),
+        /// How OpenTelemetry's metrics become series, with the keys of Prometheus. Give all nodes the same.
+        pub otlp: OtlpConfig = OtlpConfig::default(),
+        /// Protocols with ports of their own. They have no credentials and no encryption, and are off unless they have an
+        /// address.
+        pub sockets: SocketsConfig = SocketsConfig::default(),
         /// Queries.
         pub read: ReadConfig = ReadConfig::default(),
         /// Limits that all replicas of a shard must apply alike, so they are kept in the replicated log.
@@ -188,9 +196,12 @@ section! {
         /// How often leaders close their batches and propose them, all shards together. A round costs the
         /// same for many samples as for few, and a write waits half of this for company on average.
         pub linger: Duration = Duration::from_millis(10),
-        /// Stores since when counters count, where remote write 2.0 says so with their samples, and uses it in queries.
+        /// Stores since when counters count, where remote write 2.0 or OpenTelemetry says so, and uses it in queries.
         /// Each series that has it counts as two.
         pub start_timestamps: bool = false,
+        /// Writes _ for dots and other characters that PromQL takes only in quotes, in names that come by Graphite, Influx,
+        /// StatsD and the like. Remote write and OpenTelemetry are not meant.
+        pub escape_names: bool = false,
     }
 }
 

@@ -16,6 +16,7 @@ leaf!(
     ReadBalance,
     ReadLevel,
     LogFormat,
+    TranslationStrategy,
     LogFilter,
     QueryFeatures,
     OriginPattern
@@ -244,6 +245,20 @@ choice! {
     RoundRobin = "round_robin",
     /// In proportion to the nodes' weights.
     Weighted = "weighted",
+}
+
+choice! {
+    /// How the names of OpenTelemetry's metrics are changed.
+    TranslationStrategy,
+    "UnderscoreEscapingWithSuffixes, UnderscoreEscapingWithoutSuffixes, NoUTF8EscapingWithSuffixes or NoTranslation",
+    /// `http_duration_seconds`
+    EscapingWithSuffixes = "UnderscoreEscapingWithSuffixes",
+    /// `http_duration`
+    Escaping = "UnderscoreEscapingWithoutSuffixes",
+    /// `http.duration_seconds`
+    Suffixes = "NoUTF8EscapingWithSuffixes",
+    /// `http.duration`
+    Nothing = "NoTranslation",
 }
 
 named!(ReadLevel, "linearizable, bounded or local");

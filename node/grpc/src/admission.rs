@@ -18,7 +18,7 @@ const WRITE_STREAM: &str = "/quorate.v1.Write/WriteStream";
 fn need(path: &str) -> Option<Need> {
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;
     Some(match (service, method) {
-        ("quorate.v1.Write", _) => Need::Tenant(Role::Write),
+        ("quorate.v1.Write", _) | (crate::otlp::SERVICE, "Export") => Need::Tenant(Role::Write),
         ("quorate.v1.Query", _) | ("quorate.v1.Cluster", "Cardinality") => Need::Tenant(Role::Read),
         ("quorate.v1.Cluster", "DeleteSeries") => Need::Tenant(Role::Admin),
         ("quorate.v1.Cluster", "Status" | "Checksum" | "GetLimits") => Need::Cluster(Role::Read),

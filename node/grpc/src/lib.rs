@@ -1,4 +1,4 @@
-//! The gRPC frontend: the public services Write, Query, Cluster and Alerts.
+//! The gRPC frontend: the public services Write, Query, Cluster and Alerts, and that of OpenTelemetry.
 //!
 //! The node behind them is reached through the traits in [`quorate_api`] alone.
 
@@ -10,6 +10,7 @@ mod cluster;
 mod gate;
 mod health;
 mod histogram;
+mod otlp;
 mod query;
 mod write;
 
@@ -17,6 +18,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use quorate_api::{ApiError, Apis, BytesInFlight, Clock};
+use quorate_ingest::push::Naming;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::alerts_server::{Alerts, AlertsServer};
 use quorate_proto::v1::cluster_server::{Cluster, ClusterServer};
@@ -26,6 +28,7 @@ use quorate_query::Features;
 
 pub use admission::{Admission, Admitted};
 pub use gate::{Inside, PublicGate};
+pub use otlp::OtlpService;
 
 /// What the public services share. Clones share it too.
 #[derive(Clone)]
@@ -38,6 +41,8 @@ pub struct Frontend {
     pub bytes_in_flight: BytesInFlight,
     /// Longest a write may take.
     pub write_timeout: Duration,
+    /// How OpenTelemetry's series are named.
+    pub naming: Arc<Naming>,
     /// Which experimental parts of PromQL are on.
     pub features: Features,
     /// Tells queries what now is.
@@ -48,6 +53,11 @@ impl Frontend {
     /// `quorate.v1.Write`.
     pub fn write(&self) -> WriteServer<impl Write + use<>> {
         WriteServer::new(write::WriteService(self.clone()))
+    }
+
+    /// OpenTelemetry's `MetricsService`.
+    pub fn otlp(&self) -> OtlpService {
+        OtlpService(self.clone())
     }
 
     /// `quorate.v1.Query`.

@@ -1,4 +1,4 @@
-//! The HTTP frontend: remote write, Prometheus's query API, health and metrics.
+//! The HTTP frontend: remote write and other pushes, Prometheus's query API, health and metrics.
 //!
 //! The node behind it is reached through the traits in [`quorate_api`] alone, see [`Backend`].
 
@@ -23,6 +23,7 @@ mod overview;
 mod page;
 mod params;
 mod paths;
+mod push;
 mod query;
 mod remote_read;
 mod remote_write;
@@ -42,6 +43,7 @@ use axum::middleware::{self, Next};
 use axum::response::Response;
 use axum::routing::{MethodRouter, any, get, post};
 use http::Extensions;
+use quorate_ingest::push::Naming;
 use quorate_proto::ErrorCode;
 use quorate_query::Features;
 use tower::Layer;
@@ -64,6 +66,7 @@ pub struct HttpLimits {
     max_header_bytes: usize,
     write_body: BodyLimits,
     write_timeout: Duration,
+    naming: Arc<Naming>,
     query_body: BodyLimits,
     query_timeout: Duration,
     lookback_ms: i64,
@@ -86,6 +89,7 @@ impl HttpLimits {
                 timeout,
             },
             write_timeout: config.write.request_timeout,
+            naming: Arc::new(config.naming()),
             query_body: BodyLimits {
                 max_bytes: config.read.max_request_bytes.0,
                 timeout,
@@ -209,6 +213,7 @@ impl App {
                 "/federate",
                 self.observed("federate", READ, get(federate::federate)),
             )
+            .merge(self.push_routes())
             .merge(self.about_the_node())
             .merge(self.about_alerts())
             .merge(self.about_stored_series())

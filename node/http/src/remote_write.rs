@@ -4,12 +4,12 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
-use quorate_api::{ApiError, WriteReport};
-use quorate_ingest::{decode_snappy_write_request, decode_snappy_write_request_2};
+use quorate_api::{ApiError, Charge, WriteReport};
+use quorate_ingest::{Batch, DecodeLimits, decode_snappy_write_request, decode_snappy_write_request_2};
 use quorate_proto::ErrorCode;
 
 use super::App;
-use super::write::{self, Protocol, plain, refused};
+use super::write::{self, Decoder, plain, refused};
 
 /// The message that a request holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,17 +20,24 @@ enum Message {
     V2,
 }
 
-impl Message {
-    const fn protocol(self) -> &'static Protocol {
+impl Decoder for Message {
+    fn protocol(&self) -> &'static str {
         match self {
-            Message::V1 => &Protocol {
-                name: "remote_write_1",
-                decode: decode_snappy_write_request,
-            },
-            Message::V2 => &Protocol {
-                name: "remote_write_2",
-                decode: decode_snappy_write_request_2,
-            },
+            Message::V1 => "remote_write_1",
+            Message::V2 => "remote_write_2",
+        }
+    }
+
+    fn decode(
+        &mut self,
+        body: &[u8],
+        limits: &DecodeLimits,
+        batch: &mut Batch,
+        _: &mut Charge,
+    ) -> Result<(), ApiError> {
+        match self {
+            Message::V1 => Ok(decode_snappy_write_request(body, limits, batch)?),
+            Message::V2 => Ok(decode_snappy_write_request_2(body, limits, batch)?),
         }
     }
 }
@@ -38,14 +45,11 @@ impl Message {
 pub(super) async fn remote_write(State(app): State<App>, request: Request) -> Response {
     let message = message_of(request.headers());
     let is_2 = matches!(message, Ok(Message::V2));
-    let protocol = message.and_then(|message| {
-        check_encoding(request.headers())?;
-        Ok(message.protocol())
-    });
-    let outcome = write::receive(&app, protocol, request).await;
-    let mut response = match &outcome {
-        Ok(report) if report.rejections.is_empty() => plain(StatusCode::NO_CONTENT, String::new()),
-        Ok(report) => plain(StatusCode::BAD_REQUEST, refusals(report)),
+    let message = message.and_then(|message| check_encoding(request.headers()).map(|()| message));
+    let outcome = write::receive(&app, message, request).await;
+    let mut response = match outcome.as_ref().map(WriteReport::refusals) {
+        Ok(None) => plain(StatusCode::NO_CONTENT, String::new()),
+        Ok(Some(why)) => plain(StatusCode::BAD_REQUEST, why),
         Err(error) => refused(error),
     };
     if is_2 {
@@ -118,23 +122,6 @@ fn check_encoding(headers: &HeaderMap) -> Result<(), ApiError> {
         }
         _ => Ok(()),
     }
-}
-
-/// What was refused, for the sender's log: totals first, then each reason with its first case.
-fn refusals(report: &WriteReport) -> String {
-    let refused: u64 = report.rejections.iter().map(|refused| refused.samples).sum();
-    let all = refused
-        .saturating_add(report.stored)
-        .saturating_add(report.duplicates);
-    let mut out = format!("{refused} of {all} samples were refused, the others are stored");
-    for rejection in &report.rejections {
-        out.push_str("; ");
-        if rejection.samples > 0 {
-            out.push_str(&format!("{} ", rejection.samples));
-        }
-        out.push_str(&format!("{}, first: {}", rejection.reason, rejection.first));
-    }
-    out
 }
 
 #[cfg(test)]

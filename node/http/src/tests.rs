@@ -5,6 +5,7 @@ mod connections;
 mod endpoints;
 mod fake;
 mod page;
+mod pushes;
 mod queries;
 mod writes;
 

@@ -7,40 +7,52 @@ use axum::extract::Request;
 use axum::response::Response;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderValue, StatusCode};
-use quorate_api::{ApiError, Caller, WriteApi, WriteReport, off_worker};
+use quorate_api::{ApiError, Caller, Charge, WriteApi, WriteReport, hold, off_worker};
 use quorate_fault::mutant;
-use quorate_ingest::{Batch, DecodeError, DecodeLimits};
+use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
 
 use super::{App, body, tenant};
 
 /// Bodies of at least this size are decoded where nobody waits: some milliseconds.
-const LARGE_BODY_BYTES: usize = 256 << 10;
+pub(super) const LARGE_BODY_BYTES: usize = 256 << 10;
 
-/// A protocol that brings samples.
-pub(super) struct Protocol {
-    /// Its name in metrics.
-    pub(super) name: &'static str,
-    /// Reads the body of a request, compressed as it came, into a batch.
-    pub(super) decode: fn(&[u8], &DecodeLimits, &mut Batch) -> Result<(), DecodeError>,
+/// Reads the body of a request that brings samples.
+pub(super) trait Decoder {
+    /// The name of its protocol in metrics.
+    fn protocol(&self) -> &'static str;
+
+    /// If not, the node tries again itself for as long as a write may take.
+    fn sender_resends(&self) -> bool {
+        true
+    }
+
+    /// Reads the body, compressed as it came, into a batch. Other memory that this takes is added to `charge`.
+    fn decode(
+        &mut self,
+        body: &[u8],
+        limits: &DecodeLimits,
+        batch: &mut Batch,
+        charge: &mut Charge,
+    ) -> Result<(), ApiError>;
 }
 
-/// Stores what a request brings. `protocol` is what its headers say of the body. `Ok` means that every sample is
+/// Stores what a request brings. `decoder` follows from its headers. `Ok` means that every sample is
 /// resolved: stored, there already or refused for good. Whatever a retry could still change is an `Err` with a
 /// retryable code, and resending is harmless.
 pub(super) async fn receive(
     app: &App,
-    protocol: Result<&Protocol, ApiError>,
+    decoder: Result<impl Decoder, ApiError>,
     request: Request,
 ) -> Result<WriteReport, ApiError> {
     let (parts, body) = request.into_parts();
     // The headers are judged before the body is looked at: a message of another protocol would
     // otherwise be answered as a broken one, and dropped by the sender.
-    let checked = protocol.and_then(|protocol| {
+    let checked = decoder.and_then(|decoder| {
         let tenant = tenant(&parts.extensions)?;
-        Ok((protocol, tenant, app.backend.apis()?.write.clone()))
+        Ok((decoder, tenant, app.backend.apis()?.write.clone()))
     });
-    let (protocol, tenant, api) = match checked {
+    let (mut decoder, tenant, api) = match checked {
         Ok(checked) => checked,
         Err(error) => {
             body::refuse(&parts.headers, body).await;
@@ -60,11 +72,17 @@ pub(super) async fn receive(
     let mut batch = api.batch()?;
     let limits = api.decode_limits(&caller.tenant);
     off_worker(body.len() >= LARGE_BODY_BYTES, || {
-        (protocol.decode)(&body, &limits, &mut batch)
+        decoder.decode(&body, &limits, &mut batch, &mut charge)
     })?;
     drop(body);
     charge.grow(batch.retained_bytes() as u64)?;
-    let stored = store(&*api, protocol.name, &caller, &batch);
+    let protocol = decoder.protocol();
+    let until = if decoder.sender_resends() {
+        Instant::now()
+    } else {
+        deadline
+    };
+    let stored = hold(until, || store(&*api, protocol, &caller, &batch));
     let resolved = tokio::time::timeout_at(deadline.into(), stored).await;
     resolved.unwrap_or_else(|_| {
         let ms = app.limits.write_timeout.as_millis();

@@ -60,6 +60,7 @@ pub struct Metrics {
     registry: RwLock<Registry>,
     rejected: Family<ReasonLabels, Counter>,
     received: Family<ProtocolLabels, Counter>,
+    skipped: Family<ProtocolLabels, Counter>,
     duplicates: Counter,
     limited: Family<LimitLabels, Counter>,
     shed: Counter,
@@ -77,6 +78,7 @@ impl Metrics {
         let metrics = Metrics {
             rejected: Family::default(),
             received: Family::default(),
+            skipped: Family::default(),
             duplicates: Counter::default(),
             limited: Family::default(),
             shed: Counter::default(),
@@ -96,6 +98,11 @@ impl Metrics {
             "quorate_received_samples",
             "Samples received in writes that were resolved: stored, there already or refused",
             metrics.received.clone(),
+        );
+        registry.register(
+            "quorate_skipped_values",
+            "Values that were sent and are no numbers, such as texts",
+            metrics.skipped.clone(),
         );
         registry.register(
             "quorate_duplicate_samples",
@@ -153,6 +160,13 @@ impl Metrics {
         &self.read_inflight
     }
 
+    /// Counts values that a protocol allows and that are no samples.
+    pub fn count_skipped(&self, protocol: &'static str, values: u64) {
+        self.skipped
+            .get_or_create(&ProtocolLabels { protocol })
+            .inc_by(values);
+    }
+
     /// Counts an answered HTTP request.
     pub fn count_request(&self, handler: &'static str, code: u16, took: Duration) {
         self.requests
@@ -183,11 +197,10 @@ impl Metrics {
 
 impl WriteObserver for Metrics {
     fn count_write(&self, protocol: &'static str, report: &WriteReport) {
-        let refused: u64 = report.rejections.iter().map(|refused| refused.samples).sum();
         let received = report
             .stored
             .saturating_add(report.duplicates)
-            .saturating_add(refused);
+            .saturating_add(report.refused_samples());
         self.received
             .get_or_create(&ProtocolLabels { protocol })
             .inc_by(received);

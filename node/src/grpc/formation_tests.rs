@@ -85,6 +85,7 @@ impl Former {
                 apis: Arc::default(),
                 bytes_in_flight: metrics.bytes_in_flight().clone(),
                 write_timeout: Duration::from_secs(1),
+                naming: Arc::default(),
                 features: config.query_features(),
                 clock: Arc::new(quorate_api::SystemClock),
             },

@@ -104,6 +104,7 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .add_service(raft)
         .add_service(peer)
         .add_service(public.write().max_decoding_message_size(MAX_MESSAGE_BYTES))
+        .add_service(public.otlp())
         .add_service(public.query())
         .add_service(public.cluster())
         .add_service(public.alerts())

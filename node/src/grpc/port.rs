@@ -194,7 +194,10 @@ where
 fn asker(path: &str) -> Asker {
     if path.starts_with("/quorate.internal.") {
         Asker::Peer
-    } else if path.starts_with("/quorate.v1.Write/") || path.starts_with("/quorate.v1.Query/") {
+    } else if path.starts_with("/quorate.v1.Write/")
+        || path.starts_with("/quorate.v1.Query/")
+        || path.starts_with("/opentelemetry.")
+    {
         Asker::Client
     } else {
         // Health checks, and `quorate cluster`.

@@ -95,6 +95,7 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
             apis: Arc::new(OnceLock::new()),
             bytes_in_flight: metrics.bytes_in_flight().clone(),
             write_timeout: config.write.request_timeout,
+            naming: Arc::new(config.naming()),
             features: config.query_features(),
             clock: clock.clone(),
         },

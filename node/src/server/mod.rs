@@ -15,7 +15,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use quorate_access::{AccessControl, GrpcPort, Listeners, Provider, Tls, raise_limit};
 use quorate_api::{Readiness, SystemClock};
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub use self::core::{Core, Start};
 pub use tasks::{Kind, Tasks, until};
@@ -23,6 +23,7 @@ pub use tasks::{Kind, Tasks, until};
 use quorate_config::{Config, Loaded};
 use quorate_http::{App, Backend, HttpLimits, serve};
 use quorate_metrics::{Metrics, VERSION};
+use quorate_sockets::Sockets;
 use shutdown::Shutdown;
 use signals::Signals;
 
@@ -57,6 +58,7 @@ where
     let tls = Arc::new(Tls::open(&config)?);
     let provider = Provider::open(&config)?;
     let listeners = Listeners::bind(&config).await?;
+    let sockets = Sockets::bind(config.clone()).await?;
     log_start(&config, &listeners);
 
     let tasks = Tasks::new();
@@ -90,7 +92,7 @@ where
         grpc: GrpcPort::new(listeners.grpc, tls, &config, &metrics),
         http_address: listeners.http_address,
         grpc_address: listeners.grpc_address,
-        metrics,
+        metrics: metrics.clone(),
         tasks: tasks.clone(),
         readiness,
         access,
@@ -103,6 +105,7 @@ where
     let (core, end) = match started {
         Ok(core) => {
             backend.open(core.apis());
+            let _serving = serve_sockets(sockets, &*core, &backend, &tasks, metrics);
             notify::systemd("READY=1");
             tracing::info!("started");
             let end = tokio::select! {
@@ -149,4 +152,21 @@ fn log_start(config: &Config, listeners: &Listeners) {
              README says how to install it with them"
         );
     }
+}
+
+/// Serves until the guard is dropped. It counts as a running request, so a shutdown waits for its last writes.
+fn serve_sockets(
+    sockets: Sockets,
+    core: &dyn Core,
+    backend: &Arc<Backend>,
+    tasks: &Tasks,
+    metrics: Arc<Metrics>,
+) -> DropGuard {
+    let (stop, running) = (CancellationToken::new(), backend.running("sockets"));
+    let serving = sockets.serve(core.apis().write, Arc::new(SystemClock), metrics, stop.clone());
+    tasks.spawn("sockets", Kind::Passing, async move |closing| {
+        let _running = running;
+        until(closing, serving).await
+    });
+    stop.drop_guard()
 }

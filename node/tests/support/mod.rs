@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "each test uses a part of it")]
 
+pub(crate) mod packages;
 pub(crate) mod secured;
 
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -156,6 +157,7 @@ pub(crate) struct Cluster {
     child: Child,
     /// HTTP and gRPC addresses of its nodes.
     pub(crate) nodes: Vec<(String, String)>,
+    pids: Vec<i32>,
 }
 
 impl Cluster {
@@ -200,10 +202,14 @@ impl Cluster {
         let cluster: serde_json::Value = serde_json::from_str(&line).unwrap();
         let text = |value: &serde_json::Value| value.as_str().unwrap().to_owned();
         let nodes = cluster["nodes"].as_array().unwrap().iter();
+        let pids = nodes
+            .clone()
+            .map(|node| node["pid"].as_i64().unwrap() as i32)
+            .collect();
         let nodes = nodes
             .map(|node| (text(&node["http"]), text(&node["grpc"])))
             .collect();
-        Cluster { child, nodes }
+        Cluster { child, nodes, pids }
     }
 
     /// The HTTP address of a node.
@@ -219,6 +225,12 @@ impl Cluster {
     /// Sends a `prometheus.WriteRequest` by remote write 1.0. Status and text of the answer.
     pub(crate) fn write(&self, node: usize, request: &impl prost::Message) -> (u16, String) {
         send(self.http(node), request)
+    }
+
+    /// Ends a node at once, as a crash would.
+    pub(crate) fn kill(&self, node: usize) {
+        let pid = rustix::process::Pid::from_raw(self.pids[node]).unwrap();
+        rustix::process::kill_process(pid, rustix::process::Signal::KILL).unwrap();
     }
 
     /// Flushes and ends all nodes.

@@ -3,6 +3,7 @@
 mod admin;
 mod batcher;
 mod command;
+mod deltas;
 mod described;
 mod extras;
 mod forward;

@@ -9,6 +9,7 @@ use quorate_replica::Shards;
 use quorate_ring::{Ring, shard_key};
 use quorate_storage::{PartBuilder, labels_for_placement};
 
+use super::deltas;
 use super::described::DescribedFamilies;
 use super::extras::{InvalidExtras, add_exemplars, exemplars_of, metadata_of};
 use super::histogram::histograms_of;
@@ -125,6 +126,14 @@ impl Placer<'_> {
                 },
             };
             let part = self.part(&mut request.parts, &mut part_of, shard);
+            if batch.is_delta(position) {
+                let ids = id.zip(cached.get(key ^ deltas::COMPANION).map(|known| known.id));
+                match self.add_deltas((position, &series), ids, &mut part.builder) {
+                    Ok(both) => part.series.extend(both),
+                    Err(e) => refuse(&mut request.refused, e.reason.as_str(), samples, || e.detail),
+                }
+                continue;
+            }
             let samples = series.timestamps().iter().zip(series.values());
             let name = match id {
                 Some(id) => {
@@ -193,7 +202,7 @@ impl Placer<'_> {
     pub(super) fn with_labels(&self, batch: &Batch, shard: u32, series: &[Placed]) -> ShardPart {
         let mut builder = PartBuilder::new(self.tenant, self.ring.epoch());
         let mut canonical = Vec::new();
-        let mut placed = Vec::with_capacity(series.len());
+        let mut placed: Vec<Placed> = Vec::with_capacity(series.len());
         for one in series {
             let Some(source) = batch.get(one.position as usize) else {
                 continue;
@@ -201,6 +210,14 @@ impl Placer<'_> {
             // These labels were valid when the id was learnt, so they still are, unless limits shrank;
             // then the shard keeps what it has and the series stays out.
             if source.canonicalize(self.limits, &mut canonical).is_err() {
+                continue;
+            }
+            if batch.is_delta(one.position) {
+                // Both the series and its companion may have been asked for.
+                if placed.last().is_none_or(|last| last.position != one.position) {
+                    let both = self.add_deltas((one.position, &source), None, &mut builder);
+                    placed.extend(both.into_iter().flatten());
+                }
                 continue;
             }
             let ordinal = builder.series(&canonical);

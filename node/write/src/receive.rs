@@ -13,6 +13,7 @@ use quorate_proto::ErrorCode;
 use quorate_replica::Shards;
 use quorate_storage::{PartOutcome, RejectReason, Rejection};
 
+use super::deltas;
 use super::described::DescribedFamilies;
 use super::extras::InvalidExtras;
 use super::forward::Forwarder;
@@ -128,7 +129,8 @@ impl WritePath {
 
     /// Stores a decoded request. Returns once every part is resolved or its time is up.
     pub async fn write(&self, tenant: &str, batch: &Batch, deadline: Instant) -> WriteOutcome {
-        let view = match self.view.known() {
+        let ready = |view: Arc<View>| deltas::check_level(batch, view.level).map(|()| view);
+        let view = match self.view.known().and_then(ready) {
             Ok(view) => view,
             Err(failure) => {
                 return WriteOutcome {

@@ -135,7 +135,7 @@ pub(super) fn decode<'a>(
 }
 
 /// Two histograms are the same if their bytes are, so each has only one spelling.
-fn check(encoded: &[u8], scratch: &mut Vec<u8>) -> Result<(), EntryError> {
+pub(super) fn check(encoded: &[u8], scratch: &mut Vec<u8>) -> Result<(), EntryError> {
     let histogram = Histogram::decode(encoded).map_err(|_| malformed("part", "a histogram is invalid"))?;
     if !fits(&histogram) {
         return Err(malformed("part", "a histogram has too many buckets"));

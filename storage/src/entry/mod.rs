@@ -5,6 +5,7 @@
 //! with its length before it; the leader concatenates parts without looking into them.
 
 mod deletion;
+mod deltas;
 mod extras;
 mod histograms;
 mod outcome;
@@ -20,6 +21,8 @@ use crate::shard::quota::Quota;
 use crate::shard::retention::{TenantRetentions, put_retentions, take_retentions};
 
 pub use deletion::{Deletion, MAX_DELETION_MATCHERS, encode_deletion_entry};
+pub use deltas::{Delta, DeltaSeries};
+pub(crate) use deltas::{DeltaRow, Value};
 pub(crate) use histograms::HistogramRow;
 pub use outcome::{PartOutcome, RejectReason, Rejection, UNREGISTERED};
 pub(crate) use part::{Columns, PartView, SeriesRef};

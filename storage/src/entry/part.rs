@@ -5,7 +5,8 @@
 //! scrape of adjacent ids at one timestamp is a single run.
 //!
 //! A part with native histograms has another version, and them at its end; see `entry::histograms`. One with
-//! exemplars or metadata has another one again, and them behind its histograms; see `entry::extras`.
+//! exemplars or metadata has another one again, and them behind its histograms; see `entry::extras`. Deltas
+//! come last; see `entry::deltas`.
 
 use bytes::Bytes;
 use hashbrown::HashMap;
@@ -15,6 +16,7 @@ use quorate_series::{
     varint::{Reader, put_bytes, put_i64, put_u64},
 };
 
+use super::deltas::{self, Delta, DeltaRow, DeltaRows, DeltaSeries};
 use super::extras::{self, ExtraRows};
 use super::histograms::{self, HistogramRow, HistogramRows};
 use super::{EntryError, MAX_ENTRY_BYTES, MAX_TENANT_BYTES, malformed, value};
@@ -24,6 +26,7 @@ use crate::extras::metadata::MetadataRow;
 const VERSION: u8 = 1;
 const VERSION_WITH_HISTOGRAMS: u8 = 2;
 const VERSION_WITH_EXTRAS: u8 = 3;
+const VERSION_WITH_DELTAS: u8 = 4;
 /// In a decoded reference: the low bits are the ordinal of a series that came with labels.
 pub(super) const ORDINAL_BIT: u64 = 1 << 63;
 
@@ -43,8 +46,9 @@ struct Run {
 }
 
 /// The lowest version that can hold this many.
-fn version_of(histograms: u64, extras: u64) -> u8 {
+fn version_of(histograms: u64, extras: u64, deltas: u64) -> u8 {
     match (extras, histograms) {
+        _ if deltas > 0 => VERSION_WITH_DELTAS,
         (0, 0) => VERSION,
         (0, _) => VERSION_WITH_HISTOGRAMS,
         _ => VERSION_WITH_EXTRAS,
@@ -66,6 +70,7 @@ pub struct PartBuilder {
     samples: u64,
     histograms: HistogramRows,
     extras: ExtraRows,
+    deltas: DeltaRows,
 }
 
 impl PartBuilder {
@@ -83,6 +88,7 @@ impl PartBuilder {
             samples: 0,
             histograms: HistogramRows::default(),
             extras: ExtraRows::default(),
+            deltas: DeltaRows::default(),
         }
     }
 
@@ -149,26 +155,32 @@ impl PartBuilder {
         });
     }
 
+    /// Adds a delta. Only from format level 4 on.
+    pub fn delta(&mut self, series: DeltaSeries, timestamp_ms: i64, delta: Delta<'_>) {
+        self.deltas.push(series, timestamp_ms, delta);
+    }
+
     /// Whether there is nothing in the part.
     pub fn is_empty(&self) -> bool {
         self.samples() == 0 && self.series_count == 0 && self.extras.len() == 0
     }
 
-    /// How many samples were added, histograms included.
+    /// How many samples were added, histograms and deltas included.
     pub fn samples(&self) -> u64 {
-        self.samples + self.histograms.len()
+        self.samples + self.histograms.len() + self.deltas.count
     }
 
     /// About how many bytes the finished part will have.
     pub fn size_estimate(&self) -> usize {
         let floats = self.values.len() + 4 * self.runs.len() + 3 * self.timestamps.len();
-        self.series.len() + floats + self.histograms.size_estimate() + self.extras.size_estimate() + 32
+        let others = self.histograms.size_estimate() + self.extras.size_estimate() + self.deltas.bytes.len();
+        self.series.len() + floats + others + 32
     }
 
     /// The encoded part.
     pub fn finish(self) -> Bytes {
         let mut out = Vec::with_capacity(self.size_estimate() + self.tenant.len() + 4 * self.runs.len());
-        let version = version_of(self.histograms.len(), self.extras.len());
+        let version = version_of(self.histograms.len(), self.extras.len(), self.deltas.count);
         out.push(version);
         put_bytes(&mut out, self.tenant.as_bytes());
         put_u64(&mut out, self.ring_epoch);
@@ -202,6 +214,10 @@ impl PartBuilder {
         }
         if version >= VERSION_WITH_EXTRAS {
             self.extras.encode(&mut out);
+        }
+        if version >= VERSION_WITH_DELTAS {
+            put_u64(&mut out, self.deltas.count);
+            out.extend_from_slice(&self.deltas.bytes);
         }
         out.into()
     }
@@ -295,7 +311,7 @@ pub fn check_part(bytes: &[u8]) -> Result<PartInfo, EntryError> {
     Ok(PartInfo {
         tenant: part.tenant.to_owned(),
         ring_epoch: part.ring_epoch,
-        samples: (columns.values.len() + part.histograms.len()) as u64,
+        samples: (columns.values.len() + part.histograms.len() + part.deltas.len()) as u64,
         new_series: part.series.len() as u64,
     })
 }
@@ -339,6 +355,7 @@ pub(crate) struct PartView<'a> {
     /// Exemplars, in order; their series are as in [`Columns::refs`].
     pub(crate) exemplars: Vec<StoredExemplar>,
     pub(crate) metadata: Vec<MetadataRow<'a>>,
+    pub(crate) deltas: Vec<DeltaRow<'a>>,
 }
 
 impl<'a> PartView<'a> {
@@ -349,7 +366,7 @@ impl<'a> PartView<'a> {
         }
         let mut reader = Reader::new(bytes);
         let version = match reader.u8() {
-            Some(version @ VERSION..=VERSION_WITH_EXTRAS) => version,
+            Some(version @ VERSION..=VERSION_WITH_DELTAS) => version,
             Some(found) => return Err(EntryError::Unknown { what: "part", found }),
             None => return Err(malformed("part", "it is empty")),
         };
@@ -366,8 +383,16 @@ impl<'a> PartView<'a> {
         if version >= VERSION_WITH_EXTRAS {
             (view.exemplars, view.metadata) = extras::decode(&mut reader, ordinals)?;
         }
+        if version >= VERSION_WITH_DELTAS {
+            view.deltas = deltas::decode(&mut reader, ordinals)?;
+        }
         let extras = view.exemplars.len() + view.metadata.len();
-        if version_of(view.histograms.len() as u64, extras as u64) != version {
+        if version_of(
+            view.histograms.len() as u64,
+            extras as u64,
+            view.deltas.len() as u64,
+        ) != version
+        {
             return Err(malformed("part", "it has not the version of what is in it"));
         }
         if !reader.is_empty() {
@@ -404,6 +429,7 @@ fn decode_header<'a>(reader: &mut Reader<'a>) -> Result<PartView<'a>, EntryError
         histograms: Vec::new(),
         exemplars: Vec::new(),
         metadata: Vec::new(),
+        deltas: Vec::new(),
     })
 }
 

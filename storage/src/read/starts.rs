@@ -4,6 +4,8 @@
 //! [`START_TIMESTAMP_LABEL`], whose samples lie at the same times and hold the start in Unix milliseconds. So starts are
 //! replicated, flushed, merged and deleted as samples are; while they stay the same, they take next to nothing, and where
 //! nobody sends them, nothing at all. Selections leave companions out, unless a matcher names the label.
+//!
+//! A series that sums deltas has such a companion too, with [`DELTA_LABEL`].
 
 use std::borrow::Cow;
 
@@ -15,16 +17,26 @@ use crate::index::postings::TenantIndex;
 /// Name and value of the label that a companion has beyond those of its series.
 pub const START_TIMESTAMP_LABEL: (&str, &str) = ("__start_timestamp__", "ms");
 
+/// The same of the companion that holds the deltas of a series as they were sent.
+pub const DELTA_LABEL: (&str, &str) = ("__delta__", "raw");
+
 /// The labels of the series that holds the start timestamps of the series with these labels.
 pub fn companion_labels(labels: &Labels) -> Labels {
-    let (name, value) = START_TIMESTAMP_LABEL;
+    with_label(labels.as_bytes(), START_TIMESTAMP_LABEL)
+}
+
+/// The labels of the series that holds the deltas of the series with these canonical labels.
+pub fn delta_companion_labels(canonical: &[u8]) -> Labels {
+    with_label(canonical, DELTA_LABEL)
+}
+
+fn with_label(bytes: &[u8], (name, value): (&str, &str)) -> Labels {
     // Lengths below 128 are one byte.
     let mut own = vec![name.len() as u8];
     own.extend_from_slice(name.as_bytes());
     own.push(value.len() as u8);
     own.extend_from_slice(value.as_bytes());
     let is_before = |pair_name: &[u8]| pair_name < name.as_bytes();
-    let bytes = labels.as_bytes();
     let before: usize = canonical_pairs(bytes)
         .take_while(|pair| is_before(pair.name))
         .map(|pair| pair.bytes.len())
@@ -34,7 +46,7 @@ pub fn companion_labels(labels: &Labels) -> Labels {
 
 /// The canonical label bytes that decide in which shard a series belongs: a companion lies beside its series.
 pub fn labels_for_placement(canonical: &[u8]) -> Cow<'_, [u8]> {
-    let is_own = |name: &[u8]| name == START_TIMESTAMP_LABEL.0.as_bytes();
+    let is_own = |name: &[u8]| name == START_TIMESTAMP_LABEL.0.as_bytes() || name == DELTA_LABEL.0.as_bytes();
     if !canonical_pairs(canonical).any(|pair| is_own(pair.name)) {
         return Cow::Borrowed(canonical);
     }
@@ -50,9 +62,10 @@ pub(crate) fn any(index: &TenantIndex) -> bool {
 
 /// Leaves companions out of what `matchers` have selected, unless one of them asks for them.
 pub(crate) fn leave_out(index: &TenantIndex, matchers: &[Matcher], ids: &mut RoaringBitmap) {
-    let (name, value) = START_TIMESTAMP_LABEL;
-    if matchers.iter().all(|matcher| matcher.name() != name) {
-        index.remove_labelled(name, value, ids);
+    for (name, value) in [START_TIMESTAMP_LABEL, DELTA_LABEL] {
+        if matchers.iter().all(|matcher| matcher.name() != name) {
+            index.remove_labelled(name, value, ids);
+        }
     }
 }
 

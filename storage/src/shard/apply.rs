@@ -1,6 +1,8 @@
 //! Applying log entries. Every decision depends on the entries alone; whether a sample lies in memory
 //! or in RocksDB only changes where it is looked up.
 
+mod deltas;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,7 +13,7 @@ use roaring::RoaringBitmap;
 use crate::disk::meta_row::Clock;
 use crate::disk::tombstones::Tombstones;
 use crate::entry::{
-    self, Command, EntryError, HistogramRow, PartOutcome, PartView, RejectReason, UNREGISTERED,
+    self, Command, EntryError, HistogramRow, PartOutcome, PartView, RejectReason, UNREGISTERED, Value,
 };
 use crate::error::StorageError;
 use crate::extras::apply_extras;
@@ -242,13 +244,15 @@ impl Shard {
         let registry = (&mut state.table, &mut state.activity, &mut state.changes);
         run.histograms(&registration, tenant, registry, &mut outcome)?;
         outcome.histograms = outcome.stored + outcome.duplicates - floats;
+        let registry = (&mut state.table, &mut state.activity, &mut state.changes);
+        let sums = run.deltas(&registration, tenant, registry, &mut outcome)?;
         let late_bytes = run.late * LATE_BYTES + run.histogram_bytes;
         if part.exemplars.len() + part.metadata.len() > 0 {
             let time = run.rules.cut_ms..=run.rules.ahead_ms;
             apply_extras(state, part, &time, &mut outcome);
         }
-        state.head_samples += outcome.stored;
-        state.head_bytes += outcome.stored * SAMPLE_BYTES + late_bytes;
+        state.head_samples += outcome.stored + sums;
+        state.head_bytes += (outcome.stored + sums) * SAMPLE_BYTES + late_bytes;
         outcome.unknown_ids.sort_unstable();
         outcome.unknown_ids.dedup();
         Ok(outcome)
@@ -467,14 +471,6 @@ enum Verdict {
     Stored,
     Duplicate,
     Rejected(RejectReason),
-}
-
-/// What a sample says.
-#[derive(Clone, Copy)]
-enum Value<'a> {
-    Float(u64),
-    /// As [`quorate_series::Histogram::encode`] writes it.
-    Histogram(&'a [u8]),
 }
 
 /// What deciding the samples of one part needs.

@@ -4,6 +4,7 @@
 
 mod access;
 mod fake;
+mod otlp;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,6 +49,7 @@ impl Served {
             apis: Arc::default(),
             bytes_in_flight: BytesInFlight::new(1_000),
             write_timeout: PATIENCE,
+            naming: Arc::default(),
             features: Features::NONE,
             clock: Arc::new(SystemClock),
         };
@@ -63,6 +65,7 @@ impl Served {
         let server = Server::builder()
             .layer(Admission(access.clone()))
             .add_service(frontend.write())
+            .add_service(frontend.otlp())
             .add_service(frontend.query())
             .add_service(frontend.cluster())
             .serve_with_incoming(TcpListenerStream::new(listener));

@@ -71,7 +71,7 @@ const SCOPES: [&str; 8] = [
     "write@a", "read@a", "rules@a", "admin@a", "write@*", "read@*", "admin@*", "admin@b",
 ];
 
-fn token(tokens: &mut Tokens, scope: &str, expires_ms: i64) -> String {
+pub(super) fn token(tokens: &mut Tokens, scope: &str, expires_ms: i64) -> String {
     let secret = NewSecret::random();
     let token = Token {
         id: secret.id.clone(),

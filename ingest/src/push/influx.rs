@@ -1,0 +1,188 @@
+//! InfluxDB's line protocol: `measurement,tag=value field=1.5,other=2i 1700000000000000000`.
+
+use std::borrow::Cow;
+
+use super::labels::LabelSet;
+use super::scan::{integer, ms_by_size, number};
+use super::sink::{Flaw, Sink};
+use crate::DecodeError;
+use crate::canonical::shown;
+
+pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
+    let context = sink.context;
+    let mut reader = Reader {
+        rest: body,
+        to_ms: precision(context.parameter("precision"))?,
+        database: context.parameter("db").unwrap_or_default(),
+        labels: LabelSet::default(),
+        fields: Vec::new(),
+    };
+    let mut number = 0;
+    while !reader.rest.is_empty() {
+        number += 1;
+        let start = reader.rest;
+        let length = memchr::memchr(b'\n', start).map_or(start.len(), |end| end + 1);
+        let line = start[..length].trim_ascii();
+        if !line.is_empty() && !line.starts_with(b"#") {
+            let outcome = reader.point(sink);
+            // A text in quotes may go on in the next lines.
+            let beyond = start
+                .get(length..start.len() - reader.rest.len())
+                .unwrap_or_default();
+            if outcome.is_ok() {
+                number += beyond.iter().filter(|byte| **byte == b'\n').count();
+                continue;
+            }
+            sink.spend(beyond.len())?;
+            sink.settle(outcome, ("line", number, line))?;
+        }
+        reader.rest = &start[length..];
+    }
+    Ok(())
+}
+
+fn precision(name: Option<&str>) -> Result<fn(i64) -> i64, DecodeError> {
+    Ok(match name {
+        None => ms_by_size,
+        Some("n" | "ns") => |time| time / 1_000_000,
+        Some("u" | "us" | "µ") => |time| time / 1_000,
+        Some("ms") => |time| time,
+        Some("s") => |time| time.saturating_mul(1_000),
+        Some("m") => |time| time.saturating_mul(60_000),
+        Some("h") => |time| time.saturating_mul(3_600_000),
+        Some(other) => {
+            let found = shown(other.as_bytes());
+            return Err(DecodeError::Unreadable(format!(
+                "expected the precision ns, us, ms, s, m or h, found {found}"
+            )));
+        }
+    })
+}
+
+struct Reader<'a> {
+    rest: &'a [u8],
+    to_ms: fn(i64) -> i64,
+    database: &'a str,
+    labels: LabelSet,
+    /// They wait for the time, which comes last. `None` is a text.
+    fields: Vec<(Cow<'a, [u8]>, Option<f64>)>,
+}
+
+impl<'a> Reader<'a> {
+    /// Reads a point with the end of its line.
+    fn point(&mut self, sink: &mut Sink<'_>) -> Result<(), Flaw> {
+        let measurement = self.measurement();
+        self.labels.clear();
+        while self.take(b',') {
+            let name = self.key().ok_or("expected a tag as name=value")?;
+            let value = self.text(b',');
+            self.labels.push(name, value);
+        }
+        if !self.database.is_empty() && !self.labels.has(b"db") {
+            self.labels.push("db", self.database);
+        }
+        while self.take(b' ') {}
+        self.fields.clear();
+        while self.fields.is_empty() || self.take(b',') {
+            let name = self.key().filter(|name| !name.is_empty());
+            let field = (name.ok_or("expected a field as name=value")?, self.value()?);
+            self.fields.push(field);
+            sink.has_room_for(self.fields.len())?;
+        }
+        let timestamp_ms = match self.until(|byte| byte == b'\n').trim_ascii() {
+            [] => sink.context.now_ms,
+            time => (self.to_ms)(integer(time).ok_or("the timestamp is not a whole number")?),
+        };
+        self.take(b'\n');
+        let joint: &[u8] = if measurement.is_empty() { b"" } else { b"_" };
+        for (name, value) in &self.fields {
+            match value {
+                Some(value) => {
+                    sink.series(&[&measurement, joint, name], &self.labels)?;
+                    sink.sample(timestamp_ms, *value)?;
+                }
+                None => sink.decoded.skipped += 1,
+            }
+        }
+        Ok(())
+    }
+
+    /// A line that begins with a blank is indented, unless a field follows: then it has no measurement.
+    fn measurement(&mut self) -> Cow<'a, [u8]> {
+        let is_indented = !self.until(|byte| byte != b' ' && byte != b'\t').is_empty();
+        let start = self.rest;
+        let has_none = is_indented && self.key().is_some();
+        self.rest = start;
+        if has_none { Cow::default() } else { self.text(b',') }
+    }
+
+    /// A name with the `=` behind it.
+    #[inline]
+    fn key(&mut self) -> Option<Cow<'a, [u8]>> {
+        let name = self.text(b'=');
+        self.take(b'=').then_some(name)
+    }
+
+    /// Up to a comma, a blank or `end`, unless a backslash is before it.
+    #[inline]
+    fn text(&mut self, end: u8) -> Cow<'a, [u8]> {
+        let stops = |byte| matches!(byte, b',' | b' ' | b'\n' | b'\\') || byte == end;
+        let mut text = Cow::Borrowed(self.until(stops));
+        while self.take(b'\\') {
+            let escaped = b", =\\".iter().find(|byte| self.take(**byte));
+            text.to_mut().push(*escaped.unwrap_or(&b'\\'));
+            text.to_mut().extend_from_slice(self.until(stops));
+        }
+        text
+    }
+
+    #[inline]
+    fn value(&mut self) -> Result<Option<f64>, &'static str> {
+        if self.take(b'"') {
+            // Devices often put numbers in quotes.
+            return Ok(number(self.quoted()?).filter(|value| value.is_finite()));
+        }
+        let value = match self.until(|byte| matches!(byte, b',' | b' ' | b'\n' | b'\r' | b'\t')) {
+            b"t" | b"T" | b"true" | b"True" | b"TRUE" => Some(1.0),
+            b"f" | b"F" | b"false" | b"False" | b"FALSE" => Some(0.0),
+            [whole @ .., b'i'] => integer(whole).map(|whole| whole as f64),
+            [whole @ .., b'u'] if whole.iter().all(u8::is_ascii_digit) => number(whole),
+            text => number(text),
+        };
+        value
+            .map(Some)
+            .ok_or("a field is no number, boolean or text in quotes")
+    }
+
+    /// What is left of a text in quotes.
+    fn quoted(&mut self) -> Result<&'a [u8], &'static str> {
+        let start = self.rest;
+        loop {
+            self.until(|byte| byte == b'"' || byte == b'\\');
+            if self.take(b'"') {
+                let ends = self
+                    .rest
+                    .first()
+                    .is_none_or(|next| *next == b',' || next.is_ascii_whitespace());
+                let text = &start[..start.len() - self.rest.len() - 1];
+                return ends.then_some(text).ok_or("a text goes on behind its quotes");
+            }
+            self.rest = self.rest.get(2..).ok_or("a text lacks its closing quote")?;
+        }
+    }
+
+    #[inline]
+    fn until(&mut self, stops: impl Fn(u8) -> bool) -> &'a [u8] {
+        let end = self.rest.iter().position(|byte| stops(*byte));
+        let text;
+        (text, self.rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
+        text
+    }
+
+    #[inline]
+    fn take(&mut self, byte: u8) -> bool {
+        let is_next = self.rest.first() == Some(&byte);
+        self.rest = &self.rest[usize::from(is_next)..];
+        is_next
+    }
+}

@@ -1,0 +1,212 @@
+//! JSON that is read where it lies. A tree of a hostile body would take thirty times its size.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use serde::Deserializer as _;
+use serde::de::{Error as _, MapAccess, SeqAccess, Visitor};
+use serde_json::value::RawValue;
+
+use super::labels::LabelSet;
+use super::scan;
+use super::sink::{Flaw, Sink};
+use crate::DecodeError;
+
+/// How deep a decoder follows objects and lists.
+pub(super) const MAX_DEPTH: usize = 32;
+
+/// The text of one valid value. A missing one is `null`.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Json<'a>(&'a str);
+
+const NULL: Json<'static> = Json("null");
+
+impl<'a> Json<'a> {
+    pub(super) fn parse(body: &'a [u8]) -> Result<Json<'a>, DecodeError> {
+        match serde_json::from_slice::<&RawValue>(body) {
+            Ok(value) => Ok(Json(value.get())),
+            Err(error) => Err(DecodeError::Unreadable(format!("the body is not JSON: {error}"))),
+        }
+    }
+
+    pub(super) fn is_null(self) -> bool {
+        self.0 == "null"
+    }
+
+    pub(super) fn is_object(self) -> bool {
+        self.0.starts_with('{')
+    }
+
+    pub(super) fn is_list(self) -> bool {
+        self.0.starts_with('[')
+    }
+
+    pub(super) fn is_string(self) -> bool {
+        self.0.starts_with('"')
+    }
+
+    /// What a string says, or a number or boolean as it is written.
+    pub(super) fn text(self) -> Option<Cow<'a, str>> {
+        match self.0.as_bytes() {
+            [b'{' | b'[' | b'n', ..] => None,
+            [b'"', inner @ .., b'"'] if !inner.contains(&b'\\') => Some(self.0[1..=inner.len()].into()),
+            [b'"', ..] => serde_json::from_str::<String>(self.0).ok().map(Cow::Owned),
+            _ => Some(self.0.into()),
+        }
+    }
+
+    /// A number, in quotes or not.
+    pub(super) fn number(self) -> Option<f64> {
+        scan::number(self.text()?.as_bytes().trim_ascii())
+    }
+
+    /// A whole number, in quotes or not, also as `1.0` or `1e3`.
+    pub(super) fn integer(self) -> Option<i64> {
+        let whole = || {
+            self.number()
+                .filter(|number| number.fract() == 0.0 && number.abs() < 9e18)
+        };
+        scan::integer(self.text()?.as_bytes()).or_else(|| whole().map(|number| number as i64))
+    }
+
+    /// Visits the items of a list; `null` has none.
+    pub(super) fn items(self, mut each: impl FnMut(Json<'a>) -> Result<(), Flaw>) -> Result<(), Flaw> {
+        match self.is_list() || self.is_null() {
+            true => self.walk(&mut |_, item| each(item)),
+            false => Err("expected a list".into()),
+        }
+    }
+
+    /// Visits the fields of an object; `null` has none.
+    pub(super) fn fields(self, mut each: impl FnMut(&str, Json<'a>) -> Result<(), Flaw>) -> Result<(), Flaw> {
+        match self.is_object() || self.is_null() {
+            true => self.walk(&mut |name, value| each(&name.text().ok_or("a name is not Unicode")?, value)),
+            false => Err("expected an object".into()),
+        }
+    }
+
+    /// The fields of these names.
+    pub(super) fn get<const N: usize>(self, names: [&str; N]) -> Result<[Json<'a>; N], Flaw> {
+        let mut found = [NULL; N];
+        self.fields(|name, value| {
+            if let Some(at) = names.iter().position(|wanted| *wanted == name) {
+                found[at] = value;
+            }
+            Ok(())
+        })?;
+        Ok(found)
+    }
+
+    /// The items of a list that has one for each sample.
+    pub(super) fn column(self, sink: &Sink<'_>) -> Result<Vec<Json<'a>>, Flaw> {
+        let mut items = Vec::new();
+        self.items(|item| {
+            items.push(item);
+            Ok(sink.has_room_for(items.len())?)
+        })?;
+        Ok(items)
+    }
+
+    /// Adds the value as a label, unless it is `null`.
+    pub(super) fn put_as_label(self, name: &str, labels: &mut LabelSet) -> Result<(), Flaw> {
+        if !self.is_null() {
+            labels.push(name, &*self.text().ok_or("the value of a label is no text")?);
+        }
+        Ok(())
+    }
+
+    /// Has each item of a list read, or the value itself if it is no list.
+    pub(super) fn records<'s>(
+        self,
+        sink: &mut Sink<'s>,
+        mut read: impl FnMut(&mut Sink<'s>, Json<'a>) -> Result<(), Flaw>,
+    ) -> Result<(), DecodeError> {
+        let mut number = 0;
+        let mut each = |item: Json<'a>| {
+            number += 1;
+            let outcome = read(sink, item);
+            Ok(sink.settle(outcome, ("item", number, item.0.as_bytes()))?)
+        };
+        if self.is_list() {
+            self.items(each)
+        } else {
+            each(self)
+        }
+        .map_err(of_request)
+    }
+
+    fn walk(self, each: Each<'_, 'a>) -> Result<(), Flaw> {
+        if self.is_null() {
+            return Ok(());
+        }
+        let mut walk = Walk {
+            each,
+            flaw: "it is not JSON".into(),
+        };
+        let walked = serde_json::Deserializer::from_str(self.0).deserialize_any(&mut walk);
+        walked.map_err(|_| walk.flaw)
+    }
+}
+
+/// A flaw outside of all items is one of the request.
+pub(super) fn of_request(flaw: Flaw) -> DecodeError {
+    match flaw {
+        Flaw::Item(what) => DecodeError::Unreadable(format!("the body can't be read: {what}")),
+        Flaw::Request(error) => error,
+    }
+}
+
+/// Has each record read of a body that is a list, one value, or a value on each line.
+pub(super) fn records<'a, 's>(
+    body: &'a [u8],
+    sink: &mut Sink<'s>,
+    mut read: impl FnMut(&mut Sink<'s>, Json<'a>) -> Result<(), Flaw>,
+) -> Result<(), DecodeError> {
+    match Json::parse(body) {
+        Ok(all) => all.records(sink, read),
+        Err(error) if body.trim_ascii_start().starts_with(b"[") => Err(error),
+        Err(_) => sink.lines(body, |sink, line| {
+            read(sink, Json::parse(line).map_err(|_| "it is not JSON")?)
+        }),
+    }
+}
+
+/// Takes name and value. Items of lists have no name.
+type Each<'f, 'a> = &'f mut dyn FnMut(Json<'a>, Json<'a>) -> Result<(), Flaw>;
+
+struct Walk<'f, 'a> {
+    each: Each<'f, 'a>,
+    /// Why the walk has stopped. Serde's errors can't carry it.
+    flaw: Flaw,
+}
+
+impl<'a> Walk<'_, 'a> {
+    fn visit(&mut self, name: Json<'a>, value: &'a RawValue) -> Result<(), &'static str> {
+        (self.each)(name, Json(value.get())).map_err(|flaw| {
+            self.flaw = flaw;
+            "stopped"
+        })
+    }
+}
+
+impl<'a> Visitor<'a> for &mut Walk<'_, 'a> {
+    type Value = ();
+
+    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("a list or an object")
+    }
+
+    fn visit_seq<A: SeqAccess<'a>>(self, mut items: A) -> Result<(), A::Error> {
+        while let Some(item) = items.next_element()? {
+            self.visit(NULL, item).map_err(A::Error::custom)?;
+        }
+        Ok(())
+    }
+
+    fn visit_map<A: MapAccess<'a>>(self, mut fields: A) -> Result<(), A::Error> {
+        while let Some((name, value)) = fields.next_entry::<&RawValue, _>()? {
+            self.visit(Json(name.get()), value).map_err(A::Error::custom)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,109 @@
+//! Labels in the making, framed as in a batch. Series that share them copy them in one piece.
+
+use std::ops::Range;
+
+use crate::remote_write::{LABEL_NAME, LABEL_VALUE, LABELS};
+use crate::wire::{put_varint, varint_len};
+
+/// A series with more labels is refused, whatever the tenant may have.
+pub(super) const MAX_LABELS: usize = 1_024;
+
+#[derive(Debug, Default)]
+pub(super) struct LabelSet {
+    bytes: Vec<u8>,
+    /// Name and value of each.
+    spans: Vec<(Range<usize>, Range<usize>)>,
+}
+
+impl LabelSet {
+    /// Adds a label, unless name or value is empty. One beyond [`MAX_LABELS`] is kept, to show that there are too many.
+    #[inline]
+    pub(super) fn push(&mut self, name: impl AsRef<[u8]>, value: impl AsRef<[u8]>) {
+        let (name, value) = (name.as_ref(), value.as_ref());
+        if name.is_empty() || value.is_empty() || self.spans.len() > MAX_LABELS {
+            return;
+        }
+        let name_end = put_label(&mut self.bytes, name, &[value]);
+        let end = self.bytes.len();
+        self.spans
+            .push((name_end - name.len()..name_end, end - value.len()..end));
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        self.spans
+            .iter()
+            .map(|(name, value)| (&self.bytes[name.clone()], &self.bytes[value.clone()]))
+    }
+
+    #[inline]
+    pub(super) fn has(&self, name: &[u8]) -> bool {
+        self.spans
+            .iter()
+            .any(|(span, _)| span.len() == name.len() && self.bytes[span.clone()] == *name)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.spans.len()
+    }
+
+    pub(super) fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.truncate(0);
+    }
+
+    /// Keeps the first `len`.
+    pub(super) fn truncate(&mut self, len: usize) {
+        self.spans.truncate(len);
+        self.bytes
+            .truncate(self.spans.last().map_or(0, |(_, value)| value.end));
+    }
+
+    pub(super) fn copy_from(&mut self, other: &LabelSet) {
+        self.bytes.clone_from(&other.bytes);
+        self.spans.clone_from(&other.spans);
+    }
+}
+
+/// Appends a label whose value comes in pieces. Returns where its name ends.
+#[inline(always)]
+pub(super) fn put_label(out: &mut Vec<u8>, name: &[u8], value: &[&[u8]]) -> usize {
+    let value_len: usize = value.iter().map(|piece| piece.len()).sum();
+    let field_len = |len: usize| 1 + varint_len(len as u64) + len;
+    let mut head = |key: u32, len: usize| put_head(out, key, len);
+    head(LABELS, field_len(name.len()) + field_len(value_len));
+    head(LABEL_NAME, name.len());
+    out.extend_from_slice(name);
+    let name_end = out.len();
+    put_head(out, LABEL_VALUE, value_len);
+    value.iter().for_each(|piece| out.extend_from_slice(piece));
+    name_end
+}
+
+#[inline(always)]
+fn put_head(out: &mut Vec<u8>, key: u32, len: usize) {
+    if len < 0x80 {
+        return out.extend_from_slice(&[key as u8, len as u8]);
+    }
+    out.push(key as u8);
+    put_varint(out, len as u64);
+}
+
+/// Appends `name` with `_` for each character that is no letter or digit of ASCII, and none of `kept`.
+#[inline]
+pub(super) fn put_escaped(out: &mut Vec<u8>, name: &[u8], kept: &[u8]) {
+    let escape = |byte: &u8| {
+        if byte.is_ascii_alphanumeric() || kept.contains(byte) {
+            *byte
+        } else {
+            b'_'
+        }
+    };
+    match name.is_ascii() {
+        true => out.extend(name.iter().map(escape)),
+        // Only the first byte of each character.
+        false => out.extend(name.iter().filter(|byte| **byte & 0xc0 != 0x80).map(escape)),
+    }
+}

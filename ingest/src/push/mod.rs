@@ -1,0 +1,161 @@
+//! The formats that agents push beside remote write. `docs/PROTOCOLS.md` says which series each one gives.
+//!
+//! A line or data point that can't be read never costs the others: it goes to [`Batch::refused`].
+
+mod collectd;
+mod datadog;
+mod events;
+mod graphite;
+mod import;
+mod influx;
+mod json;
+mod labels;
+mod message;
+mod opentsdb;
+pub mod otlp;
+mod pickle;
+mod scan;
+mod sink;
+pub mod statsd;
+mod xml;
+pub mod zabbix;
+
+use self::sink::Sink;
+use crate::{Batch, DecodeError, DecodeLimits};
+
+/// What a body is written in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Format {
+    /// OpenTelemetry's `ExportMetricsServiceRequest` as protobuf.
+    Otlp,
+    /// The same as JSON.
+    OtlpJson,
+    /// InfluxDB's line protocol.
+    Influx,
+    /// Graphite's lines.
+    Graphite,
+    /// One message of Graphite's pickle protocol, without its length.
+    GraphitePickle,
+    /// OpenTSDB's lines.
+    OpenTsdb,
+    /// The body of OpenTSDB's `/api/put`.
+    OpenTsdbJson,
+    /// A series on each line, as VictoriaMetrics exports them.
+    JsonLines,
+    /// Prometheus's text format.
+    Text,
+    /// JSON objects of any shape, as Fluentd and Logstash send them.
+    Events,
+    /// Our XML form.
+    Xml,
+    /// The JSON of collectd's `write_http`.
+    Collectd,
+    /// Datadog's series as JSON, version 1 or 2.
+    DatadogJson,
+    /// Version 2 as protobuf.
+    Datadog,
+    /// Zabbix's `sender data` or `agent data`, without its header.
+    Zabbix,
+}
+
+/// How series are named: the same for all requests of a node.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Naming {
+    /// Of OpenTelemetry.
+    pub otlp: otlp::Translation,
+    /// Of all others: whether `_` replaces what PromQL takes only in quotes.
+    pub escape_names: bool,
+    /// The keys of the items that Zabbix's agents are asked for. Newer agents answer with ids.
+    pub zabbix_items: Vec<String>,
+}
+
+/// What a decoder knows beside the body.
+#[derive(Debug, Clone, Copy)]
+pub struct Context<'a> {
+    /// The time of samples that have none, in ms since the Unix epoch.
+    pub now_ms: i64,
+    /// Bounds of the request.
+    pub limits: &'a DecodeLimits,
+    /// How series are named.
+    pub naming: &'a Naming,
+    /// Names and values from the URL.
+    pub parameters: &'a [(String, String)],
+}
+
+impl<'a> Context<'a> {
+    fn parameter(&self, name: &str) -> Option<&'a str> {
+        let found = self
+            .parameters
+            .iter()
+            .find(|(given, value)| given == name && !value.is_empty());
+        found.map(|(_, value)| value.as_str())
+    }
+}
+
+/// What a body held beside that which is in the batch.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Decoded {
+    /// Values that the format allows and that are no numbers, such as texts. They are no mistake of the sender.
+    pub skipped: u64,
+    /// Data points of OpenTelemetry. One may give many samples.
+    pub points: u64,
+}
+
+impl Format {
+    /// The name of its protocol in metrics.
+    pub const fn protocol(self) -> &'static str {
+        match self {
+            Format::Otlp | Format::OtlpJson => "otlp",
+            Format::Influx => "influx",
+            Format::Graphite | Format::GraphitePickle => "graphite",
+            Format::OpenTsdb | Format::OpenTsdbJson => "opentsdb",
+            Format::JsonLines => "json_lines",
+            Format::Text => "text",
+            Format::Events => "events",
+            Format::Xml => "xml",
+            Format::Collectd => "collectd",
+            Format::DatadogJson | Format::Datadog => "datadog",
+            Format::Zabbix => "zabbix",
+        }
+    }
+
+    /// Reads a body that is not compressed. What `batch` held is replaced.
+    ///
+    /// # Errors
+    /// If the body as a whole can't be read, or exceeds a limit. `batch` is empty then.
+    pub fn decode(
+        self,
+        body: &[u8],
+        context: &Context<'_>,
+        batch: &mut Batch,
+    ) -> Result<Decoded, DecodeError> {
+        let escape = context.naming.escape_names && !matches!(self, Format::Otlp | Format::OtlpJson);
+        Sink::fill(batch, context, escape, |sink| match self {
+            Format::Otlp => otlp::decode(body, sink),
+            Format::OtlpJson => otlp::decode_json(text(body)?, sink),
+            Format::Influx => influx::decode(text(body)?, sink),
+            Format::Graphite => graphite::decode(text(body)?, sink),
+            Format::GraphitePickle => pickle::decode(body, sink),
+            Format::OpenTsdb => opentsdb::decode(text(body)?, sink),
+            Format::OpenTsdbJson => opentsdb::decode_json(text(body)?, sink),
+            Format::JsonLines => import::decode_json_lines(text(body)?, sink),
+            Format::Text => import::decode_text(text(body)?, sink),
+            Format::Events => events::decode(text(body)?, sink),
+            Format::Xml => xml::decode(text(body)?, sink),
+            Format::Collectd => collectd::decode(text(body)?, sink),
+            Format::DatadogJson => datadog::decode_json(text(body)?, sink),
+            Format::Datadog => datadog::decode(body, sink),
+            Format::Zabbix => zabbix::decode(body, sink),
+        })
+    }
+}
+
+/// A text without the byte order mark that programs on Windows begin with.
+fn text(body: &[u8]) -> Result<&[u8], DecodeError> {
+    match body {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(DecodeError::Unreadable(
+            "the body is UTF-16; send it as UTF-8".into(),
+        )),
+        [0xef, 0xbb, 0xbf, text @ ..] | text => Ok(text),
+    }
+}

@@ -1,0 +1,235 @@
+//! OpenTelemetry's JSON, written again as protobuf. So there is one translation for both.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+
+use self::Type::*;
+use crate::DecodeError;
+use crate::push::json::{Json, MAX_DEPTH, of_request};
+use crate::push::sink::Flaw;
+use crate::wire::{fixed64_key, len_key, put_varint, varint_key};
+
+/// What a field holds: a scalar, or from `Request` on a message.
+#[derive(Clone, Copy)]
+enum Type {
+    Text,
+    Hex,
+    Base64,
+    Varint,
+    Zigzag,
+    Fixed,
+    Double,
+    Request,
+    ResourceMetrics,
+    Resource,
+    ScopeMetrics,
+    Scope,
+    Metric,
+    /// Gauge, sum, histogram or summary, by the type of its points.
+    Data(&'static Type),
+    NumberPoint,
+    HistogramPoint,
+    ExponentialPoint,
+    SummaryPoint,
+    Buckets,
+    Quantile,
+    Exemplar,
+    KeyValue,
+    AnyValue,
+    /// An array or a map, by the type of its items.
+    List(&'static Type),
+}
+
+/// Number and type of a field of a message, if the translation uses it.
+fn field(message: Type, name: &str) -> Option<(u32, Type)> {
+    Some(match (message, name) {
+        (Request, "resourceMetrics") => (1, ResourceMetrics),
+        (ResourceMetrics, "resource") => (1, Resource),
+        (ResourceMetrics, "scopeMetrics") => (2, ScopeMetrics),
+        (Resource | ExponentialPoint, "attributes") => (1, KeyValue),
+        (ScopeMetrics, "scope") => (1, Scope),
+        (ScopeMetrics, "metrics") => (2, Metric),
+        (ScopeMetrics, "schemaUrl") => (3, Text),
+        (Scope | Metric, "name") => (1, Text),
+        (Scope, "version") => (2, Text),
+        (Scope, "attributes") => (3, KeyValue),
+        (Metric, "description") => (2, Text),
+        (Metric, "unit") => (3, Text),
+        (Metric, "gauge") => (5, Data(&NumberPoint)),
+        (Metric, "sum") => (7, Data(&NumberPoint)),
+        (Metric, "histogram") => (9, Data(&HistogramPoint)),
+        (Metric, "exponentialHistogram") => (10, Data(&ExponentialPoint)),
+        (Metric, "summary") => (11, Data(&SummaryPoint)),
+        (Data(point), "dataPoints") => (1, *point),
+        (Data(_), "aggregationTemporality") => (2, Varint),
+        (Data(_), "isMonotonic") => (3, Varint),
+        (NumberPoint | HistogramPoint | ExponentialPoint | SummaryPoint, "startTimeUnixNano") => (2, Fixed),
+        (NumberPoint | HistogramPoint | ExponentialPoint | SummaryPoint, "timeUnixNano") => (3, Fixed),
+        (NumberPoint, "asDouble") => (4, Double),
+        (NumberPoint, "exemplars") => (5, Exemplar),
+        (NumberPoint | Exemplar, "asInt") => (6, Fixed),
+        (NumberPoint | SummaryPoint, "attributes") => (7, KeyValue),
+        (NumberPoint | SummaryPoint, "flags") => (8, Varint),
+        (HistogramPoint | ExponentialPoint | SummaryPoint, "count") => (4, Fixed),
+        (HistogramPoint | ExponentialPoint | SummaryPoint, "sum") => (5, Double),
+        (HistogramPoint, "bucketCounts") => (6, Fixed),
+        (HistogramPoint, "explicitBounds") => (7, Double),
+        (HistogramPoint, "exemplars") => (8, Exemplar),
+        (HistogramPoint, "attributes") => (9, KeyValue),
+        (HistogramPoint | ExponentialPoint, "flags") => (10, Varint),
+        (ExponentialPoint, "scale") => (6, Zigzag),
+        (ExponentialPoint, "zeroCount") => (7, Fixed),
+        (ExponentialPoint, "positive") => (8, Buckets),
+        (ExponentialPoint, "negative") => (9, Buckets),
+        (ExponentialPoint, "exemplars") => (11, Exemplar),
+        (ExponentialPoint, "zeroThreshold") => (14, Double),
+        (SummaryPoint, "quantileValues") => (6, Quantile),
+        (Buckets, "offset") => (1, Zigzag),
+        (Buckets, "bucketCounts") => (2, Varint),
+        (Quantile, "quantile") => (1, Double),
+        (Quantile, "value") => (2, Double),
+        (Exemplar, "timeUnixNano") => (2, Fixed),
+        (Exemplar, "asDouble") => (3, Double),
+        (Exemplar, "spanId") => (4, Hex),
+        (Exemplar, "traceId") => (5, Hex),
+        (Exemplar, "filteredAttributes") => (7, KeyValue),
+        (KeyValue, "key") => (1, Text),
+        (KeyValue, "value") => (2, AnyValue),
+        (AnyValue, "stringValue") => (1, Text),
+        (AnyValue, "boolValue") => (2, Varint),
+        (AnyValue, "intValue") => (3, Varint),
+        (AnyValue, "doubleValue") => (4, Double),
+        (AnyValue, "arrayValue") => (5, List(&AnyValue)),
+        (AnyValue, "kvlistValue") => (6, List(&KeyValue)),
+        (AnyValue, "bytesValue") => (7, Base64),
+        (List(item), "values") => (1, *item),
+        // The Collector also takes the names of the `.proto` files. Ignored, they would be acknowledged and lost.
+        _ if name.contains('_') => return field(message, &camel_case(name)),
+        _ => return None,
+    })
+}
+
+fn camel_case(name: &str) -> String {
+    let with_previous = name.chars().zip([' '].into_iter().chain(name.chars()));
+    let letters = with_previous.filter(|(letter, _)| *letter != '_');
+    letters
+        .map(|(letter, previous)| {
+            if previous == '_' {
+                letter.to_ascii_uppercase()
+            } else {
+                letter
+            }
+        })
+        .collect()
+}
+
+pub(super) fn to_protobuf(body: &[u8], max_bytes: usize) -> Result<Vec<u8>, DecodeError> {
+    let mut writer = Writer {
+        out: Vec::new(),
+        max_bytes,
+    };
+    writer
+        .message(Request, Json::parse(body)?, 0)
+        .map_err(of_request)?;
+    Ok(writer.out)
+}
+
+struct Writer {
+    out: Vec<u8>,
+    max_bytes: usize,
+}
+
+impl Writer {
+    fn message(&mut self, message: Type, object: Json<'_>, depth: usize) -> Result<(), Flaw> {
+        if depth == MAX_DEPTH {
+            return Err("it is nested too deeply".into());
+        }
+        object.fields(|name, value| {
+            let written = match field(message, name) {
+                Some(field) if value.is_list() || value.is_null() => {
+                    value.items(|item| self.value(field, item, depth))
+                }
+                Some(field) => self.value(field, value, depth),
+                None if matches!(name, "resourceSpans" | "resourceLogs") => {
+                    Err("only metrics are taken".into())
+                }
+                None => Ok(()),
+            };
+            written.map_err(|flaw| match flaw {
+                Flaw::Item(what) => {
+                    DecodeError::Unreadable(format!("the field {name:.64} can't be read: {what}")).into()
+                }
+                flaw => flaw,
+            })
+        })
+    }
+
+    fn value(&mut self, (number, kind): (u32, Type), value: Json<'_>, depth: usize) -> Result<(), Flaw> {
+        if self.out.len() > self.max_bytes {
+            return Err(
+                DecodeError::too_large("max_decompressed_bytes", self.out.len(), self.max_bytes).into(),
+            );
+        }
+        let key = match kind {
+            Varint | Zigzag => varint_key(number),
+            Fixed | Double => fixed64_key(number),
+            _ => len_key(number),
+        };
+        put_varint(&mut self.out, u64::from(key));
+        let whole = || whole(value).ok_or("expected a whole number");
+        let text = || value.text().ok_or("expected a text");
+        let start = self.out.len();
+        match kind {
+            Varint => put_varint(&mut self.out, whole()?.cast_unsigned()),
+            Zigzag => {
+                let whole = i32::try_from(whole()?).map_err(|_| "expected a number of 32 bits")?;
+                put_varint(
+                    &mut self.out,
+                    u64::from((whole << 1 ^ whole >> 31).cast_unsigned()),
+                );
+            }
+            Fixed => self.out.extend(whole()?.to_le_bytes()),
+            Double => self
+                .out
+                .extend(value.number().ok_or("expected a number")?.to_le_bytes()),
+            Text => self.out.extend(text()?.bytes()),
+            Hex => self
+                .out
+                .extend(hex(&text()?).ok_or("expected hexadecimal digits")?),
+            Base64 => self.out.extend(
+                STANDARD_NO_PAD
+                    .decode(text()?.trim_end_matches('='))
+                    .map_err(|_| "expected base64")?,
+            ),
+            message => self.message(message, value, depth + 1)?,
+        }
+        if key == len_key(number) {
+            // The length is known last and stands first.
+            let end = self.out.len();
+            put_varint(&mut self.out, (end - start) as u64);
+            self.out[start..].rotate_left(end - start);
+        }
+        Ok(())
+    }
+}
+
+/// The 64 bits of a number, a boolean or an enum.
+fn whole(value: Json<'_>) -> Option<i64> {
+    match &*value.text()? {
+        "false" | "AGGREGATION_TEMPORALITY_UNSPECIFIED" => Some(0),
+        "true" | "AGGREGATION_TEMPORALITY_DELTA" => Some(1),
+        "AGGREGATION_TEMPORALITY_CUMULATIVE" => Some(2),
+        text => text
+            .parse()
+            .ok()
+            .map(u64::cast_signed)
+            .or_else(|| value.integer()),
+    }
+}
+
+fn hex(text: &str) -> Option<Vec<u8>> {
+    (0..text.len())
+        .step_by(2)
+        .map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok())
+        .collect()
+}

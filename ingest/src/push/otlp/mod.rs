@@ -1,0 +1,154 @@
+//! OpenTelemetry's metrics, translated as Prometheus does it. The table in `json` has the fields of all messages.
+
+mod attributes;
+mod histograms;
+mod json;
+mod names;
+mod points;
+mod reply;
+
+use self::attributes::{Resource, Shared};
+use self::points::{Kind, Metric, Points};
+pub use self::reply::{response, status};
+use super::message::{Field, Message};
+use super::sink::{Flaw, Sink};
+use crate::{DecodeError, MetadataRef};
+
+/// `target_info` has a sample this often: half of what queries look back.
+const TARGET_INFO_STEP_MS: i64 = 150_000;
+/// It is filled in for a day at most, so that one wrong time doesn't make millions of samples.
+const TARGET_INFO_SPAN_MS: i64 = 86_400_000;
+
+/// How names and labels are made. The default is that of Prometheus.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Translation {
+    /// Names keep their dots and other characters.
+    pub keep_utf8: bool,
+    /// Names get no unit and no `_total`.
+    pub without_suffixes: bool,
+    /// Resource attributes that every series gets.
+    pub promote: Vec<String>,
+    /// All resource attributes are promoted but those in `ignore`.
+    pub promote_all: bool,
+    /// See `promote_all`.
+    pub ignore: Vec<String>,
+    /// `target_info` also has the attributes that `job` and `instance` are made of.
+    pub keep_identifying: bool,
+    /// Every series gets name, version and attributes of its scope.
+    pub promote_scope: bool,
+    /// Histograms with explicit bounds become native ones with custom buckets.
+    pub custom_buckets: bool,
+}
+
+pub(super) fn decode_json(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
+    decode(
+        &json::to_protobuf(body, sink.context.limits.request_bytes())?,
+        sink,
+    )
+}
+
+pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
+    let translation = &sink.context.naming.otlp;
+    let (mut request, mut position) = (Message::new(body), 0);
+    let (mut points, mut name) = (Points::default(), names::MetricName::default());
+    while let Some(mut of_resource) = request.next_of(1)? {
+        position += 1;
+        let [resource] = of_resource.parts()?;
+        let resource = Resource::read(resource, translation)?;
+        points.times_ms = None;
+        while let Some(mut of_scope) = of_resource.next_of(2)? {
+            let shared = resource.shared(of_scope, translation)?;
+            sink.spend(resource.bytes())?;
+            while let Some(metric) = of_scope.next_of(2)? {
+                walk_metric(metric, &shared, &mut name, &mut points, sink)?;
+            }
+        }
+        if let Some(times_ms) = points.times_ms {
+            let outcome = target_info(&resource, times_ms, sink);
+            sink.settle(outcome, ("resource", position, b"target_info"))?;
+        }
+    }
+    Ok(())
+}
+
+fn walk_metric(
+    mut message: Message<'_>,
+    shared: &Shared,
+    name: &mut names::MetricName,
+    points: &mut Points,
+    sink: &mut Sink<'_>,
+) -> Result<(), DecodeError> {
+    let (mut texts, mut data) = ([&b""[..]; 3], None);
+    while let Some(field) = message.field()? {
+        match field {
+            (number @ 1..=3, Field::Bytes(text)) => texts[number as usize - 1] = text.bytes(),
+            (number @ (5 | 7 | 9..=11), Field::Bytes(message)) => data = Some((number, message)),
+            _ => {}
+        }
+    }
+    let ([sent_name, help, unit], Some((number, mut data))) = (texts, data) else {
+        return Ok(());
+    };
+    let [_, temporality, monotonic] = data.numbers()?.map(Option::unwrap_or_default);
+    let kind = match number {
+        5 => Kind::Gauge,
+        7 if monotonic != 0 => Kind::Counter,
+        7 => Kind::UpDownCounter,
+        9 => Kind::Histogram,
+        10 => Kind::Exponential,
+        _ => Kind::Summary,
+    };
+    name.translate(sent_name, unit, kind, &sink.context.naming.otlp);
+    let is_delta = match (kind, temporality) {
+        _ if name.name.is_empty() => Err("the metric has no name"),
+        (Kind::Gauge | Kind::Summary, _) | (_, 2) => Ok(false),
+        (_, 1) => Ok(true),
+        _ => Err("its aggregation temporality is neither delta nor cumulative"),
+    };
+    let metric = is_delta.map(|is_delta| Metric {
+        name: &name.name,
+        kind,
+        is_delta,
+        shared,
+    });
+    let mut position = 0;
+    while let Some(point) = data.next_of(1)? {
+        position += 1;
+        sink.decoded.points += 1;
+        let outcome = metric
+            .map_err(Flaw::from)
+            .and_then(|metric| points.add(&metric, point, sink));
+        sink.settle(outcome, ("data point", position, sent_name))?;
+    }
+    if metric.is_ok() && position > 0 {
+        sink.metadata(&MetadataRef {
+            kind: kind.metadata(),
+            family: &name.name,
+            help,
+            unit: &name.unit,
+        })?;
+    }
+    Ok(())
+}
+
+/// The series that holds the attributes of a resource, for as long as the resource has points.
+fn target_info(
+    resource: &Resource,
+    (first_ms, last_ms): (i64, i64),
+    sink: &mut Sink<'_>,
+) -> Result<(), Flaw> {
+    let Some(labels) = &resource.target_info else {
+        return Ok(());
+    };
+    sink.series(&[b"target_info"], labels)?;
+    let filled = first_ms..last_ms.min(first_ms + TARGET_INFO_SPAN_MS);
+    for timestamp_ms in filled.step_by(TARGET_INFO_STEP_MS as usize).chain([last_ms]) {
+        sink.sample(timestamp_ms, 1.0)?;
+    }
+    Ok(sink.metadata(&MetadataRef {
+        kind: Kind::Gauge.metadata(),
+        family: b"target_info",
+        help: b"Target metadata",
+        unit: b"",
+    })?)
+}

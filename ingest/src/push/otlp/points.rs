@@ -1,0 +1,279 @@
+//! Data points as samples.
+
+use super::attributes::{PointLabels, Shared, sorted};
+use super::histograms::{Explicit, Native};
+use crate::DecodeError;
+use crate::push::labels::LabelSet;
+use crate::push::message::Message;
+use crate::push::sink::{Flaw, Sink};
+
+/// The value that ends a series.
+const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
+/// The most characters of an exemplar's labels.
+const MAX_EXEMPLAR_CHARS: usize = 128;
+/// Exemplars of a point beyond these are left out. SDKs send at most one for each bucket.
+const MAX_EXEMPLARS: usize = 1_024;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Gauge,
+    Counter,
+    UpDownCounter,
+    Histogram,
+    Exponential,
+    Summary,
+}
+
+impl Kind {
+    /// As in [`crate::MetadataRef::kind`].
+    pub(super) fn metadata(self) -> i32 {
+        match self {
+            Kind::Counter => 1,
+            Kind::Gauge | Kind::UpDownCounter => 2,
+            Kind::Histogram | Kind::Exponential => 3,
+            Kind::Summary => 5,
+        }
+    }
+
+    /// In which fields its points have attributes, flags and exemplars.
+    fn fields(self) -> [u32; 3] {
+        match self {
+            Kind::Gauge | Kind::Counter | Kind::UpDownCounter => [7, 8, 5],
+            Kind::Histogram => [9, 10, 8],
+            Kind::Exponential => [1, 10, 11],
+            Kind::Summary => [7, 8, 0],
+        }
+    }
+}
+
+/// What the points of a metric have in common.
+#[derive(Clone, Copy)]
+pub(super) struct Metric<'a> {
+    pub(super) name: &'a [u8],
+    pub(super) kind: Kind,
+    pub(super) is_delta: bool,
+    pub(super) shared: &'a Shared,
+}
+
+/// Reads one point after another.
+#[derive(Default)]
+pub(super) struct Points {
+    labels: PointLabels,
+    /// The first and the last time of those that were taken.
+    pub(super) times_ms: Option<(i64, i64)>,
+}
+
+impl Points {
+    pub(super) fn add(
+        &mut self,
+        metric: &Metric<'_>,
+        message: Message<'_>,
+        sink: &mut Sink<'_>,
+    ) -> Result<(), Flaw> {
+        let [attributes, flags, exemplars] = metric.kind.fields();
+        let numbers = message.numbers::<10>()?;
+        let [_, start, time, fourth, sum, whole, ..] = numbers;
+        let timestamp_ms = time.filter(|ns| *ns > 0).map(ms_of_ns).ok_or("it has no time")?;
+        let is_stale = numbers[flags as usize - 1].is_some_and(|flags| flags & 1 != 0);
+        if is_stale && metric.is_delta {
+            sink.decoded.skipped += 1;
+            return Ok(());
+        }
+        let translation = &sink.context.naming.otlp;
+        let reserved: &[u8] = match metric.kind {
+            Kind::Histogram if !translation.custom_buckets => b"le",
+            Kind::Summary => b"quantile",
+            _ => b"",
+        };
+        let most = sink.context.limits.max_labels_per_series;
+        sink.spend(metric.shared.bytes())?;
+        self.labels
+            .read((message, attributes), metric.shared, reserved, translation, most)?;
+        let mut point = Point {
+            metric,
+            labels: &mut self.labels.labels,
+            exemplars: read_exemplars(message, exemplars)?,
+            start_ms: start.map_or(0, ms_of_ns),
+            timestamp_ms,
+            is_stale,
+            sink,
+        };
+        // Field 4 is the value of a number, and the count of the others.
+        let (count, sum) = (fourth.unwrap_or(0), sum.map(f64::from_bits));
+        point.check(sum)?;
+        match metric.kind {
+            Kind::Gauge | Kind::Counter | Kind::UpDownCounter => point.number(value_of(fourth, whole))?,
+            Kind::Histogram if translation.custom_buckets => {
+                point.native(Native::custom(Explicit::read(message)?)?, count, sum)?
+            }
+            Kind::Histogram => point.classic(&Explicit::read(message)?, count, sum)?,
+            Kind::Exponential => point.native(Native::exponential(message)?, count, sum)?,
+            Kind::Summary => point.summary(message, count, sum)?,
+        }
+        point.exemplars_up_to(f64::INFINITY)?;
+        let (first_ms, last_ms) = self.times_ms.unwrap_or((timestamp_ms, timestamp_ms));
+        self.times_ms = Some((first_ms.min(timestamp_ms), last_ms.max(timestamp_ms)));
+        Ok(())
+    }
+}
+
+struct Point<'a, 's> {
+    metric: &'a Metric<'a>,
+    labels: &'a mut LabelSet,
+    /// Those that no series has yet, the smallest last.
+    exemplars: Vec<Exemplar>,
+    start_ms: i64,
+    timestamp_ms: i64,
+    is_stale: bool,
+    sink: &'a mut Sink<'s>,
+}
+
+impl Point<'_, '_> {
+    fn number(&mut self, value: Option<f64>) -> Result<(), Flaw> {
+        self.check(value)?;
+        self.sample(
+            b"",
+            value
+                .or(self.is_stale.then_some(STALE))
+                .ok_or("it has no value")?,
+        )
+    }
+
+    fn classic(&mut self, buckets: &Explicit, count: u64, sum: Option<f64>) -> Result<(), Flaw> {
+        if let Some(sum) = sum {
+            self.sample(b"_sum", sum)?;
+        }
+        self.sample(b"_count", count as f64)?;
+        let mut so_far = 0u64;
+        for (bound, count) in buckets.bounds.iter().zip(&buckets.counts) {
+            so_far = so_far.saturating_add(*count);
+            self.labelled(b"_bucket", ("le", *bound), so_far as f64)?;
+            self.exemplars_up_to(*bound)?;
+        }
+        self.labelled(b"_bucket", ("le", f64::INFINITY), count as f64)
+    }
+
+    fn summary(&mut self, mut message: Message<'_>, count: u64, sum: Option<f64>) -> Result<(), Flaw> {
+        self.sample(b"_sum", sum.unwrap_or(0.0))?;
+        self.sample(b"_count", count as f64)?;
+        while let Some(pair) = message.next_of(6)? {
+            let [quantile, value] = pair.numbers()?.map(|bits| f64::from_bits(bits.unwrap_or(0)));
+            self.labelled(b"", ("quantile", quantile), value)?;
+        }
+        Ok(())
+    }
+
+    fn native(&mut self, buckets: Native, count: u64, sum: Option<f64>) -> Result<(), Flaw> {
+        self.series(b"")?;
+        match self.is_stale {
+            true => self
+                .sink
+                .histogram(&Native::default().at(self.timestamp_ms, 0, STALE)),
+            false => self
+                .sink
+                .histogram(&buckets.at(self.timestamp_ms, count, sum.unwrap_or(0.0))),
+        }
+    }
+
+    /// A delta that isn't finite would end its sum.
+    fn check(&self, value: Option<f64>) -> Result<(), &'static str> {
+        match value {
+            Some(value) if self.metric.is_delta && !value.is_finite() => Err("a delta is not finite"),
+            _ => Ok(()),
+        }
+    }
+
+    /// A sample of a series with one more label.
+    fn labelled(&mut self, suffix: &[u8], (name, number): (&str, f64), value: f64) -> Result<(), Flaw> {
+        let before = self.labels.len();
+        match number {
+            f64::INFINITY => self.labels.push(name, "+Inf"),
+            f64::NEG_INFINITY => self.labels.push(name, "-Inf"),
+            _ => self.labels.push(name, number.to_string()),
+        }
+        self.sample(suffix, value)?;
+        self.labels.truncate(before);
+        Ok(())
+    }
+
+    fn sample(&mut self, suffix: &[u8], value: f64) -> Result<(), Flaw> {
+        self.series(suffix)?;
+        self.sink
+            .sample(self.timestamp_ms, if self.is_stale { STALE } else { value })
+    }
+
+    fn series(&mut self, suffix: &[u8]) -> Result<(), Flaw> {
+        self.sink.series(&[self.metric.name, suffix], self.labels)?;
+        if self.metric.is_delta {
+            self.sink.mark_deltas();
+        } else if !matches!(self.metric.kind, Kind::Gauge | Kind::UpDownCounter) {
+            self.sink.start(self.timestamp_ms, self.start_ms);
+        }
+        Ok(())
+    }
+
+    /// Gives them to the last series.
+    fn exemplars_up_to(&mut self, bound: f64) -> Result<(), DecodeError> {
+        while let Some(exemplar) = self.exemplars.pop_if(|exemplar| exemplar.value <= bound) {
+            let timestamp_ms = exemplar.timestamp_ms.unwrap_or(self.timestamp_ms);
+            self.sink
+                .exemplar(&exemplar.labels, (timestamp_ms, exemplar.value))?;
+        }
+        Ok(())
+    }
+}
+
+struct Exemplar {
+    labels: Vec<(String, String)>,
+    timestamp_ms: Option<i64>,
+    value: f64,
+}
+
+fn read_exemplars(mut point: Message<'_>, field: u32) -> Result<Vec<Exemplar>, DecodeError> {
+    let mut exemplars = Vec::new();
+    while let Some(message) = point.next_of(field)?.filter(|_| exemplars.len() < MAX_EXEMPLARS) {
+        let [_, time, double, _, _, whole] = message.numbers()?;
+        let Some(value) = value_of(double, whole).filter(|value| !value.is_nan()) else {
+            continue;
+        };
+        let [_, _, _, span, trace] = message.parts()?.map(Message::bytes);
+        let ids = [("trace_id", trace), ("span_id", span)].into_iter();
+        let ids = ids.filter(|(_, id)| id.len() <= 16 && id.iter().any(|byte| *byte != 0));
+        let hex = |id: &[u8]| id.iter().map(|byte| format!("{byte:02x}")).collect();
+        let mut labels: Vec<(String, String)> = ids.map(|(name, id)| (name.into(), hex(id))).collect();
+        let (ids, text) = (labels.len(), |bytes: &[u8]| {
+            String::from_utf8_lossy(bytes).into_owned()
+        });
+        labels.extend(
+            sorted(message, 7)?
+                .iter()
+                .filter(|(key, _)| !key.is_empty())
+                .map(|(key, value)| (text(key), text(value))),
+        );
+        if labels
+            .iter()
+            .flat_map(|(name, value)| name.chars().chain(value.chars()))
+            .count()
+            > MAX_EXEMPLAR_CHARS
+        {
+            labels = labels[..ids].to_vec();
+        }
+        exemplars.push(Exemplar {
+            labels,
+            timestamp_ms: time.map(ms_of_ns),
+            value,
+        });
+    }
+    exemplars.sort_by(|one, other| other.value.total_cmp(&one.value));
+    Ok(exemplars)
+}
+
+fn value_of(double: Option<u64>, whole: Option<u64>) -> Option<f64> {
+    double
+        .map(f64::from_bits)
+        .or(whole.map(|whole| whole.cast_signed() as f64))
+}
+
+fn ms_of_ns(ns: u64) -> i64 {
+    (ns / 1_000_000).cast_signed()
+}

@@ -1,0 +1,40 @@
+//! What a sender is answered, as protobuf or JSON.
+
+use serde_json::json;
+
+use crate::wire::{len_key, put_varint, varint_key};
+
+/// An `ExportMetricsServiceResponse`. `rejected` is the number of points that aren't stored, and why.
+pub fn response(rejected: Option<(u64, String)>, as_json: bool) -> Vec<u8> {
+    match rejected {
+        None if as_json => "{}".into(),
+        None => Vec::new(),
+        Some((points, why)) if as_json => {
+            json!({"partialSuccess": {"rejectedDataPoints": points.to_string(), "errorMessage": why}})
+                .to_string()
+                .into()
+        }
+        Some((points, why)) => with_field(Vec::new(), 1, &number_and_text(points, &why)),
+    }
+}
+
+/// A `google.rpc.Status`.
+pub fn status(code: u64, message: &str, as_json: bool) -> Vec<u8> {
+    match as_json {
+        true => json!({"code": code, "message": message}).to_string().into(),
+        false => number_and_text(code, message),
+    }
+}
+
+fn number_and_text(number: u64, text: &str) -> Vec<u8> {
+    let mut message = vec![varint_key(1) as u8];
+    put_varint(&mut message, number);
+    with_field(message, 2, text.as_bytes())
+}
+
+fn with_field(mut message: Vec<u8>, field: u32, bytes: &[u8]) -> Vec<u8> {
+    message.push(len_key(field) as u8);
+    put_varint(&mut message, bytes.len() as u64);
+    message.extend_from_slice(bytes);
+    message
+}

@@ -1,0 +1,61 @@
+//! Words, numbers and times in lines of text.
+
+/// What blanks and tabs separate.
+#[inline]
+pub(super) fn words(mut line: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let rest = line.trim_ascii_start();
+        let word;
+        (word, line) = rest.split_at(memchr::memchr2(b' ', b'\t', rest).unwrap_or(rest.len()));
+        (!word.is_empty()).then_some(word)
+    })
+}
+
+/// What is before and behind the first `separator`.
+#[inline]
+pub(super) fn split_once(text: &[u8], separator: u8) -> Option<(&[u8], &[u8])> {
+    memchr::memchr(separator, text).map(|at| (&text[..at], &text[at + 1..]))
+}
+
+#[inline]
+pub(super) fn number(text: &[u8]) -> Option<f64> {
+    match digits(text) {
+        Some(whole) => Some(whole as f64),
+        None => std::str::from_utf8(text).ok()?.parse().ok(),
+    }
+}
+
+#[inline]
+pub(super) fn integer(text: &[u8]) -> Option<i64> {
+    match digits(text) {
+        Some(whole) => whole.try_into().ok(),
+        None => std::str::from_utf8(text).ok()?.parse().ok(),
+    }
+}
+
+/// Most numbers are only digits, and 19 of them always fit.
+#[inline]
+fn digits(text: &[u8]) -> Option<u64> {
+    if text.is_empty() || text.len() > 19 {
+        return None;
+    }
+    text.iter().try_fold(0u64, |sum, byte| {
+        byte.is_ascii_digit()
+            .then(|| sum.wrapping_mul(10).wrapping_add(u64::from(byte & 0xf)))
+    })
+}
+
+#[inline]
+pub(super) fn ms_of_seconds(seconds: f64) -> Option<i64> {
+    seconds.is_finite().then(|| (seconds * 1e3).round() as i64)
+}
+
+/// A time in s, ms, µs or ns. From 1973 on, its size says which.
+pub(super) fn ms_by_size(time: i64) -> i64 {
+    match time {
+        100_000_000_000_000_000.. => time / 1_000_000,
+        100_000_000_000_000.. => time / 1_000,
+        100_000_000_000.. => time,
+        _ => time.saturating_mul(1_000),
+    }
+}

@@ -1,0 +1,281 @@
+//! StatsD and DogStatsD: `name:1.5|type|@0.1|#tag:value`. Lines are events, which are gathered until a flush.
+
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::datadog::{counter, joined, split_tag};
+use super::labels::{LabelSet, put_escaped};
+use super::scan::{number, split_once};
+use super::sink::{Flaw, Sink};
+use super::{Context, Decoded};
+use crate::{Batch, BucketSpan, DecodeError, HistogramRef, WireCount};
+
+/// Each bucket of a timer is 9 % wider than the one before.
+const SCHEMA: i32 = 3;
+const ZERO_THRESHOLD: f64 = 1e-128;
+/// Most bytes of a name and its tags.
+const MAX_SERIES_BYTES: usize = 8 << 10;
+/// About what a series takes beside its texts, and a label, a bucket or a member of a set.
+const SERIES_BYTES: usize = 512;
+const CELL_BYTES: usize = 32;
+const FULL: &str = "the memory for StatsD is used up; raise sockets.statsd_max_bytes";
+
+/// What has come since the last flush.
+#[derive(Debug)]
+pub struct Gathered {
+    series: HashMap<Vec<u8>, Series>,
+    used_bytes: usize,
+    max_bytes: usize,
+}
+
+/// One series of [`Gathered`].
+#[derive(Debug)]
+pub struct Series {
+    /// Name and labels.
+    identity: Arc<(Vec<u8>, LabelSet)>,
+    state: State,
+    heard_ms: i64,
+}
+
+#[derive(Debug)]
+enum State {
+    Counter(f64),
+    Gauge(f64),
+    /// Hashes of its members.
+    Set(HashSet<u64>),
+    Timer(Timer),
+}
+
+#[derive(Debug, Default)]
+struct Timer {
+    sum: f64,
+    zero_count: f64,
+    /// Counts by index: of negative values, and of positive ones.
+    sides: [BTreeMap<i32, f64>; 2],
+}
+
+impl Gathered {
+    /// Nothing yet. It will take about `max_bytes` of memory at most.
+    pub fn new(max_bytes: usize) -> Gathered {
+        Gathered {
+            series: HashMap::new(),
+            used_bytes: 0,
+            max_bytes,
+        }
+    }
+
+    /// Takes lines in. `batch` gets no series, only [`Batch::refused`].
+    ///
+    /// # Errors
+    /// If a parameter of `context` is wrong.
+    pub fn add(
+        &mut self,
+        lines: &[u8],
+        context: &Context<'_>,
+        batch: &mut Batch,
+    ) -> Result<Decoded, DecodeError> {
+        Sink::fill(batch, context, false, |sink| {
+            sink.lines(lines, |sink, line| {
+                // Events and service checks of DogStatsD.
+                if line.starts_with(b"_e{") || line.starts_with(b"_sc|") {
+                    sink.decoded.skipped += 1;
+                    return Ok(());
+                }
+                Ok(self.line(line, context)?)
+            })
+        })
+    }
+
+    fn line(&mut self, line: &[u8], context: &Context<'_>) -> Result<(), &'static str> {
+        let mut sections = line.split(|byte| *byte == b'|');
+        let head = sections.next().and_then(|head| split_once(head, b':'));
+        let (name, values) = head
+            .filter(|head| !head.0.is_empty())
+            .ok_or("expected name:value|type")?;
+        let (kind, empty) = match sections.next() {
+            Some(b"c") => (b'c', State::Counter(0.0)),
+            Some(b"g") => (b'g', State::Gauge(0.0)),
+            Some(b"s") => (b's', State::Set(HashSet::new())),
+            Some(b"ms" | b"h" | b"d") => (b'h', State::Timer(Timer::default())),
+            _ => return Err("expected the type c, g, s, ms, h or d"),
+        };
+        let (weight, labels) = weight_and_labels(sections)?;
+        if name.len() + labels.bytes().len() > MAX_SERIES_BYTES {
+            return Err("its name and tags have more than 8 KiB");
+        }
+        let values = || values.split(|byte| *byte == b':' && kind != b's');
+        if kind != b's'
+            && !values().all(|value| number(value).is_some_and(|value| (value * weight).is_finite()))
+        {
+            return Err("a value is not a finite number");
+        }
+        // Names that become the same must be gathered as one: a series takes one delta at a time.
+        let mut key = vec![kind];
+        match context.naming.escape_names {
+            true => put_escaped(&mut key, name, b""),
+            false => key.extend_from_slice(name),
+        }
+        if kind == b'c' && !name.ends_with(b"_total") {
+            key.extend_from_slice(b"_total");
+        }
+        key.extend_from_slice(labels.bytes());
+        let is_full = self.used_bytes >= self.max_bytes;
+        let series = match self.series.entry(key) {
+            Entry::Occupied(known) => known.into_mut(),
+            // Half is kept for the buckets and members of the series that are there.
+            Entry::Vacant(_) if self.used_bytes >= self.max_bytes / 2 => return Err(FULL),
+            Entry::Vacant(new) => {
+                let series = Series {
+                    identity: Arc::new((name.to_vec(), labels)),
+                    state: empty,
+                    heard_ms: 0,
+                };
+                self.used_bytes += series.bytes();
+                new.insert(series)
+            }
+        };
+        if is_full && matches!(series.state, State::Set(_) | State::Timer(_)) {
+            return Err(FULL);
+        }
+        series.heard_ms = context.now_ms;
+        self.used_bytes -= series.bytes();
+        values().for_each(|value| series.state.observe(value, weight));
+        self.used_bytes += series.bytes();
+        Ok(())
+    }
+
+    /// Takes out what has come, for [`fill`]. Series go on, as gauges or with nothing to add, unless they were last
+    /// heard of before `forget_before_ms`.
+    pub fn flush(&mut self, forget_before_ms: i64) -> Vec<Series> {
+        let taken = self.series.values_mut().map(|series| Series {
+            identity: series.identity.clone(),
+            heard_ms: series.heard_ms,
+            state: match &mut series.state {
+                State::Counter(count) => State::Counter(std::mem::take(count)),
+                State::Gauge(value) => State::Gauge(*value),
+                State::Set(members) => State::Set(std::mem::take(members)),
+                State::Timer(timer) => State::Timer(std::mem::take(timer)),
+            },
+        });
+        let taken = taken.collect();
+        self.series
+            .retain(|_, series| series.heard_ms >= forget_before_ms);
+        self.used_bytes = self.series.values().map(Series::bytes).sum();
+        taken
+    }
+}
+
+/// For how many events a line stands, and its tags.
+fn weight_and_labels<'a>(sections: impl Iterator<Item = &'a [u8]>) -> Result<(f64, LabelSet), &'static str> {
+    let (mut weight, mut tags) = (1.0, LabelSet::default());
+    for section in sections {
+        match section {
+            [b'@', rate @ ..] => {
+                let rate = number(rate).filter(|rate| (1e-12..=1.0).contains(rate));
+                weight = 1.0 / rate.ok_or("expected a rate above 0 and up to 1")?;
+            }
+            [b'#', list @ ..] => list
+                .split(|byte| *byte == b',')
+                .map(split_tag)
+                .for_each(|(name, value)| tags.push(name, value)),
+            // DogStatsD adds more: container, time, origin.
+            _ => {}
+        }
+    }
+    Ok((weight, joined(&tags)?))
+}
+
+/// Replaces what `batch` holds by flushed series, at the time of `context`.
+///
+/// # Errors
+/// If they are more than a request may have.
+pub fn fill(flushed: &[Series], context: &Context<'_>, batch: &mut Batch) -> Result<Decoded, DecodeError> {
+    Sink::fill(batch, context, context.naming.escape_names, |sink| {
+        (1..).zip(flushed).try_for_each(|(position, series)| {
+            let outcome = series.put(sink);
+            sink.settle(outcome, ("series", position, &series.identity.0))
+        })
+    })
+}
+
+impl Series {
+    fn bytes(&self) -> usize {
+        let (name, labels) = &*self.identity;
+        let cells = match &self.state {
+            State::Counter(_) | State::Gauge(_) => 0,
+            State::Set(members) => members.len(),
+            State::Timer(timer) => timer.sides.iter().map(BTreeMap::len).sum(),
+        };
+        SERIES_BYTES + 2 * (name.len() + labels.bytes().len()) + (labels.len() + cells) * CELL_BYTES
+    }
+
+    fn put(&self, sink: &mut Sink<'_>) -> Result<(), Flaw> {
+        let ((name, labels), now_ms) = (&*self.identity, sink.context.now_ms);
+        match self.state {
+            State::Counter(_) => counter(sink, name, labels)?,
+            _ => sink.series(&[name], labels)?,
+        }
+        match &self.state {
+            State::Counter(value) | State::Gauge(value) => sink.sample(now_ms, *value),
+            State::Set(members) => sink.sample(now_ms, members.len() as f64),
+            State::Timer(timer) => timer.put(sink),
+        }
+    }
+}
+
+impl State {
+    fn observe(&mut self, text: &[u8], weight: f64) {
+        let value = number(text).unwrap_or_default();
+        match self {
+            State::Counter(count) => *count += value * weight,
+            State::Gauge(gauge) if matches!(text, [b'+' | b'-', ..]) => *gauge += value,
+            State::Gauge(gauge) => *gauge = value,
+            State::Set(members) => _ = members.insert(xxh3_64(text)),
+            State::Timer(timer) if value.abs() <= ZERO_THRESHOLD => timer.zero_count += weight,
+            State::Timer(timer) => {
+                timer.sum += value * weight;
+                let index = (value.abs().log2() * f64::from(1 << SCHEMA)).ceil() as i32;
+                *timer.sides[usize::from(value > 0.0)].entry(index).or_default() += weight;
+            }
+        }
+    }
+}
+
+impl Timer {
+    fn put(&self, sink: &mut Sink<'_>) -> Result<(), Flaw> {
+        let [negative, positive] = self.sides.each_ref().map(|side| {
+            let (mut spans, mut end) = (Vec::<BucketSpan>::new(), 0);
+            for index in side.keys() {
+                match spans.last_mut() {
+                    Some(span) if *index == end => span.length += 1,
+                    _ => spans.push(BucketSpan {
+                        offset: index - end,
+                        length: 1,
+                    }),
+                }
+                end = index + 1;
+            }
+            (spans, side.values().copied().collect::<Vec<f64>>())
+        });
+        sink.mark_deltas();
+        sink.histogram(&HistogramRef {
+            timestamp_ms: sink.context.now_ms,
+            count: WireCount::Float(self.zero_count + negative.1.iter().chain(&positive.1).sum::<f64>()),
+            sum: self.sum,
+            schema: SCHEMA,
+            zero_threshold: ZERO_THRESHOLD,
+            zero_count: WireCount::Float(self.zero_count),
+            reset_hint: 0,
+            negative_spans: &negative.0,
+            negative_deltas: &[],
+            negative_counts: &negative.1,
+            positive_spans: &positive.0,
+            positive_deltas: &[],
+            positive_counts: &positive.1,
+            custom_values: &[],
+        })
+    }
+}

@@ -1,0 +1,273 @@
+//! The keys of the protocols that agents push by.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use ipnet::IpNet;
+use quorate_ingest::push::{Naming, otlp::Translation};
+use quorate_yaml::{Node, Value};
+
+use super::Config;
+use super::slot::{Problem, Slot, leaf, section, wrong};
+use super::values::{ByteSize, TranslationStrategy};
+
+section! {
+    /// How OpenTelemetry's metrics become series.
+    pub struct OtlpConfig {
+        /// UnderscoreEscapingWithSuffixes, UnderscoreEscapingWithoutSuffixes, NoUTF8EscapingWithSuffixes or NoTranslation.
+        pub translation_strategy: TranslationStrategy = TranslationStrategy::EscapingWithSuffixes,
+        /// Resource attributes that become labels of every series: a list, or separated by commas.
+        pub promote_resource_attributes: Names = Names::default(),
+        /// All resource attributes become labels of every series, as in VictoriaMetrics…
+        pub promote_all_resource_attributes: bool = false,
+        /// …but these.
+        pub ignore_resource_attributes: Names = Names::default(),
+        /// target_info has service.name, service.namespace and service.instance.id beside job and instance.
+        pub keep_identifying_resource_attributes: bool = false,
+        /// Name, version and attributes of the scope become labels that begin with otel_scope_.
+        pub promote_scope_metadata: bool = false,
+        /// A histogram with explicit bounds becomes one native histogram instead of a series for each bucket.
+        pub convert_histograms_to_nhcb: bool = false,
+    }
+}
+
+section! {
+    /// Protocols with ports of their own.
+    pub struct SocketsConfig {
+        /// Where Graphite's lines are taken, by TCP and UDP. Its usual port is 2003. Empty: nowhere.
+        pub graphite_listen: Option<SocketAddr> = None,
+        /// The same for Graphite's pickle protocol, by TCP: 2004.
+        pub graphite_pickle_listen: Option<SocketAddr> = None,
+        /// The same for InfluxDB's line protocol, by TCP and UDP: 8089.
+        pub influx_listen: Option<SocketAddr> = None,
+        /// The same for OpenTSDB's lines, by TCP and UDP: 4242.
+        pub opentsdb_listen: Option<SocketAddr> = None,
+        /// The same for StatsD and DogStatsD, by TCP and UDP: 8125.
+        pub statsd_listen: Option<SocketAddr> = None,
+        /// The same for Zabbix's senders and active agents, by TCP: 10051.
+        pub zabbix_listen: Option<SocketAddr> = None,
+        /// Networks that may send beside this machine's loopback, such as 10.0.0.0/8: a list, or separated by commas.
+        pub allow_from: Networks = Networks::default(),
+        /// The tenant that gets the samples.
+        pub tenant: String = "default".into(),
+        /// Most connections at a time, on all these ports together. Further ones are closed at once.
+        pub max_connections: u32 = 1_024,
+        /// A connection that sends nothing for so long is closed.
+        pub idle_timeout: Duration = Duration::from_secs(3_600),
+        /// How long samples are kept and tried again while the cluster can't store them. Their senders never resend.
+        pub hold_timeout: Duration = Duration::from_secs(600),
+        /// How often what StatsD has gathered is stored.
+        pub statsd_flush_interval: Duration = Duration::from_secs(10),
+        /// A series of StatsD gets samples until nothing was heard of it for so long.
+        pub statsd_forget_after: Duration = Duration::from_secs(3_600),
+        /// Most memory for what StatsD gathers. A series needs about 1.5 KiB of it.
+        pub statsd_max_bytes: ByteSize = ByteSize::mib(128),
+        /// The keys of the items that Zabbix's active agents are asked for: a list, or separated by commas.
+        pub zabbix_items: Names = Names(ZABBIX_ITEMS.map(String::from).into()),
+        /// How often the agents check them.
+        pub zabbix_interval: Duration = Duration::from_secs(60),
+    }
+}
+
+const ZABBIX_ITEMS: [&str; 5] = [
+    "agent.ping",
+    "system.uptime",
+    "system.cpu.load[all,avg1]",
+    "vm.memory.size[pavailable]",
+    "vfs.fs.size[/,pused]",
+];
+
+/// A protocol with a port of its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SocketProtocol {
+    /// Graphite's lines.
+    Graphite,
+    /// Graphite's pickle protocol.
+    GraphitePickle,
+    /// InfluxDB's line protocol.
+    Influx,
+    /// OpenTSDB's lines.
+    OpenTsdb,
+    /// StatsD and DogStatsD.
+    Statsd,
+    /// Zabbix's senders and active agents.
+    Zabbix,
+}
+
+impl SocketsConfig {
+    /// The protocols that are on, each with its key and address.
+    pub fn listeners(&self) -> impl Iterator<Item = (SocketProtocol, &'static str, SocketAddr)> + use<> {
+        use SocketProtocol::*;
+        let all = [
+            (Graphite, "sockets.graphite_listen", self.graphite_listen),
+            (
+                GraphitePickle,
+                "sockets.graphite_pickle_listen",
+                self.graphite_pickle_listen,
+            ),
+            (Influx, "sockets.influx_listen", self.influx_listen),
+            (OpenTsdb, "sockets.opentsdb_listen", self.opentsdb_listen),
+            (Statsd, "sockets.statsd_listen", self.statsd_listen),
+            (Zabbix, "sockets.zabbix_listen", self.zabbix_listen),
+        ];
+        all.into_iter()
+            .filter_map(|(protocol, key, address)| Some((protocol, key, address?)))
+    }
+
+    /// Whether this address may send.
+    pub fn allows(&self, address: IpAddr) -> bool {
+        let address = address.to_canonical();
+        address.is_loopback() || self.allow_from.0.iter().any(|network| network.contains(&address))
+    }
+
+    /// How many sockets may be open: two for each port, and the connections.
+    pub fn most_open(&self) -> u64 {
+        match self.listeners().count() as u64 {
+            0 => 0,
+            ports => 2 * ports + u64::from(self.max_connections),
+        }
+    }
+}
+
+impl Config {
+    /// How pushed series are named.
+    pub fn naming(&self) -> Naming {
+        use TranslationStrategy::*;
+        let otlp = &self.otlp;
+        Naming {
+            otlp: Translation {
+                keep_utf8: matches!(otlp.translation_strategy, Suffixes | Nothing),
+                without_suffixes: matches!(otlp.translation_strategy, Escaping | Nothing),
+                promote: otlp.promote_resource_attributes.0.clone(),
+                promote_all: otlp.promote_all_resource_attributes,
+                ignore: otlp.ignore_resource_attributes.0.clone(),
+                keep_identifying: otlp.keep_identifying_resource_attributes,
+                promote_scope: otlp.promote_scope_metadata,
+                custom_buckets: otlp.convert_histograms_to_nhcb,
+            },
+            escape_names: self.write.escape_names,
+            zabbix_items: self.sockets.zabbix_items.0.clone(),
+        }
+    }
+}
+
+/// A list of names. In one text, commas separate them, but not within brackets: `a[1,2],b` are two.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Names(pub Vec<String>);
+
+/// A list of networks or single addresses.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Networks(pub Vec<IpNet>);
+
+leaf!(Option<SocketAddr>, Names, Networks);
+
+impl Slot for Option<SocketAddr> {
+    fn set(&mut self, text: &str) -> Result<(), String> {
+        let address = (!text.is_empty()).then(|| text.parse());
+        *self = address.transpose().map_err(|_| wrong(self.expected(), text))?;
+        Ok(())
+    }
+    fn show(&self) -> String {
+        self.as_ref().map(SocketAddr::show).unwrap_or_default()
+    }
+    fn expected(&self) -> &'static str {
+        "an IP address and port like 0.0.0.0:2003, or nothing"
+    }
+}
+
+impl Slot for Names {
+    fn set(&mut self, text: &str) -> Result<(), String> {
+        self.0 = items(text).map(String::from).collect();
+        Ok(())
+    }
+    fn show(&self) -> String {
+        self.0.join(",")
+    }
+    fn expected(&self) -> &'static str {
+        "a list of names"
+    }
+    fn set_node(&mut self, node: &Node, problems: &mut Vec<Problem>) {
+        problems.extend(set_list(self, node).err());
+    }
+}
+
+impl Slot for Networks {
+    fn set(&mut self, text: &str) -> Result<(), String> {
+        let network = |text: &str| {
+            let single = |_| text.parse::<IpAddr>().map(IpNet::from);
+            text.parse()
+                .or_else(single)
+                .map_err(|_| wrong(self.expected(), text))
+        };
+        self.0 = items(text).map(network).collect::<Result<_, _>>()?;
+        Ok(())
+    }
+    fn show(&self) -> String {
+        self.0.iter().map(IpNet::to_string).collect::<Vec<_>>().join(",")
+    }
+    fn expected(&self) -> &'static str {
+        "networks like 10.0.0.0/8 or fd00::/8"
+    }
+    fn set_node(&mut self, node: &Node, problems: &mut Vec<Problem>) {
+        problems.extend(set_list(self, node).err());
+    }
+}
+
+fn items(text: &str) -> impl Iterator<Item = &str> {
+    let mut depth = 0;
+    let separates = move |letter| {
+        depth += i32::from(letter == '[') - i32::from(letter == ']');
+        letter == ',' && depth == 0
+    };
+    text.split(separates)
+        .map(str::trim)
+        .filter(|item| !item.is_empty())
+}
+
+/// From a list of YAML, or from one text.
+fn set_list(slot: &mut dyn Slot, node: &Node) -> Result<(), Problem> {
+    let items = match &node.value {
+        Value::Sequence(items) => items,
+        _ => std::slice::from_ref(node),
+    };
+    let wrong = |item: &Node| {
+        Problem::at(
+            item,
+            format!("expected {}, found {}", slot.expected(), item.kind()),
+        )
+    };
+    let texts: Result<Vec<_>, _> = items
+        .iter()
+        .map(|item| item.scalar().ok_or_else(|| wrong(item)))
+        .collect();
+    slot.set(&texts?.join(","))
+        .map_err(|message| Problem::at(node, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_loopback_and_the_listed_networks_may_send() {
+        let mut sockets = SocketsConfig::default();
+        assert!(!sockets.allows("10.1.2.3".parse().unwrap()));
+        set_list(
+            &mut sockets.allow_from,
+            &Node::parse("[10.1.0.0/16, 192.0.2.7]").unwrap(),
+        )
+        .unwrap();
+        let allows = |address: &str| sockets.allows(address.parse().unwrap());
+        assert_eq!(
+            ["127.0.0.1", "::1", "10.1.2.3", "::ffff:10.1.2.3", "192.0.2.7"].map(allows),
+            [true; 5]
+        );
+        assert_eq!(["10.2.0.0", "192.0.2.8", "fd00::1"].map(allows), [false; 3]);
+        assert!(sockets.allow_from.set("10.0.0.0/33").is_err());
+    }
+
+    #[test]
+    fn commas_in_brackets_belong_to_the_name() {
+        assert_eq!(items("a[1,2], b,,").collect::<Vec<_>>(), ["a[1,2]", "b"]);
+    }
+}

@@ -1,0 +1,126 @@
+//! OpenTelemetry's `MetricsService`. Nothing is generated for it: `ingest` reads the bytes of its one message.
+
+use std::convert::Infallible;
+use std::task::{Context, Poll};
+
+use futures_util::future::BoxFuture;
+use prost::bytes::{Buf as _, BufMut as _, Bytes};
+use quorate_api::{ApiError, off_worker};
+use quorate_ingest::push::{self, Format, otlp};
+use quorate_proto::DEFAULT_TENANT;
+use tonic::body::Body;
+use tonic::codec::{Codec, CompressionEncoding, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::server::{Grpc, NamedService};
+use tonic::{Code, Request, Response, Status};
+use tower::{Service, service_fn};
+
+use super::Frontend;
+use super::caller::caller;
+
+pub(super) const SERVICE: &str = "opentelemetry.proto.collector.metrics.v1.MetricsService";
+/// Messages of at least this size are decoded where nobody waits.
+const LARGE_MESSAGE_BYTES: usize = 256 << 10;
+
+/// The service. [`Admission`](super::Admission) lets only its method `Export` through.
+#[derive(Clone)]
+pub struct OtlpService(pub(super) Frontend);
+
+impl NamedService for OtlpService {
+    const NAME: &str = SERVICE;
+}
+
+impl Service<http::Request<Body>> for OtlpService {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        let frontend = self.0.clone();
+        Box::pin(async move {
+            let max_bytes = match frontend.apis() {
+                // The same for all tenants.
+                Ok(apis) => apis.write.decode_limits(DEFAULT_TENANT).max_decompressed_bytes,
+                Err(error) => return Ok(Status::from(error).into_http()),
+            };
+            let mut grpc = Grpc::new(Raw)
+                .accept_compressed(CompressionEncoding::Gzip)
+                .max_decoding_message_size(max_bytes);
+            let response = grpc
+                .unary(service_fn(|request| export(&frontend, request)), request)
+                .await;
+            Ok(match Status::from_header_map(response.headers()) {
+                // Tonic's word for a message that is too large. Exporters would send it again and again.
+                Some(status) if status.code() == Code::OutOfRange => {
+                    Status::resource_exhausted(status.message()).into_http()
+                }
+                _ => response,
+            })
+        })
+    }
+}
+
+async fn export(frontend: &Frontend, request: Request<Bytes>) -> Result<Response<Vec<u8>>, Status> {
+    let _inside = frontend.gate.enter()?;
+    let caller = caller(&request, frontend.write_timeout)?;
+    let api = &frontend.apis()?.write;
+    let (mut batch, message) = (api.batch()?, request.into_inner());
+    let mut charge = frontend.bytes_in_flight.charge(message.len() as u64)?;
+    let context = push::Context {
+        now_ms: frontend.clock.now_ms(),
+        limits: &api.decode_limits(&caller.tenant),
+        naming: &frontend.naming,
+        parameters: &[],
+    };
+    let decode = || Format::Otlp.decode(&message, &context, &mut batch);
+    let decoded = off_worker(message.len() >= LARGE_MESSAGE_BYTES, decode).map_err(ApiError::from)?;
+    charge.grow(batch.retained_bytes() as u64)?;
+    let outcome = api.store(Format::Otlp.protocol(), &caller, &batch).await;
+    match outcome.failure {
+        Some(failure) => Err(failure.into()),
+        None => Ok(Response::new(otlp::response(
+            outcome.report.rejected_points(decoded.points),
+            false,
+        ))),
+    }
+}
+
+/// Leaves messages as bytes.
+struct Raw;
+
+impl Codec for Raw {
+    type Encode = Vec<u8>;
+    type Decode = Bytes;
+    type Encoder = Raw;
+    type Decoder = Raw;
+
+    fn encoder(&mut self) -> Raw {
+        Raw
+    }
+
+    fn decoder(&mut self) -> Raw {
+        Raw
+    }
+}
+
+impl Encoder for Raw {
+    type Item = Vec<u8>;
+    type Error = Status;
+
+    fn encode(&mut self, message: Vec<u8>, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        out.put_slice(&message);
+        Ok(())
+    }
+}
+
+impl Decoder for Raw {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn decode(&mut self, message: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
+        Ok(Some(message.copy_to_bytes(message.remaining())))
+    }
+}

@@ -1,0 +1,273 @@
+//! What agents are answered, and what they do then.
+
+use flate2::Compression;
+use flate2::read::{GzEncoder, ZlibEncoder};
+use quorate_access::Tokens;
+
+use super::*;
+
+/// A sample of value 7, and what its senders do with an answer.
+struct Sender {
+    /// How its paths end.
+    path: &'static str,
+    body: &'static str,
+    /// Statuses after which every known client sends again.
+    resends_after: &'static [u16],
+    stored: u16,
+    /// Status and words of the answer when some samples are refused for good.
+    partly: (u16, &'static str),
+}
+
+const fn plain(path: &'static str, body: &'static str) -> Sender {
+    // Fluentd is the strictest.
+    Sender {
+        path,
+        body,
+        resends_after: &[503],
+        stored: 204,
+        partly: (400, "1 of 3 samples"),
+    }
+}
+
+const SENDERS: &[Sender] = &[
+    Sender {
+        path: "/v1/metrics",
+        body: r#"{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"name":"a","gauge":{"dataPoints":[{"timeUnixNano":1,"asInt":7}]}}]}]}]}"#,
+        // The specification has 429 too, but not the SDK for Python.
+        resends_after: &[502, 503, 504],
+        stored: 200,
+        partly: (200, r#""rejectedDataPoints":"1""#),
+    },
+    Sender {
+        resends_after: &[429, 500, 502, 503, 504],
+        partly: (400, r#""message":"partial write"#),
+        ..plain("/v2/write", "a b=7")
+    },
+    Sender {
+        resends_after: &[500, 502, 503, 504],
+        partly: (400, r#""error":"partial write"#),
+        ..plain("/write", "a b=7")
+    },
+    Sender {
+        stored: 202,
+        partly: (202, r#""errors":["1 of 3"#),
+        ..plain("/series", r#"{"series":[{"metric":"a","points":[[1,7]]}]}"#)
+    },
+    plain("/put", r#"{"metric":"a","timestamp":1,"value":7}"#),
+    plain(
+        "/import",
+        r#"{"metric":{"__name__":"a"},"values":[7],"timestamps":[1]}"#,
+    ),
+    plain("/prometheus", "a 7"),
+    plain("/graphite", "a 7"),
+    plain("/events", r#"{"a":7}"#),
+    plain(
+        "/xml",
+        r#"<metrics><series name="a"><sample value="7"/></series></metrics>"#,
+    ),
+    COLLECTD,
+];
+
+const COLLECTD: Sender = Sender {
+    resends_after: &[],
+    ..plain(
+        "/collectd",
+        r#"[{"values":[7],"dstypes":["gauge"],"dsnames":["value"],"time":1,"plugin":"a","type":"b"}]"#,
+    )
+};
+const JSON: (&str, &str) = ("content-type", "application/json");
+
+fn routes() -> impl Iterator<Item = (&'static str, &'static Sender)> {
+    let sender = |path: &str| SENDERS.iter().find(|sender| path.ends_with(sender.path)).unwrap();
+    crate::push::ROUTES
+        .iter()
+        .map(move |(path, ..)| (*path, sender(path)))
+}
+
+fn partly_refused() -> WriteReport {
+    let refused = Refused {
+        reason: "too_old",
+        samples: 1,
+        first: "a".into(),
+    };
+    WriteReport {
+        stored: 2,
+        rejections: vec![refused],
+        ..WriteReport::default()
+    }
+}
+
+#[test]
+fn no_sender_drops_what_could_still_be_stored() {
+    let server = server();
+    for (path, sender) in routes() {
+        let send = || server.post(path, &[JSON], sender.body.as_bytes());
+        *server.fake.write_outcome.lock() = WriteOutcome::default();
+        assert_eq!(send().status, sender.stored, "{path}");
+        assert_eq!(
+            std::mem::take(&mut *server.fake.writes.lock()).pop().unwrap().2[0].1,
+            7.0,
+            "{path}"
+        );
+        server.fake.write_outcome.lock().report = partly_refused();
+        let reply = send();
+        assert!(
+            reply.status == sender.partly.0 && reply.text().contains(sender.partly.1),
+            "{path}: {}",
+            reply.text()
+        );
+        for code in ErrorCode::ALL
+            .iter()
+            .filter(|code| code.retryable() && !sender.resends_after.is_empty())
+        {
+            server.fake.write_outcome.lock().failure = Some(ApiError::new(*code, "later").retry_after(1_500));
+            let reply = send();
+            assert!(sender.resends_after.contains(&reply.status), "{path} {code:?}");
+            assert_eq!(reply.header("retry-after"), "2", "{path} {code:?}");
+            // With these words, Telegraf drops a batch whatever the status.
+            assert!(reply.text().contains("later") && !reply.text().contains("partial write"));
+        }
+    }
+}
+
+#[test]
+fn collectd_never_resends_so_its_request_is_held() {
+    let server = server();
+    server.fake.write_outcome.lock().failure =
+        Some(ApiError::new(ErrorCode::NoQuorum, "later").retry_after(1));
+    std::thread::scope(|scope| {
+        let reply = scope.spawn(|| server.post("/api/v1/import/collectd", &[], COLLECTD.body.as_bytes()));
+        while server.fake.writes.lock().len() < 3 && !reply.is_finished() {
+            std::thread::yield_now();
+        }
+        server.fake.write_outcome.lock().failure = None;
+        assert_eq!(reply.join().unwrap().status, 204);
+    });
+}
+
+#[test]
+fn every_route_needs_a_token_and_finds_it_where_its_clients_put_it() {
+    let server = server();
+    let mut tokens = Tokens::new();
+    let [writer, reader] = ["write@a", "read@a"].map(|scope| access::token(&mut tokens, scope, NOW_MS + 1));
+    server.access.set_tokens(tokens);
+    for (path, sender) in routes() {
+        let status = |query: &str, header| {
+            server
+                .post(&format!("{path}{query}"), &[JSON, header], sender.body.as_bytes())
+                .status
+        };
+        assert_eq!(status("", ("a", "b")), 401, "{path}");
+        assert_eq!(status("", ("dd-api-key", &reader)), 403, "{path}");
+        assert_eq!(status("?p=wrong", ("a", "b")), 503, "{path}");
+        assert_eq!(
+            status(&format!("?u=me&p={writer}"), ("a", "b")),
+            sender.stored,
+            "{path}"
+        );
+    }
+    assert_eq!(
+        server
+            .post(
+                "/api/v2/write",
+                &[("authorization", &format!("Token {writer}"))],
+                b"a b=1"
+            )
+            .status,
+        204
+    );
+    assert!(
+        server
+            .fake
+            .writes
+            .lock()
+            .iter()
+            .all(|(_, tenant, _)| tenant == "a")
+    );
+    let greetings = ["/ping", "/health", "/query", "/datadog/api/v1/validate"];
+    assert_eq!(
+        greetings.map(|path| server.get(path).status),
+        [204, 200, 401, 401]
+    );
+    assert_eq!(server.get(&format!("/api/v1/labels?p={reader}")).status, 401);
+}
+
+fn packed(encoding: &str, plain: &[u8]) -> Vec<u8> {
+    let mut packed = Vec::new();
+    let length = match encoding {
+        "gzip" => GzEncoder::new(plain, Compression::fast())
+            .read_to_end(&mut packed)
+            .unwrap(),
+        "deflate" => ZlibEncoder::new(plain, Compression::fast())
+            .read_to_end(&mut packed)
+            .unwrap(),
+        _ => {
+            packed.resize(1 << 16, 0);
+            zstd_safe::compress(&mut packed[..], plain, 1).unwrap()
+        }
+    };
+    packed[..length].to_vec()
+}
+
+#[test]
+fn bodies_are_unpacked_whole_and_within_bounds() {
+    let server = server();
+    let text = format!("# {}\na b=7", "x".repeat(300_000));
+    let send = |server: &Server, encoding, body: &[u8]| {
+        server
+            .post("/write", &[("content-encoding", encoding)], body)
+            .status
+    };
+    for encoding in ["gzip", "deflate", "zstd"] {
+        let body = packed(encoding, text.as_bytes());
+        assert_eq!(send(&server, encoding, &body), 204, "{encoding}");
+        assert_eq!(server.fake.writes.lock().pop().unwrap().2, [(NOW_MS, 7.0)]);
+        for wrong in [&body[..body.len() - 1], &body[..body.len() / 2], b"a b=7"] {
+            assert_eq!(send(&server, encoding, wrong), 400, "{encoding}");
+        }
+    }
+    assert_eq!(send(&server, "br", b""), 415);
+    let bomb = packed("zstd", &vec![0; 1 << 20]).repeat(1_000);
+    assert_eq!(send(&server, "zstd", &bomb), 413);
+    let tight = server_with(|config| config.write.max_bytes_in_flight = ByteSize::mib(1));
+    assert_eq!(send(&tight, "zstd", &bomb), 503);
+    assert!(server.fake.writes.lock().is_empty());
+    assert_eq!(server.metrics.bytes_in_flight().used(), 0);
+}
+
+#[test]
+fn answers_have_the_form_that_their_clients_read() {
+    let server = server();
+    let broken = server.post("/v1/metrics", &[("content-type", MEDIA)], b"\x0a\x05");
+    assert_eq!(
+        (broken.status, broken.header("content-type"), &broken.body[..3]),
+        (400, MEDIA, &b"\x08\x03\x12"[..])
+    );
+    assert_eq!(server.post("/v1/metrics", &[JSON], b"{}").text(), "{}");
+    assert_eq!(server.post("/v1/metrics", &[], b"{}").status, 415);
+    assert_eq!(
+        server
+            .post("/query", &[], b"q=CREATE+DATABASE+%22telegraf%22")
+            .text(),
+        r#"{"results":[{"statement_id":0}]}"#
+    );
+    assert_eq!(server.get("/influx/query?q=SELECT+1").status, 400);
+    assert_eq!(server.post("/datadog/intake/", &[], b"{}").status, 202);
+    assert_eq!(server.post("/write", &[], br#"a b="text""#).status, 204);
+    assert!(
+        server
+            .get("/metrics")
+            .text()
+            .contains(r#"quorate_skipped_values_total{protocol="influx"} 1"#)
+    );
+    server.fake.write_outcome.lock().report = partly_refused();
+    let counts: serde_json::Value = server
+        .post("/api/put?details", &[], b"[]")
+        .text()
+        .parse()
+        .unwrap();
+    assert_eq!(
+        counts,
+        serde_json::json!({"success": 2, "failed": 1, "errors": [{"error": "a"}]})
+    );
+}

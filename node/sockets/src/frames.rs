@@ -1,0 +1,149 @@
+//! Protocols whose messages begin with their length: Graphite's pickles, and Zabbix.
+
+use std::io::{self, Read as _};
+use std::time::Instant;
+
+use flate2::bufread::ZlibDecoder;
+use quorate_api::{ApiError, Charge, hold, off_worker};
+use quorate_config::SocketProtocol::{self, GraphitePickle, Zabbix};
+use quorate_ingest::push::zabbix::{Request, item_id};
+use quorate_proto::ErrorCode;
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use crate::door::{Door, LARGE_BYTES};
+
+/// As in Graphite.
+const MAX_PICKLE_BYTES: u64 = 1 << 20;
+const MAX_ZABBIX_BYTES: u64 = 16 << 20;
+/// Flags of Zabbix's header.
+const COMPRESSED: u8 = 2;
+const LONG_LENGTHS: u8 = 4;
+
+pub(crate) async fn pickles(door: &Door, mut stream: TcpStream) -> io::Result<()> {
+    while begins(door, &stream).await? {
+        let length = timeout(door.config.write.read_body_timeout, stream.read_u32()).await??;
+        let _charge = room(door, GraphitePickle, length.into(), MAX_PICKLE_BYTES).await?;
+        let pickle = read(door, &mut stream, length.into()).await?;
+        let _logged = door.take(GraphitePickle, &pickle, door.clock.now_ms()).await;
+    }
+    Ok(())
+}
+
+/// A connection has one request.
+pub(crate) async fn zabbix(door: &Door, mut stream: TcpStream) -> io::Result<()> {
+    if !begins(door, &stream).await? {
+        return Ok(());
+    }
+    let patience = door.config.write.read_body_timeout;
+    let (length, unpacked) = timeout(patience, zabbix_header(&mut stream)).await??;
+    let _charge = room(
+        door,
+        Zabbix,
+        length.saturating_add(unpacked.unwrap_or(0)),
+        MAX_ZABBIX_BYTES,
+    )
+    .await?;
+    let mut message = read(door, &mut stream, length).await?;
+    let request = off_worker(unpacked.unwrap_or(length) > LARGE_BYTES as u64, || {
+        if let Some(length) = unpacked {
+            let packed = std::mem::replace(&mut message, vec![0; length as usize]);
+            ZlibDecoder::new(&packed[..]).read_exact(&mut message)?;
+        }
+        io::Result::Ok(Request::of(&message))
+    })?;
+    let answer = match request {
+        Ok(Request::Heartbeat) => return Ok(()),
+        Ok(Request::ActiveChecks) => Ok(active_checks(door)),
+        Ok(Request::Data) => values(door, &message).await,
+        Err(error) => {
+            door.figures.dropped(Zabbix, ErrorCode::BadData.name(), &error);
+            Err(error.into())
+        }
+    };
+    let answer = match answer {
+        Ok(answer) => answer.to_string(),
+        Err(error) if !error.code.retryable() => {
+            json!({"response": "failed", "info": error.message}).to_string()
+        }
+        // After any answer, even `failed`, an agent may forget its values. A broken connection it tries again (ACK-5).
+        Err(_) => return stream.set_zero_linger(),
+    };
+    let framed = [
+        b"ZBXD\x01",
+        &(answer.len() as u64).to_le_bytes()[..],
+        answer.as_bytes(),
+    ]
+    .concat();
+    timeout(patience, stream.write_all(&framed)).await?
+}
+
+/// The length of the message, and if it is compressed, that of its content.
+async fn zabbix_header(stream: &mut TcpStream) -> io::Result<(u64, Option<u64>)> {
+    let mut start = [0; 5];
+    stream.read_exact(&mut start).await?;
+    let [b'Z', b'B', b'X', b'D', flags] = start else {
+        return Err(io::Error::other(
+            "expected ZBXD; encrypted connections are not taken",
+        ));
+    };
+    let (length, unpacked) = match flags & LONG_LENGTHS {
+        0 => (
+            stream.read_u32_le().await?.into(),
+            stream.read_u32_le().await?.into(),
+        ),
+        _ => (stream.read_u64_le().await?, stream.read_u64_le().await?),
+    };
+    Ok((length, (flags & COMPRESSED != 0).then_some(unpacked)))
+}
+
+fn active_checks(door: &Door) -> Value {
+    let sockets = &door.config.sockets;
+    let delay = sockets.zabbix_interval.as_secs().to_string();
+    let item = |key: &String| json!({"key": key, "itemid": item_id(key), "delay": delay, "timeout": "3s", "lastlogsize": 0, "mtime": 0});
+    json!({"response": "success", "data": sockets.zabbix_items.0.iter().map(item).collect::<Vec<_>>()})
+}
+
+async fn values(door: &Door, message: &[u8]) -> Result<Value, ApiError> {
+    let began = Instant::now();
+    let (report, decoded) = door.take(Zabbix, message, door.clock.now_ms()).await?;
+    let (processed, failed) = (
+        report.stored + report.duplicates,
+        report.refused_samples() + decoded.skipped,
+    );
+    let (total, seconds) = (processed + failed, began.elapsed().as_secs_f64());
+    // Senders scan these very words.
+    let info =
+        format!("processed: {processed}; failed: {failed}; total: {total}; seconds spent: {seconds:.6}");
+    Ok(json!({"response": "success", "info": info}))
+}
+
+/// Whether another message comes.
+async fn begins(door: &Door, stream: &TcpStream) -> io::Result<bool> {
+    Ok(door.unless_idle(stream.peek(&mut [0])).await.transpose()? == Some(1))
+}
+
+/// Waits until there is memory for a message.
+async fn room(door: &Door, protocol: SocketProtocol, length: u64, most: u64) -> io::Result<Charge> {
+    if length > most {
+        return Err(io::Error::other(format!(
+            "expected a message of at most {most} bytes, found {length}"
+        )));
+    }
+    let charge = || std::future::ready(door.metrics.bytes_in_flight().charge(length));
+    hold(door.hold_until(protocol), charge)
+        .await
+        .map_err(io::Error::other)
+}
+
+async fn read(door: &Door, stream: &mut TcpStream, length: u64) -> io::Result<Vec<u8>> {
+    let mut message = vec![0; length as usize];
+    timeout(
+        door.config.write.read_body_timeout,
+        stream.read_exact(&mut message),
+    )
+    .await??;
+    Ok(message)
+}

@@ -1,0 +1,146 @@
+//! The frontend for protocols with ports of their own: Graphite, Influx, OpenTSDB, StatsD and Zabbix.
+//!
+//! They have no credentials, so addresses decide who may send. All but Zabbix have no acknowledgement either: while
+//! the cluster can't store, their samples are held and their connections aren't read.
+
+mod door;
+mod figures;
+mod frames;
+mod lines;
+mod statsd;
+#[cfg(test)]
+mod tests;
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_api::{Clock, WriteApi};
+use quorate_config::{Config, SocketProtocol};
+use quorate_metrics::Metrics;
+use tokio::net::{TcpListener, UdpSocket};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use self::door::Door;
+
+/// How long a stopping node tries to store what it has read.
+const LAST_WRITES: Duration = Duration::from_secs(3);
+
+/// The ports that the configuration names, bound.
+pub struct Sockets {
+    config: Arc<Config>,
+    ports: Vec<Port>,
+}
+
+struct Port {
+    protocol: SocketProtocol,
+    address: SocketAddr,
+    tcp: TcpListener,
+    udp: Option<UdpSocket>,
+}
+
+impl Sockets {
+    /// Binds all ports. What comes before [`Sockets::serve`] waits in the kernel.
+    ///
+    /// # Errors
+    /// Names the address that can't be bound, and its key.
+    pub async fn bind(config: Arc<Config>) -> io::Result<Sockets> {
+        let mut ports = Vec::new();
+        for (protocol, key, address) in config.sockets.listeners() {
+            let named = |error| io::Error::other(format!("can't listen on {address} ({key}): {error}"));
+            let port = Port::bind(protocol, address).await.map_err(named)?;
+            tracing::info!(key, address = %port.address, "listening");
+            ports.push(port);
+        }
+        Ok(Sockets { config, ports })
+    }
+
+    /// Has `write` store what comes, until `stop`.
+    pub async fn serve(
+        self,
+        write: Arc<dyn WriteApi>,
+        clock: Arc<dyn Clock>,
+        metrics: Arc<Metrics>,
+        stop: CancellationToken,
+    ) {
+        let door = Arc::new(Door::new(self.config, write, clock, metrics, stop.clone()));
+        let mut readers = JoinSet::new();
+        for port in self.ports {
+            door.figures.listening(port.protocol, port.address);
+            readers.spawn(accept(door.clone(), port.protocol, port.tcp));
+            if let Some(udp) = port.udp {
+                readers.spawn(lines::datagrams(door.clone(), port.protocol, udp));
+            }
+        }
+        let out_of_time = async {
+            stop.cancelled().await;
+            tokio::time::sleep(LAST_WRITES).await;
+        };
+        tokio::select! {
+            () = statsd::flush_until(&door, readers.join_all()) => {}
+            () = out_of_time => tracing::warn!("samples that came by sockets were not stored before the node stopped"),
+        }
+    }
+}
+
+impl Port {
+    async fn bind(protocol: SocketProtocol, wanted: SocketAddr) -> io::Result<Port> {
+        loop {
+            let tcp = TcpListener::bind(wanted).await?;
+            let address = tcp.local_addr()?;
+            let udp = match protocol {
+                SocketProtocol::GraphitePickle | SocketProtocol::Zabbix => None,
+                _ => match UdpSocket::bind(address).await {
+                    // The kernel has chosen a port that is free only for TCP.
+                    Err(error) if wanted.port() == 0 && error.kind() == io::ErrorKind::AddrInUse => continue,
+                    bound => Some(bound?),
+                },
+            };
+            return Ok(Port {
+                protocol,
+                address,
+                tcp,
+                udp,
+            });
+        }
+    }
+}
+
+/// Serves the connections of a port. Unlike those of HTTP, idle ones aren't closed to make room: their senders would
+/// notice it only after they have lost samples.
+async fn accept(door: Arc<Door>, protocol: SocketProtocol, listener: TcpListener) {
+    let mut connections = JoinSet::new();
+    while let Some(accepted) = door.stop.run_until_cancelled(listener.accept()).await {
+        while connections.try_join_next().is_some() {}
+        let Some((stream, from)) = door.admit(protocol, accepted).await else {
+            continue;
+        };
+        let Ok(place) = door.places.clone().try_acquire_owned() else {
+            door.figures.dropped(
+                protocol,
+                "too_many_connections",
+                format_args!("{from} is beyond sockets.max_connections"),
+            );
+            continue;
+        };
+        let door = door.clone();
+        connections.spawn(async move {
+            door.figures.connections.inc();
+            let ended = match protocol {
+                SocketProtocol::GraphitePickle => frames::pickles(&door, stream).await,
+                SocketProtocol::Zabbix => frames::zabbix(&door, stream).await,
+                _ => lines::connection(&door, protocol, stream).await,
+            };
+            if let Err(error) = ended {
+                door.figures
+                    .dropped(protocol, "broken_connection", format_args!("{from}: {error}"));
+            }
+            drop(place);
+            door.figures.connections.dec();
+        });
+    }
+    drop(listener);
+    connections.join_all().await;
+}

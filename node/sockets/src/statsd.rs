@@ -1,0 +1,57 @@
+//! Stores what StatsD has gathered. Counters and timers are deltas, so the shards add up those of all nodes.
+
+use quorate_api::off_worker;
+use quorate_config::SocketProtocol;
+use quorate_ingest::push::statsd;
+
+use crate::door::Door;
+
+/// Of one write. With the longest labels they are within the default limits of a request.
+const SERIES_AT_ONCE: usize = 4_000;
+
+/// Flushes at each interval, and once more when the `readers` have ended.
+pub(crate) async fn flush_until(door: &Door, readers: impl Future) {
+    let config = &door.config.sockets;
+    if config.statsd_listen.is_none() {
+        readers.await;
+        return;
+    }
+    tokio::pin!(readers);
+    let forget_ms = i64::try_from(config.statsd_forget_after.as_millis()).unwrap_or(i64::MAX);
+    let (mut time_ms, mut is_last) = (i64::MIN, false);
+    while !is_last {
+        is_last = tokio::time::timeout(config.statsd_flush_interval, readers.as_mut())
+            .await
+            .is_ok();
+        let now_ms = door.clock.now_ms();
+        time_ms = own_time_ms(door.config.node_id, now_ms).max(time_ms + 1_000);
+        let flushed = off_worker(true, || {
+            door.statsd.lock().flush(now_ms.saturating_sub(forget_ms))
+        });
+        for some in flushed.chunks(SERIES_AT_ONCE) {
+            let _logged = door
+                .store(SocketProtocol::Statsd, time_ms, |context, batch| {
+                    statsd::fill(some, context, batch)
+                })
+                .await;
+        }
+    }
+}
+
+/// The last time at this node's millisecond of a second. At one time, deltas of two nodes would be taken for one that
+/// was sent twice.
+fn own_time_ms(node_id: u64, now_ms: i64) -> i64 {
+    // 337 and 1,000 have no common factor, and the first nodes lie far apart.
+    let own_ms = (node_id % 1_000 * 337).cast_signed();
+    now_ms - (now_ms - own_ms).rem_euclid(1_000)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn no_two_nodes_flush_at_one_time() {
+        let mut times_ms: Vec<_> = (1..=1_000).map(|node| super::own_time_ms(node, 5_123)).collect();
+        times_ms.sort_unstable();
+        assert!(times_ms.into_iter().eq(4_124..=5_123));
+    }
+}

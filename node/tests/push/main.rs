@@ -1,0 +1,241 @@
+//! Real agents and SDKs push to real nodes.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+#[path = "../support/mod.rs"]
+mod support;
+
+use std::collections::BTreeMap;
+use std::io::{BufRead as _, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
+use support::{Cluster, get, is_missing, now_ms, packages, wait_for};
+
+const COLLECTD: &str = "/usr/sbin/collectd";
+const ZABBIX_AGENT: &str = "/usr/sbin/zabbix_agentd";
+const SOCKETS: [&str; 6] = [
+    "graphite",
+    "graphite_pickle",
+    "influx",
+    "opentsdb",
+    "statsd",
+    "zabbix",
+];
+
+fn file(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
+}
+
+/// A cluster with every port on.
+fn start(dir: &Path, nodes: usize) -> Cluster {
+    let keys = SOCKETS.map(|name| format!("QUORATE_SOCKETS_{}_LISTEN", name.to_uppercase()));
+    let mut settings = vec![
+        ("QUORATE_SOCKETS_STATSD_FLUSH_INTERVAL", "1s"),
+        ("QUORATE_SOCKETS_ZABBIX_INTERVAL", "1s"),
+    ];
+    settings.extend(keys.iter().map(|key| (key.as_str(), "127.0.0.1:0")));
+    Cluster::start_with(dir, nodes, &settings)
+}
+
+/// The ports of a node, by protocol.
+fn ports(cluster: &Cluster, node: usize) -> BTreeMap<&'static str, u16> {
+    let port = |address: &str| address.rsplit_once(':').unwrap().1.parse().unwrap();
+    let mut ports = BTreeMap::from([
+        ("http", port(cluster.http(node))),
+        ("grpc", port(cluster.grpc(node))),
+    ]);
+    for name in SOCKETS {
+        let start = format!("quorate_socket_listeners{{protocol=\"{name}\",address=\"");
+        let look = || {
+            get(cluster.http(node), "/metrics", &[])
+                .1
+                .split_once(&start)?
+                .1
+                .split('"')
+                .next()
+                .map(port)
+        };
+        ports.insert(name, wait_for(name, look));
+    }
+    ports
+}
+
+/// The value of a query's one series, once it is at least `least`.
+fn value(address: &str, query: &str, least: f64) -> f64 {
+    wait_for(&format!("{query} >= {least}"), || {
+        let time = (now_ms() / 1_000 + 10).to_string();
+        let (_, answer) = get(
+            address,
+            "/api/v1/query",
+            &[("query", &format!("scalar({query})")), ("time", &time)],
+        );
+        let answer: serde_json::Value = answer.parse().unwrap();
+        assert_ne!(answer["errorType"], "bad_data", "{answer}");
+        answer["data"]["result"][1]
+            .as_str()?
+            .parse()
+            .ok()
+            .filter(|value| *value >= least)
+    })
+}
+
+fn assert_nothing_refused(address: &str) {
+    let (_, metrics) = get(address, "/metrics", &[]);
+    let refused = metrics
+        .lines()
+        .find(|line| line.starts_with("quorate_rejected_samples_total{"));
+    assert_eq!(refused, None);
+}
+
+/// ACK-2, ACK-4 and STO-21 for the other protocols.
+#[test]
+fn nothing_is_lost_or_counted_twice_when_a_node_is_killed() {
+    let Some(python) = packages::python("push/requirements.txt") else {
+        return;
+    };
+    if is_missing("clients that push", &["zabbix_sender"]) {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = start(dir.path(), 3);
+    let mut senders = Command::new("python3")
+        .arg(file("tests/push/senders.py"))
+        .arg(serde_json::to_string(&[0, 1, 2].map(|node| ports(&cluster, node))).unwrap())
+        .env("PYTHONPATH", python)
+        .env("no_proxy", "127.0.0.1")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut said = BufReader::new(senders.stdout.take().unwrap()).lines();
+    said.next();
+    cluster.kill(0);
+    // This closes its input.
+    assert!(senders.wait().unwrap().success());
+    let rounds: BTreeMap<String, f64> = serde_json::from_str(&said.next().unwrap().unwrap()).unwrap();
+    for node in [1, 2] {
+        for (sender, query) in [
+            ("cumulative", "count_over_time(cumulative_total[1h])"),
+            ("cumulative", "histogram_count(cumulative_native)"),
+            ("cumulative", r#"cumulative_classic_bucket{le="10"}"#),
+            ("delta", "delta_total"),
+            ("delta", "histogram_count(delta_native)"),
+            ("delta", r#"delta_classic_bucket{le="10"}"#),
+            ("influx_1", r#"sum_over_time(influx_1{db="d",a="b, c"}[1h])"#),
+            ("influx_2", "sum_over_time(influx_2[1h])"),
+            ("datadog", "last_over_time(datadog_total[1h])"),
+            ("zabbix", r#"sum_over_time(zabbix{host="h",params="a,b"}[1h])"#),
+        ] {
+            assert_eq!(value(cluster.http(node), query, 0.0), rounds[sender], "{query}");
+        }
+        let sent = rounds["unacknowledged"];
+        for query in [
+            "sum_over_time(opentsdb[1h])",
+            "sum_over_time(pickle[1h])",
+            "statsd_total / 2",
+            "histogram_sum(statsd_wait) / 303",
+        ] {
+            assert_eq!(value(cluster.http(node), query, sent), sent, "{query}");
+        }
+        assert_nothing_refused(cluster.http(node));
+    }
+}
+
+/// A program that ends with the test, or by itself if the test is killed.
+struct Agent(Child);
+
+impl Agent {
+    fn start(command: [&str; 3], file: &Path, config: &str) -> Agent {
+        std::fs::write(file, config).unwrap();
+        let mut timeout = Command::new("timeout");
+        timeout.args(["--kill-after=5", "300"]).args(command).arg(file);
+        Agent(timeout.env("no_proxy", "127.0.0.1").spawn().unwrap())
+    }
+}
+
+impl Drop for Agent {
+    fn drop(&mut self) {
+        let _ = kill_process(Pid::from_child(&self.0), Signal::TERM);
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn collectd_and_the_agent_of_zabbix_need_only_an_address() {
+    if is_missing("agents that push", &[COLLECTD, ZABBIX_AGENT]) {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = start(&dir.path().join("cluster"), 1);
+    let ports = ports(&cluster, 0);
+    let filled = |config: &str| {
+        let config = config.replace("$dir", dir.path().to_str().unwrap());
+        ports.iter().fold(config, |config, (name, port)| {
+            config.replace(&format!("${name}"), &port.to_string())
+        })
+    };
+    let _agents = [
+        Agent::start(
+            [COLLECTD, "-f", "-C"],
+            &dir.path().join("collectd.conf"),
+            &filled(include_str!("collectd.conf")),
+        ),
+        Agent::start(
+            [ZABBIX_AGENT, "-f", "-c"],
+            &dir.path().join("zabbix.conf"),
+            &filled(include_str!("zabbix.conf")),
+        ),
+    ];
+    for query in [
+        r#"collectd_memory{instance="h",memory="free"}"#,
+        r#"{"h.memory.memory-free"}"#,
+        r#"{"memory.free.memory",fqdn="h"}"#,
+        r#"memory_value{host="h",type_instance="free"}"#,
+        r#"{"agent.ping",host="h"}"#,
+        r#"{"vm.memory.size",host="h",params="pavailable"}"#,
+    ] {
+        assert!(value(cluster.http(0), query, 0.0) > 0.0, "{query}");
+    }
+}
+
+#[test]
+fn the_examples_run() {
+    let project = file("../examples/javascript");
+    let (Some(python), Some(javascript)) = (
+        packages::python("push/requirements.txt"),
+        packages::javascript(&project),
+    ) else {
+        return;
+    };
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start(dir.path(), 1);
+    // Node.js looks for packages beside the script.
+    std::fs::copy(project.join("main.mjs"), javascript.join("main.mjs")).unwrap();
+    for (job, program, script) in [
+        ("python-shop", "python3", file("../examples/python/main.py")),
+        ("javascript-shop", "node", javascript.join("main.mjs")),
+    ] {
+        let mut example = Command::new(program);
+        example.arg(script).arg(format!("http://{}", cluster.http(0)));
+        assert!(
+            example
+                .env("PYTHONPATH", &python)
+                .env("no_proxy", "127.0.0.1")
+                .status()
+                .unwrap()
+                .success()
+        );
+        let value = |query: String| value(cluster.http(0), &query, 0.0);
+        assert_eq!(
+            value(format!(r#"orders_total{{job="{job}",payment_method="card"}}"#)),
+            3.0
+        );
+        let median = value(format!(
+            r#"histogram_quantile(0.5, checkout_duration_seconds{{job="{job}"}})"#
+        ));
+        assert!((0.48..=0.5).contains(&median), "{job}: {median}");
+    }
+    assert_nothing_refused(cluster.http(0));
+}

@@ -1,0 +1,142 @@
+//! The deltas of a part, at its end: amounts that apply adds to the newest value of a series.
+//!
+//! Their number, and for each: series and companion as `id or ordinal << 1 | ordinal`, the signed difference of its
+//! timestamp from that of the one before, and a native histogram with its length, or 0 and the 8 bytes of a float.
+
+use quorate_series::Histogram;
+use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
+
+use super::part::ORDINAL_BIT;
+use super::{EntryError, histograms, malformed};
+
+/// The series that holds the sum of deltas, and its companion, which holds them one by one.
+#[derive(Clone, Copy, Debug)]
+pub enum DeltaSeries {
+    /// By the ids that the shard gave them.
+    Known([u64; 2]),
+    /// By their ordinals in the part.
+    New([u32; 2]),
+}
+
+/// What is to be added.
+#[derive(Clone, Copy, Debug)]
+pub enum Delta<'a> {
+    /// A number.
+    Float(f64),
+    /// Observations. See [`super::PartBuilder::known_histogram`].
+    Histogram(&'a Histogram),
+}
+
+/// Collects the deltas of a part.
+#[derive(Debug, Default)]
+pub(super) struct DeltaRows {
+    pub(super) count: u64,
+    pub(super) bytes: Vec<u8>,
+    last_ms: i64,
+}
+
+impl DeltaRows {
+    pub(super) fn push(&mut self, series: DeltaSeries, timestamp_ms: i64, delta: Delta<'_>) {
+        let references = match series {
+            DeltaSeries::Known(ids) => ids.map(|id| id << 1),
+            DeltaSeries::New(ordinals) => ordinals.map(|ordinal| u64::from(ordinal) << 1 | 1),
+        };
+        for reference in references {
+            put_u64(&mut self.bytes, reference);
+        }
+        put_i64(&mut self.bytes, timestamp_ms.wrapping_sub(self.last_ms));
+        match delta {
+            Delta::Float(value) => {
+                self.bytes.push(0);
+                self.bytes.extend(value.to_le_bytes());
+            }
+            Delta::Histogram(histogram) => {
+                let mut encoded = Vec::new();
+                histogram.encode(&mut encoded);
+                put_bytes(&mut self.bytes, &encoded);
+            }
+        }
+        self.last_ms = timestamp_ms;
+        self.count += 1;
+    }
+}
+
+/// A delta of a part. Series are as in `Columns::refs`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DeltaRow<'a> {
+    pub(crate) series: u64,
+    pub(crate) companion: u64,
+    pub(crate) timestamp_ms: i64,
+    pub(crate) value: Value<'a>,
+}
+
+/// What a sample says.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Value<'a> {
+    Float(u64),
+    /// As [`Histogram::encode`] writes it.
+    Histogram(&'a [u8]),
+}
+
+/// Reads the section of a part that has `ordinals` series of its own.
+pub(super) fn decode<'a>(reader: &mut Reader<'a>, ordinals: u64) -> Result<Vec<DeltaRow<'a>>, EntryError> {
+    let cut = || malformed("part", "its deltas are cut");
+    let reference = |reader: &mut Reader<'_>| match reader.varint().ok_or_else(cut)? {
+        coded if coded & 1 == 0 && coded > 0 => Ok(coded >> 1),
+        coded if coded & 1 == 1 && coded >> 1 < ordinals => Ok(coded >> 1 | ORDINAL_BIT),
+        _ => Err(malformed("part", "a delta names a series that cannot exist")),
+    };
+    let (mut rows, mut scratch, mut timestamp_ms) = (Vec::new(), Vec::new(), 0i64);
+    for _ in 0..reader.varint().ok_or_else(cut)? {
+        let (series, companion) = (reference(reader)?, reference(reader)?);
+        timestamp_ms = timestamp_ms.wrapping_add(reader.varint_i64().ok_or_else(cut)?);
+        let value = match reader.bytes().ok_or_else(cut)? {
+            [] => Value::Float(u64::from_le_bytes(reader.array().ok_or_else(cut)?)),
+            encoded => histograms::check(encoded, &mut scratch).map(|()| Value::Histogram(encoded))?,
+        };
+        rows.push(DeltaRow {
+            series,
+            companion,
+            timestamp_ms,
+            value,
+        });
+    }
+    Ok(rows)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{PartBuilder, check_part, encode_write_entry};
+
+    #[test]
+    fn golden_write_entry_with_deltas() {
+        let mut part = PartBuilder::new("acme", 7);
+        let ordinals = [b"\x01a\x01b", b"\x01a\x01c"].map(|labels| part.series(labels));
+        part.delta(DeltaSeries::New(ordinals), 1_700_000_000_000, Delta::Float(2.5));
+        let histogram = Histogram {
+            count: 2.0,
+            zero_count: 2.0,
+            ..Histogram::default()
+        };
+        part.delta(
+            DeltaSeries::Known([3, 4]),
+            1_700_000_015_000,
+            Delta::Histogram(&histogram),
+        );
+        let part = part.finish();
+        assert_eq!(check_part(&part).unwrap().samples, 2);
+        for at in 0..part.len() {
+            assert!(check_part(&part[..at]).is_err(), "cut at {at}");
+            for byte in 0..=255 {
+                let mut damaged = part.to_vec();
+                damaged[at] = byte;
+                let _no_panic = check_part(&damaged);
+            }
+        }
+        crate::golden::check(
+            "entry-write-deltas-v4",
+            &encode_write_entry(1_700_000_020_000, &[part]),
+        );
+    }
+}

@@ -1,0 +1,150 @@
+//! Summing deltas (STO-21).
+//!
+//! A delta is first decided as a plain sample of its series' companion. Only if it is new there is it added to the
+//! series. So a resend changes nothing, and deltas may come in any order and from several senders.
+
+use quorate_fault::mutant;
+use quorate_series::{CounterResetHint, Histogram};
+
+use super::{PartRun, Registration, Seen, Verdict};
+use crate::codec::histograms::fits;
+use crate::entry::{DeltaRow, HistogramRow, PartOutcome, Value};
+use crate::error::StorageError;
+use crate::head::Head;
+use crate::head::blocks::Blocks;
+use crate::head::chunk::ChunkError;
+use crate::head::histogram_head::encoded;
+use crate::head::series::SeriesTable;
+use crate::index::activity::Activity;
+use crate::read::changes::Changes;
+
+impl PartRun<'_> {
+    /// Decides the deltas of a part. Returns how many sums it stored, which `outcome` doesn't count.
+    pub(super) fn deltas(
+        &mut self,
+        registration: &Registration<'_>,
+        tenant: Option<u32>,
+        (table, activity, changes): (&mut SeriesTable, &mut Activity, &mut Changes),
+        outcome: &mut PartOutcome,
+    ) -> Result<u64, StorageError> {
+        let mut sums = PartOutcome::default();
+        for row in &registration.part.deltas {
+            let mut known = |reference| {
+                let id = registration.id_of(reference, table, outcome)?;
+                if table.head_of(tenant, id).is_none() {
+                    outcome.unknown_ids.push(id);
+                    return None;
+                }
+                Some(id)
+            };
+            // Both or nothing: a delta that only the companion took would never be added.
+            let Some(series) = known(row.series) else { continue };
+            let Some(companion) = known(row.companion) else {
+                continue;
+            };
+            let Some(head) = table.head_of(tenant, companion) else {
+                continue;
+            };
+            let (verdict, seen) = self.sample(head, companion, row.timestamp_ms, row.value)?;
+            let is_new = matches!(verdict, Verdict::Stored)
+                || (matches!(verdict, Verdict::Duplicate) && mutant!("delta_added_twice"));
+            self.rules
+                .note(verdict, &seen, (table, activity, changes), outcome);
+            if is_new && let Some(head) = table.head_of(tenant, series) {
+                // The delta was in time, so its sum is, even if it lies a little later.
+                let ahead_ms = std::mem::replace(&mut self.rules.ahead_ms, i64::MAX);
+                let (verdict, seen) = self.add(head, series, row)?;
+                self.rules.ahead_ms = ahead_ms;
+                self.rules
+                    .note(verdict, &seen, (table, activity, changes), &mut sums);
+            }
+        }
+        Ok(sums.stored)
+    }
+
+    /// Appends the series' newest value plus the delta. Where there is none to add to, the sum begins anew, which
+    /// queries take for the reset of a counter.
+    fn add(
+        &mut self,
+        (head, blocks): (&mut Head, &mut Blocks),
+        id: u64,
+        row: &DeltaRow<'_>,
+    ) -> Result<(Verdict, Seen), StorageError> {
+        let newest_ms = head.newest_ms;
+        // Stored samples never change, so a late delta counts from just after the newest.
+        let timestamp_ms = row.timestamp_ms.max(newest_ms.saturating_add(1));
+        // Before the cut, one replica may still have what another has dropped.
+        let has_newest = newest_ms != i64::MIN && newest_ms >= self.rules.cut_ms;
+        match row.value {
+            Value::Float(delta) => {
+                let before = match has_newest {
+                    true if self.newest_is_known(id) => Some(head.newest_bits),
+                    true => self.lookup_float((head, blocks), id, newest_ms)?,
+                    false => None,
+                };
+                let before = before.map(f64::from_bits).filter(|before| before.is_finite());
+                let sum = before.map_or(delta, |before| (before + f64::from_bits(delta)).to_bits());
+                self.sample((head, blocks), id, timestamp_ms, Value::Float(sum))
+            }
+            Value::Histogram(delta) => {
+                let before = match has_newest {
+                    true => self.lookup_histogram(head, id, newest_ms)?,
+                    false => None,
+                };
+                let sum = match before {
+                    Some(before) => {
+                        sum_of(&before, delta).map_err(StorageError::chunk(self.source.key.shard, id))?
+                    }
+                    None => None,
+                };
+                let sum = sum.as_ref().map(encoded);
+                let sum = Value::Histogram(sum.as_deref().unwrap_or(delta));
+                self.sample((head, blocks), id, timestamp_ms, sum)
+            }
+        }
+    }
+
+    /// Decides a sample of either kind, and stores it if it is to be.
+    fn sample(
+        &mut self,
+        (head, blocks): (&mut Head, &mut Blocks),
+        id: u64,
+        timestamp_ms: i64,
+        value: Value<'_>,
+    ) -> Result<(Verdict, Seen), StorageError> {
+        let verdict = match value {
+            Value::Float(bits) if self.rules.in_order(timestamp_ms, head.newest_ms) => {
+                head.append(blocks, timestamp_ms, bits);
+                Verdict::Stored
+            }
+            Value::Float(_) => self.decide((head, blocks), id, timestamp_ms, value)?,
+            Value::Histogram(encoded) => {
+                let row = HistogramRow {
+                    series: id,
+                    timestamp_ms,
+                    encoded,
+                };
+                self.histogram((head, blocks), id, &row)?
+            }
+        };
+        let newest_ms = head.newest_ms;
+        Ok((
+            verdict,
+            Seen {
+                id,
+                timestamp_ms,
+                newest_ms,
+            },
+        ))
+    }
+}
+
+/// The sum of two encoded histograms, if there is one that can be stored.
+fn sum_of(before: &[u8], delta: &[u8]) -> Result<Option<Histogram>, ChunkError> {
+    let decode = |bytes| Histogram::decode(bytes).map_err(|_| ChunkError::Malformed);
+    let (mut sum, delta) = (decode(before)?, decode(delta)?);
+    // With other bounds, only the common ones would be left, and for ever.
+    let is_added = sum.sum.is_finite() && sum.custom_values == delta.custom_values && sum.add(&delta).is_ok();
+    sum.counter_reset_hint = CounterResetHint::Unknown;
+    Ok((is_added && fits(&sum) && sum.validate().is_ok()).then_some(sum))
+}
