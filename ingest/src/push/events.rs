@@ -30,6 +30,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
     json::records(body, sink, |sink, event| {
         labels.clear();
         let (mut times, mut values) = ([None; TIME_FIELDS.len()], Vec::new());
+        let mut has_quoted_number = false;
         leaves(event, &mut String::new(), 0, &mut |path, value| {
             sink.spend(path.len())?;
             if label_fields.contains(path) {
@@ -42,12 +43,17 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             let is_wanted = value_fields
                 .as_ref()
                 .map_or(!value.is_string(), |fields| fields.contains(path));
+            // Every event of Logstash has `"@version": "1"`.
+            has_quoted_number |= value.is_string() && !path.starts_with('@') && value.number().is_some();
             match number(value).filter(|_| is_wanted) {
                 Some(value) => values.push((path.replace('.', "_"), value)),
                 None => sink.decoded.skipped += 1,
             }
             Ok(sink.has_room_for(values.len())?)
         })?;
+        if has_quoted_number && values.is_empty() && value_fields.is_none() {
+            return Err("all its numbers are in quotes; name their fields in the parameter `values`".into());
+        }
         let timestamp_ms = match times.into_iter().flatten().next() {
             Some(time) => time_ms(time).ok_or("its time is no number and not like 2024-05-01T12:00:00Z")?,
             None => context.now_ms,

@@ -49,7 +49,8 @@ pub(super) fn point(
     while !tags.is_empty() {
         let tag;
         (tag, tags) = split_once(tags, b';').unwrap_or((tags, b""));
-        let (name, value) = split_once(tag, b'=').ok_or("expected a tag as name=value")?;
+        // A tag without a value is left out, as in VictoriaMetrics.
+        let (name, value) = split_once(tag, b'=').unwrap_or_default();
         labels.push(name, value);
     }
     sink.series(&[name], labels)?;

@@ -42,7 +42,7 @@ broken v=
     ),
     (
         Format::Graphite,
-        b"\xef\xbb\xbfa.b 1.5 1700000000\r\n\nc;x=y;empty=;z=1=2\t-2 \t7.25\nd 3 -1\ne 4\nf nan 1",
+        b"\xef\xbb\xbfa.b 1.5 1700000000\r\n\nc;x=y;empty=;;bare;z=1=2\t-2 \t7.25\nd 3 -1\ne 4\nf nan 1",
         &["a.b{} 1.5@1700000000000", "c{x=y z=1=2} -2@7250", "d{} 3@99", "e{} 4@99", "1 skipped"],
     ),
     (Format::GraphitePickle, include_bytes!("samples/graphite-0.pickle"), PICKLED),
@@ -138,7 +138,7 @@ fn a_wrong_line_costs_only_itself() {
         (
             Format::Graphite,
             "a 1",
-            &["a", "a b", "a 1 b", "a b 1 2", "a;b 1", "a 1,5", "a 1 inf"],
+            &["a", "a b", "a 1 b", "a b 1 2", "a 1,5", "a 1 inf"],
         ),
         (
             Format::OpenTsdb,
@@ -149,7 +149,7 @@ fn a_wrong_line_costs_only_itself() {
         (
             Format::Events,
             r#"{"a":1}"#,
-            &["{", "1", r#"{"a":1,"time":"2024-05-01 12:00"}"#],
+            &["{", "1", r#"{"a":"1"}"#, r#"{"a":1,"time":"2024-05-01 12:00"}"#],
         ),
         (
             Format::JsonLines,

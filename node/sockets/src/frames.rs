@@ -68,7 +68,7 @@ pub(crate) async fn zabbix(door: &Door, mut stream: TcpStream) -> io::Result<()>
         Err(error) if !error.code.retryable() => {
             json!({"response": "failed", "info": error.message}).to_string()
         }
-        // After any answer, even `failed`, an agent may forget its values. A broken connection it tries again (ACK-5).
+        // After any answer, even `failed`, old agents forget their values. After a reset they send again (ACK-5).
         Err(_) => return stream.set_zero_linger(),
     };
     let framed = [
