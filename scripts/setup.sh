@@ -154,6 +154,11 @@ if [[ $need != build ]]; then
     want_library libcurl-gnutls.so.4 libcurl3-gnutls
     want /usr/sbin/zabbix_agentd zabbix-agent
     grep -qs '^12' /etc/debian_version || want zabbix_sender zabbix-sender
+    # Notifications go to a real mail server.
+    /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null || {
+        missing+=(aiosmtpd)
+        packages+=(python3-aiosmtpd)
+    }
     # The page is tested in a browser.
     want node nodejs
     want npm npm
