@@ -30,7 +30,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
     json::records(body, sink, |sink, event| {
         labels.clear();
         let (mut times, mut values) = ([None; TIME_FIELDS.len()], Vec::new());
-        let mut has_quoted_number = false;
+        let (mut skipped, mut has_quoted_number) = (0, false);
         leaves(event, &mut String::new(), 0, &mut |path, value| {
             sink.spend(path.len())?;
             if label_fields.contains(path) {
@@ -47,7 +47,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             has_quoted_number |= value.is_string() && !path.starts_with('@') && value.number().is_some();
             match number(value).filter(|_| is_wanted) {
                 Some(value) => values.push((path.replace('.', "_"), value)),
-                None => sink.decoded.skipped += 1,
+                None => skipped += 1,
             }
             Ok(sink.has_room_for(values.len())?)
         })?;
@@ -58,6 +58,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             Some(time) => time_ms(time).ok_or("its time is no number and not like 2024-05-01T12:00:00Z")?,
             None => context.now_ms,
         };
+        sink.decoded.skipped += skipped;
         values.into_iter().try_for_each(|(name, value)| {
             sink.series(&[prefix.as_bytes(), name.as_bytes()], &labels)?;
             sink.sample(timestamp_ms, value)
