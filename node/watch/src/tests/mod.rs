@@ -1,6 +1,7 @@
 //! Alerts and notifications while leaders are killed, paused and cut off at every step, in virtual time. Rules, state
 //! and sending are those of a node; the log, the network, the stored series and the receiver are simulated.
 
+mod schedule;
 mod world;
 
 use std::collections::BTreeMap;

@@ -1,0 +1,257 @@
+//! Log, network, series and receiver, as one node meets them.
+
+use super::*;
+
+/// What one life of a node stands on.
+#[derive(Clone)]
+pub(super) struct Body {
+    pub(super) world: World,
+    pub(super) node: usize,
+    pub(super) life: u64,
+}
+
+impl Body {
+    /// Something takes a while, and the node may fail here.
+    async fn step(&self) {
+        let (pause, is_last) = {
+            let mut state = self.world.state.lock();
+            let is_last = !state.is_calm && state.leader == Some(self.node) && {
+                state.steps_left = state.steps_left.saturating_sub(1);
+                state.steps_left == 0
+            };
+            (state.dice.random_range(0..20), is_last)
+        };
+        if is_last {
+            self.world.fail(self.node);
+        }
+        self.alive().await;
+        sleep(Duration::from_millis(pause)).await;
+        self.alive().await;
+    }
+
+    /// The dead wait for ever, the paused until they go on.
+    async fn alive(&self) {
+        let mut health = {
+            let state = self.world.state.lock();
+            let node = &state.nodes[self.node];
+            (node.life == self.life).then(|| node.health.subscribe())
+        };
+        match &mut health {
+            Some(health) => drop(health.wait_for(|health| *health != Health::Paused).await),
+            None => pending().await,
+        }
+        if self.world.state.lock().nodes[self.node].life != self.life {
+            pending().await
+        }
+    }
+
+    fn is_cut_off(&self) -> bool {
+        *self.world.state.lock().nodes[self.node].health.borrow() == Health::CutOff
+    }
+}
+
+impl Log for Body {
+    fn propose(&self, change: Bytes) -> BoxFuture<'_, Result<Bytes, ApiError>> {
+        async move {
+            self.step().await;
+            let reply = {
+                let mut state = self.world.state.lock();
+                if state.leader != Some(self.node) {
+                    return Err(error(ErrorCode::NoLeader));
+                }
+                state.entries.push(change.clone());
+                let position = LogPosition::new(1, state.entries.len() as u64);
+                let mut reply = Bytes::new();
+                for (at, node) in state.nodes.iter().enumerate() {
+                    let Some((_, table)) = &node.running else { continue };
+                    let applied = table.apply(position, Payload::Command(&change), true).unwrap();
+                    if at == self.node {
+                        reply = applied;
+                    }
+                }
+                reply
+            };
+            self.step().await;
+            match self.is_cut_off() {
+                true => Err(error(ErrorCode::Timeout)),
+                false => Ok(reply),
+            }
+        }
+        .boxed()
+    }
+
+    fn catch_up(&self, timeout: Duration) -> BoxFuture<'_, Result<(), ApiError>> {
+        async move {
+            self.step().await;
+            let has_leader = self.world.state.lock().leader.is_some();
+            if self.is_cut_off() || !has_leader {
+                sleep(timeout).await;
+                return Err(error(ErrorCode::NoQuorum));
+            }
+            // Who asks the others learns whom they follow.
+            self.world.state.lock().learn(self.node);
+            Ok(())
+        }
+        .boxed()
+    }
+
+    fn lead_term(&self) -> Option<u64> {
+        *self.world.state.lock().nodes[self.node].lead_term.borrow()
+    }
+
+    fn leader(&self) -> Option<u64> {
+        self.world.state.lock().leader.map(|node| node as u64)
+    }
+
+    fn changed(&self, known: Option<u64>) -> BoxFuture<'_, bool> {
+        let mut lead_term = self.world.state.lock().nodes[self.node].lead_term.subscribe();
+        async move {
+            self.alive().await;
+            if lead_term.wait_for(|term| *term != known).await.is_err() {
+                pending::<()>().await;
+            }
+            self.alive().await;
+            true
+        }
+        .boxed()
+    }
+}
+
+impl Neighbours for Body {
+    fn own(&self) -> u64 {
+        self.node as u64
+    }
+
+    fn holders(&self) -> Vec<u64> {
+        (0..NODES as u64)
+            .filter(|node| *node != self.node as u64)
+            .collect()
+    }
+
+    fn is_gone(&self, node: u64) -> BoxFuture<'_, bool> {
+        let node = usize::try_from(node).unwrap();
+        let is_gone = move |()| !self.is_cut_off() && self.world.state.lock().nodes[node].running.is_none();
+        self.step().map(is_gone).boxed()
+    }
+
+    fn call(
+        &self,
+        node: u64,
+        call: Bytes,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<WatchCallResponse, ApiError>> {
+        async move {
+            self.step().await;
+            let called = {
+                let state = self.world.state.lock();
+                let node = &state.nodes[usize::try_from(node).unwrap()];
+                let is_well = *node.health.borrow() == Health::Well;
+                node.running.clone().filter(|_| is_well)
+            };
+            let Some((watch, _)) = called.filter(|_| !self.is_cut_off()) else {
+                return Err(error(ErrorCode::NoLeader));
+            };
+            let answer = tokio::time::timeout(timeout, watch.serve(WatchCallRequest { call })).await;
+            self.step().await;
+            answer.map_err(|_| error(ErrorCode::NoLeader))
+        }
+        .boxed()
+    }
+}
+
+impl RuleQueries for Body {
+    fn features(&self) -> quorate_query::Features {
+        quorate_query::Features::ALL
+    }
+
+    fn evaluate_all(
+        &self,
+        _: Arc<str>,
+        queries: Vec<RuleQuery>,
+    ) -> BoxFuture<'_, Result<Vec<RuleAnswer>, ApiError>> {
+        let answer = |query: RuleQuery| {
+            let down = (0..INSTANCES).filter(|instance| is_down(*instance, query.time_ms));
+            let samples = down.map(|instance| VectorSample {
+                labels: Labels::from_pairs([("instance", instance.to_string())]).unwrap(),
+                timestamp_ms: query.time_ms,
+                value: 0.0,
+                histogram: None,
+            });
+            RuleAnswer {
+                value: Ok(Value::Vector(samples.collect())),
+                took: Duration::ZERO,
+            }
+        };
+        async move {
+            self.step().await;
+            match self.is_cut_off() {
+                true => Err(error(ErrorCode::NoQuorum)),
+                false => Ok(queries.into_iter().map(answer).collect()),
+            }
+        }
+        .boxed()
+    }
+}
+
+impl Recorder for Body {
+    fn write(&self, _: Arc<str>, _: Vec<(i64, RuleResult)>) -> BoxFuture<'_, Result<(), ApiError>> {
+        self.step().map(Ok).boxed()
+    }
+}
+
+impl Post for Body {
+    fn attempt<'a>(&'a self, _: &'a Integration, texts: &'a str, id: &'a str) -> BoxFuture<'a, Verdict> {
+        async move {
+            self.step().await;
+            let has_troubles = self.world.trouble == Trouble::Any;
+            let takes_ms = {
+                let mut state = self.world.state.lock();
+                // Some receivers are slow.
+                let is_slow = has_troubles && state.dice.random_ratio(1, 3);
+                if is_slow {
+                    state.dice.random_range(0..8_000)
+                } else {
+                    0
+                }
+            };
+            sleep(Duration::from_millis(takes_ms)).await;
+            self.alive().await;
+            let message: serde_json::Value = serde_json::from_str(texts).unwrap();
+            let alerts = message["message"]["alerts"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|alert| {
+                    let text = |value: &serde_json::Value| value.as_str().unwrap().to_owned();
+                    let is_over = alert["status"] == "resolved";
+                    (
+                        text(&alert["labels"]["instance"]),
+                        text(&alert["startsAt"]),
+                        is_over,
+                    )
+                });
+            let is_unanswered = {
+                let mut state = self.world.state.lock();
+                // The receiver has its own troubles.
+                if has_troubles && state.dice.random_ratio(1, 10) {
+                    return Verdict::Later("the receiver is down".to_owned());
+                }
+                let is_unanswered = has_troubles && state.dice.random_ratio(1, 20);
+                state.deliveries.push(Delivery {
+                    id: id.to_owned(),
+                    node: self.node,
+                    at_ms: self.world.clock.now_ms(),
+                    is_unanswered,
+                    alerts: alerts.collect(),
+                });
+                is_unanswered
+            };
+            self.step().await;
+            match is_unanswered {
+                true => Verdict::Unknown("the answer was lost".to_owned()),
+                false => Verdict::Delivered,
+            }
+        }
+        .boxed()
+    }
+}
