@@ -176,7 +176,7 @@ fn measure(product: Product, args: &Args) -> Result<Cost> {
     let rules_per_interval = (evaluations()? - before) / began.elapsed().div_duration_f64(INTERVAL);
     let failures = running.figure(&format!("{prefix}_rule_evaluation_failures_total"))?;
     ensure!(failures == 0.0, "{failures} evaluations failed");
-    let alerts = running.query("count(ALERTS)", now_ms()?)?.iter().sum();
+    let alerts = running.query("count(ALERTS{team!=''})", now_ms()?)?.iter().sum();
     running.stop()?;
     Ok(Cost {
         product: product.name(),
