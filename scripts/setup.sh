@@ -147,6 +147,8 @@ if [[ $need != build ]]; then
     want node nodejs
     want npm npm
     want chromium chromium
+    # Checks what we sign.
+    want openssl openssl
     # Nodes in network namespaces with disks of their own, see jepsen-like-tests/src/bed.
     want ip iproute2
     want nft nftables

@@ -1,9 +1,11 @@
 //! Sends the fleet's scrapes over remote write as fast as the servers take them.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use hdrhistogram::Histogram;
+use ureq::tls::{Certificate, TlsConfig};
 
 use crate::fleet::{Hosts, SERIES_PER_HOST, Stamps};
 
@@ -65,6 +67,11 @@ impl LoadOptions {
 
     /// Sends everything. Connections take turns in the targets, `host:port` each. Stops at the first refusal for good.
     pub fn send(&self, targets: &[String]) -> Result<Sent> {
+        self.send_trusting(targets, None)
+    }
+
+    /// The same, encrypted if the targets have an `authority`, in PEM.
+    pub fn send_trusting(&self, targets: &[String], authority: Option<&[u8]>) -> Result<Sent> {
         let hosts = self.hosts();
         let share = |connection: usize| {
             let from = hosts * connection / self.connections;
@@ -79,7 +86,7 @@ impl LoadOptions {
         let sent = std::thread::scope(|scope| {
             let mut threads = Vec::new();
             for (fleet, target) in fleets.into_iter().zip(targets.iter().cycle()) {
-                threads.push(scope.spawn(|| self.send_share(fleet, target)));
+                threads.push(scope.spawn(|| self.send_share(fleet, target, authority)));
             }
             let joined = threads
                 .into_iter()
@@ -105,12 +112,23 @@ impl LoadOptions {
         }
     }
 
-    fn send_share(&self, mut hosts: Hosts, target: &str) -> Result<Sent> {
+    fn send_share(&self, mut hosts: Hosts, target: &str, authority: Option<&[u8]>) -> Result<Sent> {
         let config = ureq::Agent::config_builder()
             .timeout_global(Some(REQUEST_TIMEOUT))
             .http_status_as_error(false);
+        let (scheme, config) = match authority {
+            None => ("http", config),
+            Some(pem) => {
+                let tls = TlsConfig::builder()
+                    .unversioned_rustls_crypto_provider(Arc::new(
+                        rustls::crypto::aws_lc_rs::default_provider(),
+                    ))
+                    .root_certs([Certificate::from_pem(pem)?].into());
+                ("https", config.tls_config(tls.build()))
+            }
+        };
         let agent: ureq::Agent = config.build().into();
-        let url = format!("http://{target}/api/v1/write");
+        let url = format!("{scheme}://{target}/api/v1/write");
         let mut encoder = snap::raw::Encoder::new();
         let (mut body, mut compressed) = (Vec::new(), Vec::new());
         let mut sent = Sent::new()?;

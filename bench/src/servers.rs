@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Deserialize;
 
-use crate::load::LoadOptions;
+use crate::load::{LoadOptions, Sent};
 use crate::measure;
 
 /// How long a server may take to show what it acknowledged.
@@ -26,7 +26,7 @@ const POLL: Duration = Duration::from_millis(50);
 pub enum Product {
     /// Three nodes, three copies.
     Quorate,
-    /// Three nodes that encrypt what they say to each other.
+    /// Three nodes with certificates.
     #[value(name = "quorate-tls")]
     QuorateEncrypted,
     /// Five nodes, three copies: no node has every series.
@@ -203,6 +203,13 @@ impl Product {
 }
 
 impl Running {
+    /// Sends it a load, encrypted if it has certificates.
+    pub fn send(&self, load: &LoadOptions) -> Result<Sent> {
+        let file = self.directory.join("certificates/authority/ca.crt");
+        let authority = file.exists().then(|| std::fs::read(file)).transpose()?;
+        load.send_trusting(&self.targets, authority.as_deref())
+    }
+
     /// Waits until it shows what it took: a figure is worth nothing if the samples aren't there.
     pub fn await_samples(&self, load: &LoadOptions) -> Result<()> {
         let window_s = i64::from(load.scrapes) * load.interval_ms / 1_000 + 1;

@@ -74,7 +74,7 @@ enum TokenCommand {
     Create {
         /// What it is for.
         name: String,
-        /// What it allows: write, read or admin, for one tenant or for all: write@team-a, read@*. May be repeated.
+        /// What it allows: write, read, rules or admin, for one tenant or for all: write@team-a, read@*. May be repeated.
         #[arg(long = "role", required = true, value_name = "ROLE@TENANT")]
         roles: Vec<Scope>,
         /// For how long.

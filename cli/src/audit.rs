@@ -1,16 +1,16 @@
-//! `quorate audit`: who changed what.
+//! `quorate audit`: who changed what, and who was refused.
 
 use std::time::Duration;
 
 use clap::Args;
-use quorate_client::Change;
+use quorate_client::{Change, Refusal};
 use serde_json::{Value, json};
 
 use super::connect::{NodesArgs, parse_duration};
 use super::time::{now_ms, show_time};
 use super::{print, table};
 
-/// Show the last changes that somebody asked for: tokens, limits, deletions, leaders, upgrades.
+/// Show the last changes that somebody asked for, and who was refused.
 #[derive(Debug, Args)]
 pub struct AuditArgs {
     /// Only those since then.
@@ -31,34 +31,73 @@ pub async fn run(args: AuditArgs) -> anyhow::Result<()> {
     let since_ms = args.since.map_or(i64::MIN, |since| {
         now_ms().saturating_sub(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
     });
-    let mut changes = args.nodes.client().await?.changes().await?;
-    changes.retain(|change| {
-        change.time_ms >= since_ms && args.who.as_ref().is_none_or(|who| change.who.contains(who))
+    let client = args.nodes.client().await?;
+    let changes = client.changes().await?.into_iter();
+    let mut records: Vec<Record> = changes.map(|asked| Record { asked, refused: None }).collect();
+    for told in client.refusals().await? {
+        if !told.error.is_empty() {
+            print::note(format_args!(
+                "the refusals of node {} are missing: {}",
+                told.node, told.error
+            ));
+        }
+        records.extend(
+            told.refusals
+                .into_iter()
+                .map(|refusal| Record::refused(told.node, refusal)),
+        );
+    }
+    records.retain(|Record { asked, .. }| {
+        asked.time_ms >= since_ms && args.who.as_ref().is_none_or(|who| asked.who.contains(who))
     });
+    records.sort_by_key(|record| record.asked.time_ms);
     match args.json {
-        true => print::text(
-            changes
-                .iter()
-                .map(|change| format!("{}\n", as_json(change)))
-                .collect::<String>(),
-        ),
-        false => print::text(describe(&changes)),
+        true => records.iter().try_for_each(|record| print::line(as_json(record))),
+        false => print::text(describe(&records)),
     }
 }
 
-fn describe(changes: &[Change]) -> String {
-    let mut rows = table::table(["time", "who", "from", "what"], &[]);
-    for change in changes {
+struct Record {
+    asked: Change,
+    /// With the node that refused it.
+    refused: Option<(u64, Refusal)>,
+}
+
+impl Record {
+    fn refused(node: u64, refusal: Refusal) -> Record {
+        let asked = Change {
+            time_ms: refusal.last_ms,
+            who: refusal.who.clone(),
+            from: refusal.from.clone(),
+            what: refusal.what.clone(),
+        };
+        Record {
+            asked,
+            refused: Some((node, refusal)),
+        }
+    }
+}
+
+fn describe(records: &[Record]) -> String {
+    let mut rows = table::table(["time", "who", "from", "what", "refused"], &[]);
+    for Record { asked, refused } in records {
+        let refused = refused
+            .as_ref()
+            .map(|(node, Refusal { times, why, .. })| format!("{times}× by node {node}: {why}"));
         rows.add_row([
-            show_time(change.time_ms, true),
-            change.who.clone(),
-            change.from.clone(),
-            change.what.clone(),
+            show_time(asked.time_ms, true),
+            asked.who.clone(),
+            asked.from.clone(),
+            asked.what.clone(),
+            refused.unwrap_or_default(),
         ]);
     }
     format!("{rows}\n")
 }
 
-fn as_json(change: &Change) -> Value {
-    json!({"timeMs": change.time_ms, "who": change.who, "from": change.from, "what": change.what})
+fn as_json(Record { asked, refused }: &Record) -> Value {
+    let refused = refused.as_ref().map(|(node, refusal)| {
+        json!({"node": node, "why": refusal.why, "times": refusal.times, "firstMs": refusal.first_ms})
+    });
+    json!({"timeMs": asked.time_ms, "who": asked.who, "from": asked.from, "what": asked.what, "refused": refused})
 }

@@ -1,12 +1,18 @@
 //! `quorate cert`: the certificates of a cluster.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
 use quorate_access::{ADMIN, Authority, Holder, Issued};
+use quorate_api::Scope;
 
 use super::print;
+
+const DAY: Duration = Duration::from_secs(86_400);
 
 /// Make certificates.
 #[derive(Debug, Args)]
@@ -34,20 +40,30 @@ enum CertCommand {
     },
     /// Make a node's certificate anew, or that of another node. A running node takes it over by itself.
     Node {
-        /// The node, with the names and addresses by which clients reach it: 1=host-1
+        /// The node, with the names and addresses by which clients reach it: 1=host-1,10.0.0.1
         #[arg(value_name = "ID=HOST")]
         node: String,
         #[command(flatten)]
         issue: IssueArgs,
     },
-    /// End all certificates that a node or the administrator has so far. Copy the list that this writes, crl.pem, beside the
-    /// certificates of all nodes: they close their connections and take no revoked certificate any more.
+    /// End all certificates that a node or a client has so far. Copy the list that this writes, crl.pem, beside the
+    /// certificates of all nodes: they close the connections of revoked certificates, and take no new ones.
     Revoke {
-        /// A node's id, or `admin`.
+        /// A node's id, a client's name, or `admin`.
         who: String,
         /// The folder `authority` that `cert init` has made.
         #[arg(long, value_name = "DIR")]
         authority: PathBuf,
+    },
+    /// Make a certificate by which a program or a person logs in.
+    Client {
+        /// Who it is for.
+        name: String,
+        /// What it allows, as for tokens: write@team-a, read@*. May be repeated.
+        #[arg(long = "role", required = true, value_name = "ROLE@TENANT")]
+        roles: Vec<Scope>,
+        #[command(flatten)]
+        issue: IssueArgs,
     },
     /// Make the administrator's certificate anew. It may do everything.
     Admin {
@@ -75,7 +91,12 @@ impl IssueArgs {
         let mut authority = Authority::open(&self.authority)?;
         let issued = make(&mut authority)?;
         authority.save(&self.authority)?;
-        authority.save_issued(&issued, &self.out)
+        authority.save_issued(&issued, &self.out)?;
+        print::line(format_args!(
+            "{} has a new certificate for {} days",
+            self.out.display(),
+            self.days
+        ))
     }
 }
 
@@ -92,8 +113,8 @@ pub fn run(args: CertArgs) -> anyhow::Result<()> {
             days,
         } => init(&nodes, &out, cluster_id, days),
         CertCommand::Node { node, issue } => {
-            let (id, host) = parse(&node)?;
-            issue.run(|authority| authority.node(id, &[host], issue.days))
+            let (id, hosts) = parse(&node)?;
+            issue.run(|authority| authority.node(id, &hosts, issue.days))
         }
         CertCommand::Revoke {
             who,
@@ -103,11 +124,10 @@ pub fn run(args: CertArgs) -> anyhow::Result<()> {
             let cluster = authority.cluster().to_owned();
             let holder = match who.parse() {
                 Ok(node) => Holder::Node { cluster, node },
-                Err(_) if who == ADMIN => Holder::User {
+                Err(_) => Holder::User {
                     cluster,
                     name: who.clone(),
                 },
-                Err(_) => bail!("expected a node's id or {ADMIN}, found `{who}`"),
             };
             let revoked = authority.revoke(&holder);
             ensure!(
@@ -121,7 +141,14 @@ pub fn run(args: CertArgs) -> anyhow::Result<()> {
                 list.display()
             ))
         }
-        CertCommand::Admin { issue } => issue.run(|authority| authority.user(ADMIN, issue.days)),
+        CertCommand::Admin { issue } => issue.run(|authority| authority.user(ADMIN, &[], DAY * issue.days)),
+        CertCommand::Client { name, roles, issue } => {
+            ensure!(
+                name != ADMIN && name.parse::<u64>().is_err(),
+                "numbers stand for nodes, and {ADMIN} may do everything: choose another name than `{name}`"
+            );
+            issue.run(|authority| authority.user(&name, &roles, DAY * issue.days))
+        }
     }
 }
 
@@ -136,6 +163,8 @@ fn init(nodes: &[String], out: &Path, cluster_id: Option<String>, days: u32) -> 
         .iter()
         .map(|node| parse(node))
         .collect::<anyhow::Result<Vec<_>>>()?;
+    let ids: BTreeSet<_> = nodes.iter().map(|(id, _)| id).collect();
+    ensure!(ids.len() == nodes.len(), "--nodes has an id twice");
     let cluster_id = cluster_id.unwrap_or_else(|| format!("{:032x}", rand::random::<u128>()));
     let is_id = cluster_id.len() == 32 && cluster_id.bytes().all(|byte| byte.is_ascii_hexdigit());
     ensure!(
@@ -143,11 +172,11 @@ fn init(nodes: &[String], out: &Path, cluster_id: Option<String>, days: u32) -> 
         "expected the 32 hexadecimal digits of a cluster's id, found `{cluster_id}`"
     );
     let mut authority = Authority::new(&cluster_id)?;
-    for (id, host) in &nodes {
-        let issued = authority.node(*id, std::slice::from_ref(host), days)?;
+    for (id, hosts) in &nodes {
+        let issued = authority.node(*id, hosts, days)?;
         authority.save_issued(&issued, &out.join(format!("node-{id}")))?;
     }
-    let admin = authority.user(ADMIN, days)?;
+    let admin = authority.user(ADMIN, &[], DAY * days)?;
     authority.save_issued(&admin, &out.join(ADMIN))?;
     authority.save(&folder)?;
     let shown = out.display();
@@ -158,10 +187,18 @@ fn init(nodes: &[String], out: &Path, cluster_id: Option<String>, days: u32) -> 
     ))
 }
 
-fn parse(node: &str) -> anyhow::Result<(u64, String)> {
+fn parse(node: &str) -> anyhow::Result<(u64, Vec<String>)> {
     let parts = node.split_once('=').filter(|(_, host)| !host.is_empty());
     let (id, host) = parts.with_context(|| format!("expected a node like 1=host-1, found `{node}`"))?;
     let id = id.trim().parse().ok().filter(|id| *id > 0);
     let id = id.with_context(|| format!("expected a node id from 1, found `{node}`"))?;
-    Ok((id, host.to_owned()))
+    let hosts: Vec<String> = host.split(',').map(str::to_owned).collect();
+    let in_name = |c: char| c.is_ascii_alphanumeric() || "-_.*".contains(c);
+    for host in &hosts {
+        ensure!(
+            host.parse::<IpAddr>().is_ok() || (!host.is_empty() && host.chars().all(in_name)),
+            "expected a host's name or address, without a port, found `{host}`"
+        );
+    }
+    Ok((id, hosts))
 }

@@ -1,13 +1,12 @@
 //! Which cluster a command talks to.
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::{bail, ensure};
 use clap::Args;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use quorate_client::{Client, ReadLevel};
+use quorate_client::{Client, ReadLevel, TlsConfig};
 use quorate_config::Config;
 use quorate_config::duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -17,6 +16,8 @@ use crate::dev;
 
 /// How long a node may take to accept a connection before the client is left to wait for it.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const ONLY_ENCRYPTED: &str =
+    "takes only encrypted connections; name a folder with the cluster's ca.crt by --certificates-dir";
 
 /// Flags of every command that talks to a cluster.
 #[derive(Debug, Clone, Args)]
@@ -72,7 +73,7 @@ impl ConnectArgs {
     /// As [`ConnectArgs::client`].
     pub(super) async fn client_for(&self, endpoint: String) -> anyhow::Result<Client> {
         let client = self.nodes.build(vec![endpoint], &self.tenant)?;
-        anyone_at(&client, self.nodes.certificates_dir.is_some()).await?;
+        anyone_at(&client).await?;
         Ok(client)
     }
 }
@@ -92,7 +93,11 @@ impl NodesArgs {
             false => self.endpoint.clone(),
         };
         let client = self.build(endpoints, tenant)?;
-        if let Err(failures) = anyone_at(&client, self.certificates_dir.is_some()).await {
+        if let Err(failures) = anyone_at(&client).await {
+            if self.certificates_dir.is_some() {
+                bail!("{failures}\ncheck --endpoint and --certificates-dir, and that the node runs");
+            }
+            ensure!(!failures.to_string().contains(ONLY_ENCRYPTED), failures);
             bail!(
                 "no node is there: {failures}\n\
                  start one with `quorate server`, or a cluster to try things out with `quorate dev`; \
@@ -108,32 +113,29 @@ impl NodesArgs {
             .tenant(tenant)
             .timeout(self.timeout);
         if let Some(folder) = &self.certificates_dir {
-            builder = builder.authorities(read(&folder.join("ca.crt"))?);
-            let certificate = folder.join("tls.crt");
-            if certificate.exists() {
-                builder = builder.certificate(read(&certificate)?, read(&folder.join("tls.key"))?);
-            }
+            let has_login = folder.join("tls.crt").exists();
+            let files = TlsConfig {
+                ca_file: Some(folder.join("ca.crt")),
+                cert_file: has_login.then(|| folder.join("tls.crt")),
+                key_file: has_login.then(|| folder.join("tls.key")),
+                ..TlsConfig::default()
+            };
+            builder = builder.tls_config(files);
         }
-        let token = match &self.token_file {
-            Some(file) => Some(read(file)?),
-            None => std::env::var("QUORATE_TOKEN").ok(),
-        };
-        if let Some(token) = token {
+        if let Some(file) = &self.token_file {
+            builder = builder.token_file(file)?;
+        } else if let Ok(token) = std::env::var("QUORATE_TOKEN") {
             builder = builder.token(&token)?;
         }
         Ok(builder.connect()?)
     }
 }
 
-fn read(path: &Path) -> anyhow::Result<String> {
-    fs::read_to_string(path).with_context(|| format!("can't read {}", path.display()))
-}
-
 /// Fails if no node listens at any of the client's endpoints.
 ///
 /// The client would try again until its time is up, which is right for programs that outlive a restart of the node.
-async fn anyone_at(client: &Client, is_secured: bool) -> anyhow::Result<()> {
-    let knocks = client.endpoints().map(|address| knock(address, is_secured));
+async fn anyone_at(client: &Client) -> anyhow::Result<()> {
+    let knocks = client.endpoints().map(|address| knock(client, address));
     let mut knocks: FuturesUnordered<_> = knocks.collect();
     let mut failures = Vec::new();
     while let Some(answer) = knocks.next().await {
@@ -147,8 +149,13 @@ async fn anyone_at(client: &Client, is_secured: bool) -> anyhow::Result<()> {
 }
 
 /// Why no node is there. Who only takes long may still answer.
-async fn knock(address: &str, is_secured: bool) -> Option<String> {
+async fn knock(client: &Client, address: &str) -> Option<String> {
     let answer = async {
+        if let Some(tried) = client.try_certificates(address).await {
+            let error = tried.err()?.to_string();
+            // The advice behind the fact is about keys of a file, which commands don't have.
+            return Some(format!("{address}: {}", error.split(';').next()?));
+        }
         // As every HTTP/2 connection begins; the settings are empty.
         let greeted = greet(address, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await;
         match greeted {
@@ -159,9 +166,7 @@ async fn knock(address: &str, is_secured: bool) -> Option<String> {
                 .is_ok_and(|answer| answer.starts_with(b"HTTP/1"))
                 .then(|| format!("{address}: speaks HTTP, not gRPC, for which a node has another port")),
             // An alert of TLS, which begins with this byte.
-            Ok(answer) if !is_secured && answer.starts_with(&[0x15]) => Some(format!(
-                "{address}: takes only encrypted connections; name a folder with the cluster's ca.crt by --certificates-dir"
-            )),
+            Ok(answer) if answer.starts_with(&[0x15]) => Some(format!("{address}: {ONLY_ENCRYPTED}")),
             Ok(_) => None,
         }
     };

@@ -102,6 +102,11 @@ impl Client {
         &self.options
     }
 
+    /// Whether this client and the node at `host:port` take each other's certificates. `None`: it has none.
+    pub async fn try_certificates(&self, address: &str) -> Option<std::io::Result<()>> {
+        Some(self.pool().dialer.as_ref()?.knock(address).await)
+    }
+
     /// A request with this client's tenant and the attempt's time as its gRPC timeout.
     pub(crate) fn request<T>(&self, message: T, timeout: Option<Duration>) -> Request<T> {
         let mut request = Request::new(message);
@@ -109,7 +114,9 @@ impl Client {
             .metadata_mut()
             .insert(TENANT_HEADER, self.options.tenant.clone());
         if let Some(credential) = &self.options.credential {
-            request.metadata_mut().insert("authorization", credential.clone());
+            request
+                .metadata_mut()
+                .insert("authorization", credential.header());
         }
         if let Some(timeout) = timeout {
             request.set_timeout(timeout);

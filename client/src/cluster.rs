@@ -118,6 +118,16 @@ impl Client {
         .await
     }
 
+    /// Whom each node has refused since it started.
+    pub async fn refusals(&self) -> Result<Vec<v1::NodeRefusals>, ClientError> {
+        self.call(Patience::Attempt, async |attempt| {
+            let request = self.request(v1::ListRefusalsRequest {}, Some(attempt.timeout));
+            let reply = attempt.cluster().list_refusals(request).await;
+            Ok(reply.map_err(|status| attempt.error(&status))?.into_inner().nodes)
+        })
+        .await
+    }
+
     /// The last changes that were asked for, the oldest first.
     pub async fn changes(&self) -> Result<Vec<v1::Change>, ClientError> {
         self.call(Patience::Attempt, async |attempt| {

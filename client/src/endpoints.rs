@@ -2,9 +2,10 @@
 
 use crate::balance::{BackoffOptions, Balancer, Pick, Policy};
 use crate::error::ClientError;
+use quorate_outgoing::Dialer;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use tonic::transport::{Channel, ClientTlsConfig, Uri};
+use tonic::transport::{Channel, Uri};
 
 /// HTTP/2 pings find a peer that stopped without closing its connection.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
@@ -19,6 +20,8 @@ pub(crate) struct Endpoint {
 
 #[derive(Debug)]
 pub(crate) struct Endpoints {
+    /// Makes the connections, if they are encrypted.
+    pub(crate) dialer: Option<Dialer>,
     list: Vec<Endpoint>,
     /// Its targets are positions in `list`.
     balancer: Mutex<Balancer<usize>>,
@@ -32,12 +35,12 @@ impl Endpoints {
         policy: Policy,
         backoff: BackoffOptions,
         connect_timeout: Duration,
-        tls: Option<&ClientTlsConfig>,
+        dialer: Option<Dialer>,
     ) -> Result<Self, ClientError> {
         let mut list: Vec<Endpoint> = Vec::new();
         let mut weights = Vec::new();
         for (given, weight) in endpoints {
-            let endpoint = open_lazily(&given, connect_timeout, tls)?;
+            let endpoint = open_lazily(&given, connect_timeout, dialer.as_ref())?;
             if list.iter().all(|known| known.name != endpoint.name) {
                 list.push(endpoint);
                 weights.push(weight);
@@ -49,6 +52,7 @@ impl Endpoints {
         let mut balancer = Balancer::new(policy, backoff);
         balancer.set_targets(weights.into_iter().enumerate());
         Ok(Self {
+            dialer,
             list,
             balancer: Mutex::new(balancer),
             started: Instant::now(),
@@ -101,36 +105,39 @@ impl Endpoints {
 fn open_lazily(
     given: &str,
     connect_timeout: Duration,
-    tls: Option<&ClientTlsConfig>,
+    dialer: Option<&Dialer>,
 ) -> Result<Endpoint, ClientError> {
     let invalid = |reason: &str| ClientError::InvalidEndpoint {
         endpoint: given.to_owned(),
         reason: reason.to_owned(),
     };
     let authority = match given.strip_prefix("https://") {
-        Some(_) if tls.is_none() => return Err(invalid("https needs the authorities to trust")),
+        Some(_) if dialer.is_none() => return Err(invalid("https needs the authorities to trust")),
         Some(authority) => authority,
         None => given.strip_prefix("http://").unwrap_or(given),
     };
     let authority = authority.trim_end_matches('/');
-    let scheme = if tls.is_some() { "https" } else { "http" };
-    let uri: Uri = format!("{scheme}://{authority}")
+    // With a dialer too: for `https`, tonic would encrypt a second time.
+    let uri: Uri = format!("http://{authority}")
         .parse()
         .map_err(|_| invalid("expected host:port"))?;
     if uri.port_u16().is_none() || uri.host().is_none_or(str::is_empty) || uri.path() != "/" {
         return Err(invalid("expected host:port"));
     }
-    let mut builder = Channel::builder(uri);
-    if let Some(tls) = tls {
-        let secured = builder.tls_config(tls.clone());
-        builder = secured.map_err(|error| invalid(&format!("its certificates can't be used: {error}")))?;
-    }
-    let channel = builder
+    let builder = Channel::builder(uri)
         .connect_timeout(connect_timeout)
         .tcp_nodelay(true)
         .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
-        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
-        .connect_lazy();
+        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT);
+    let channel = match dialer {
+        Some(dialer) => {
+            let origin = format!("https://{authority}")
+                .parse()
+                .map_err(|_| invalid("expected host:port"))?;
+            builder.origin(origin).connect_with_connector_lazy(dialer.clone())
+        }
+        None => builder.connect_lazy(),
+    };
     Ok(Endpoint {
         name: Arc::from(authority),
         channel,

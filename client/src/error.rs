@@ -25,6 +25,9 @@ pub enum ClientError {
     /// The token can't be sent: it holds other characters than tokens do.
     #[error("this is no token")]
     InvalidToken,
+    /// Certificates or the file of a token can't be used.
+    #[error("{0}")]
+    InvalidCredentials(String),
     /// The cluster answered with an error.
     #[error("{endpoint}: {}: {message}", code.name())]
     Server {

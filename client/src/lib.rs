@@ -29,6 +29,7 @@ mod options;
 mod query;
 mod series;
 mod series_stream;
+mod token;
 mod write;
 mod write_stream;
 
@@ -39,6 +40,7 @@ pub use options::ClientBuilder;
 pub use query::{
     Answer, LabelOptions, QueryOptions, RangeWindow, ReadLevel, ReadReport, ShardRead, Strings, Value,
 };
+pub use quorate_outgoing::TlsConfig;
 pub use quorate_proto::ErrorCode;
 pub use quorate_proto::v1::{
     AlertEvent, BucketSpan, CardinalityResponse, Change, ChecksumResponse, ChunkStats, Churn, CodecStats,
@@ -46,6 +48,7 @@ pub use quorate_proto::v1::{
     NamedCount, NodeStatus, Percentiles, ReplicaStatus, RuleGroupStatus, SeriesMemory, Silence, SpanChurn,
     StatusResponse, Token, ToldAlert, User, histogram,
 };
+pub use quorate_proto::v1::{NodeRefusals, Refusal};
 pub use quorate_ring::balance;
 pub use series::{LabelSet, Sample, Series, SeriesData};
 pub use series_stream::{SeriesAnswer, SeriesStream};

@@ -4,11 +4,13 @@ use crate::balance::{BackoffOptions, Policy};
 use crate::call::Client;
 use crate::endpoints::Endpoints;
 use crate::error::ClientError;
+use crate::token::Bearer;
+use quorate_outgoing::{Dialer, Secret, TlsConfig};
 use quorate_proto::DEFAULT_TENANT;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::metadata::{Ascii, MetadataValue};
-use tonic::transport::{Certificate, ClientTlsConfig, Identity};
 
 /// Most bytes of a tenant's name.
 const MAX_TENANT_BYTES: usize = 128;
@@ -17,8 +19,7 @@ const MAX_TENANT_BYTES: usize = 128;
 #[derive(Debug, Clone)]
 pub(crate) struct CallOptions {
     pub(crate) tenant: MetadataValue<Ascii>,
-    /// The value of `authorization`.
-    pub(crate) credential: Option<MetadataValue<Ascii>>,
+    pub(crate) credential: Option<Arc<Bearer>>,
     /// For a call with all its attempts.
     pub(crate) timeout: Duration,
     /// For one attempt of a write or of a status call. Queries may take the whole `timeout`.
@@ -39,8 +40,8 @@ pub struct ClientBuilder {
     max_attempts: u32,
     max_response_bytes: usize,
     backoff: BackoffOptions,
-    tls: Option<ClientTlsConfig>,
-    token: Option<MetadataValue<Ascii>>,
+    tls: Option<TlsConfig>,
+    token: Option<Arc<Bearer>>,
 }
 
 impl Default for ClientBuilder {
@@ -90,25 +91,39 @@ impl ClientBuilder {
     /// Encrypts connections, and takes only servers with a certificate of these authorities, in PEM.
     #[must_use]
     pub fn authorities(mut self, pem: impl AsRef<[u8]>) -> Self {
-        let tls = self.tls.unwrap_or_default();
-        self.tls = Some(tls.ca_certificate(Certificate::from_pem(pem)));
+        let known = self.tls.get_or_insert_default().ca.get_or_insert_default();
+        known.push_str(&String::from_utf8_lossy(pem.as_ref()));
+        known.push('\n');
         self
     }
 
     /// Shows servers a certificate of its own, in PEM with its key. For encrypted connections.
     #[must_use]
     pub fn certificate(mut self, certificate: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Self {
-        let tls = self.tls.unwrap_or_default();
-        self.tls = Some(tls.identity(Identity::from_pem(certificate, key)));
+        let tls = self.tls.get_or_insert_default();
+        tls.cert = Some(String::from_utf8_lossy(certificate.as_ref()).into_owned());
+        tls.key = Some(Secret::new(String::from_utf8_lossy(key.as_ref())));
+        self
+    }
+
+    /// Encrypts connections as Prometheus's `tls_config` says. Its files are read for each new connection.
+    ///
+    /// All encrypted connections go through the proxy that `HTTPS_PROXY` and `NO_PROXY` name.
+    #[must_use]
+    pub fn tls_config(mut self, config: TlsConfig) -> Self {
+        self.tls = Some(config);
         self
     }
 
     /// Logs in with a token, as `quorate access token create` makes them.
     pub fn token(mut self, token: &str) -> Result<Self, ClientError> {
-        let value = MetadataValue::try_from(format!("Bearer {}", token.trim()));
-        let mut value = value.map_err(|_| ClientError::InvalidToken)?;
-        value.set_sensitive(true);
-        self.token = Some(value);
+        self.token = Some(Arc::new(Bearer::fixed(token)?));
+        Ok(self)
+    }
+
+    /// Logs in with the token in a file. A new token there is used within a second.
+    pub fn token_file(mut self, path: impl Into<PathBuf>) -> Result<Self, ClientError> {
+        self.token = Some(Arc::new(Bearer::in_file(path.into())?));
         Ok(self)
     }
 
@@ -172,12 +187,14 @@ impl ClientBuilder {
     /// Makes the client. Connections are opened when they are first needed. Needs a tokio runtime.
     pub fn connect(self) -> Result<Client, ClientError> {
         let tenant = tenant_value(&self.tenant)?;
+        let dialer = self.tls.as_ref().map(Dialer::new).transpose();
+        let dialer = dialer.map_err(|error| ClientError::InvalidCredentials(error.to_string()))?;
         let endpoints = Endpoints::new(
             self.endpoints,
             self.policy,
             self.backoff,
             self.connect_timeout,
-            self.tls.as_ref(),
+            dialer,
         )?;
         let options = CallOptions {
             tenant,

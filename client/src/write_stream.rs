@@ -358,7 +358,9 @@ impl Driver {
                 message.retry_at = Instant::now() + self.client.pause(message.attempts, &error);
                 message.last = Some(error.clone());
                 self.waiting.push_back(message);
-                if error.blames_endpoint() && self.client.pool().len() > 1 {
+                // A stream keeps the token that it began with.
+                let wants_token = error.code() == Some(crate::ErrorCode::CredentialRefused);
+                if wants_token || (error.blames_endpoint() && self.client.pool().len() > 1) {
                     return Err(error);
                 }
             }

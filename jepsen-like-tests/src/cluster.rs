@@ -10,6 +10,7 @@ use quorate_client::{Client, ClientBuilder, StatusResponse};
 use serde::Deserialize;
 use tempfile::TempDir;
 
+use crate::certificates::Login;
 use crate::history::Orphan;
 use crate::http::Http;
 use crate::process::{self, Process};
@@ -42,6 +43,26 @@ pub struct Node {
     pub grpc: String,
     /// Its data.
     pub dir: PathBuf,
+    /// How clients get in, if it has certificates.
+    #[serde(skip)]
+    pub login: Option<Login>,
+}
+
+impl Node {
+    /// A client of this node alone, to be configured further.
+    pub fn client(&self) -> ClientBuilder {
+        client_of_all(std::slice::from_ref(self))
+    }
+
+    /// A client of its HTTP; each request may take `timeout`.
+    pub fn http_client(&self, timeout: Duration) -> Http {
+        Http::with_login(&self.http, timeout, self.login.as_ref())
+    }
+
+    /// Waits until it says that it is ready.
+    pub fn await_ready(&self, limit: Duration) -> Result<()> {
+        await_ready_as(&self.http, self.login.as_ref(), limit)
+    }
 }
 
 #[derive(Deserialize)]
@@ -226,7 +247,11 @@ fn launch(directory: &Path, nodes: usize) -> Result<(Process, Vec<Node>)> {
 
 /// Waits until the node at `http` says that it is ready.
 pub fn await_ready(http: &str, limit: Duration) -> Result<()> {
-    let client = Http::new(http, Duration::from_secs(5));
+    await_ready_as(http, None, limit)
+}
+
+fn await_ready_as(http: &str, login: Option<&Login>, limit: Duration) -> Result<()> {
+    let client = Http::with_login(http, Duration::from_secs(5), login);
     wait::until(format_args!("{http} to be ready"), limit, || {
         let answer = client.get("/-/ready")?;
         ensure!(answer.status == 200, "{}: {}", answer.status, answer.text());
@@ -262,12 +287,16 @@ pub fn shards(status: &StatusResponse) -> u32 {
 
 /// A client with every node as endpoint, to be configured further.
 pub fn client_of_all(nodes: &[Node]) -> ClientBuilder {
-    Client::builder().endpoints(nodes.iter().map(|node| node.grpc.as_str()))
+    let client = Client::builder().endpoints(nodes.iter().map(|node| node.grpc.as_str()));
+    match nodes.first().and_then(|node| node.login.as_ref()) {
+        Some(login) => login.secure(client),
+        None => client,
+    }
 }
 
 /// A client of one node, which fails when that node does.
 pub fn client_of(node: &Node) -> Result<Client> {
-    Ok(Client::builder().endpoint(node.grpc.as_str()).connect()?)
+    Ok(node.client().connect()?)
 }
 
 /// The data shards that a node leads, as this status has it, with their terms.

@@ -1,4 +1,4 @@
-//! Plain HTTP to a node or to Prometheus, every status being an answer.
+//! HTTP to a node or to Prometheus, every status being an answer.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
+
+use crate::certificates::Login;
 
 /// Largest answer taken, in bytes.
 const MAX_ANSWER_BYTES: u64 = 1 << 30;
@@ -46,12 +48,21 @@ pub struct Http {
 impl Http {
     /// A client of the server at `address` (`host:port`); each request may take `timeout`.
     pub fn new(address: &str, timeout: Duration) -> Http {
+        Http::with_login(address, timeout, None)
+    }
+
+    /// The same, encrypted if there is a login.
+    pub fn with_login(address: &str, timeout: Duration, login: Option<&Login>) -> Http {
         let config = ureq::Agent::config_builder()
             .timeout_global(Some(timeout))
             .http_status_as_error(false);
+        let (scheme, config) = match login {
+            Some(login) => ("https", config.tls_config(login.http.clone())),
+            None => ("http", config),
+        };
         Http {
             agent: config.build().into(),
-            base: format!("http://{address}"),
+            base: format!("{scheme}://{address}"),
         }
     }
 

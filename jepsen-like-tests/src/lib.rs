@@ -10,6 +10,7 @@
 
 pub mod agents;
 pub mod bed;
+pub mod certificates;
 pub mod checker;
 pub mod cluster;
 pub mod failover;

@@ -56,11 +56,7 @@ impl Probes {
             ));
         }
         for node in nodes {
-            let client = Client::builder()
-                .endpoint(node.grpc.as_str())
-                .max_attempts(1)
-                .timeout(QUERY_TIMEOUT)
-                .connect()?;
+            let client = node.client().max_attempts(1).timeout(QUERY_TIMEOUT).connect()?;
             for level in [Level::Linearizable, Level::Bounded] {
                 tasks.spawn(query_steadily(
                     node.id,

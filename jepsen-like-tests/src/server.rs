@@ -71,6 +71,7 @@ impl Server {
             http: self.http.clone(),
             grpc: self.grpc.clone(),
             dir: self.data_dir.clone(),
+            login: None,
         }
     }
 

@@ -1,4 +1,4 @@
-//! A minute of overlapping faults on real processes, power cuts of all voters among them.
+//! A minute of overlapping faults on real processes, power cuts of all voters among them. Everything is encrypted.
 
 use std::path::Path;
 use std::time::Duration;
@@ -31,7 +31,7 @@ fn nothing_acknowledged_is_lost_in_chaos() -> Result<()> {
         duration: Duration::from_secs(number_from_env("QUORATE_TEST_SECONDS", SECONDS)),
         mix: CHAOS,
         medium: Medium::Memory,
-        certificates: false,
+        certificates: true,
         rate: number_from_env("QUORATE_TEST_RATE", RATE),
         binary: quorate_binary()?,
         environment: Vec::new(),

@@ -315,6 +315,7 @@ async fn verdict(fault: Fault) -> Result<Verdict> {
         http: grpc.clone(),
         grpc,
         dir: "/nonexistent".into(),
+        login: None,
     }];
     let recorder = Recorder::default();
     let probes = Probes::start(&nodes, SHARDS, &recorder).await?;

@@ -27,7 +27,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::bootstrap::bootstrap;
-use crate::cluster_api::{Administration, Credentials, Reports, follow_tokens};
+use crate::cluster_api::{Administration, Audit, Credentials, Reports, follow_tokens};
 use crate::grpc;
 use crate::own_metrics::OwnMetrics;
 use crate::server::{Core, Kind, Start, Tasks, until};
@@ -62,6 +62,7 @@ pub struct Node {
     write_timeout: Duration,
     public: PublicGate,
     has_certificates: bool,
+    refusals: Arc<quorate_access::Refusals>,
 }
 
 /// Brings a node up: data directory, gRPC for peers, membership of the cluster, log, storage, shards.
@@ -289,6 +290,7 @@ impl Node {
             readiness,
             write_timeout: config.write.request_timeout,
             has_certificates: config.certificates_dir.is_some(),
+            refusals: cells.access.refusals().clone(),
         });
         let stop = tasks.stopping().clone();
         essential(
@@ -494,12 +496,18 @@ impl Node {
 
 impl Core for Node {
     fn apis(&self) -> Apis {
+        let audit = Audit {
+            peers: self.peers.clone(),
+            view: self.view.clone(),
+            meta: self.meta.clone(),
+        };
         Apis {
             write: self.write.clone(),
             query: Arc::new(self.queries.clone()),
             admin: self.admin.clone(),
             pending: self.pending.clone(),
             cluster: Arc::new(Administration {
+                audit: audit.clone(),
                 peers: self.peers.clone(),
                 view: self.view.clone(),
                 shards: self.shards.clone(),
@@ -511,10 +519,12 @@ impl Core for Node {
                 timeout: self.write_timeout,
             }),
             access: Arc::new(Credentials {
+                audit,
                 peers: self.peers.clone(),
                 view: self.view.clone(),
                 meta: self.meta.clone(),
                 has_certificates: self.has_certificates,
+                refusals: self.refusals.clone(),
             }),
             watch: self.watch.clone(),
         }

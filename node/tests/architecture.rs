@@ -24,8 +24,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("ingest", &[]),
     ("query", &["series"]),
     ("alerting", &["yaml", "series", "query"]),
-    ("client", &["proto", "ring"]),
     ("outgoing", &[]),
+    ("client", &["proto", "ring", "outgoing"]),
     ("api", &["series", "proto", "ingest", "query", "alerting"]),
     ("replica", &["fault", "raft-log", "storage"]),
     (

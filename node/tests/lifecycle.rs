@@ -121,7 +121,7 @@ impl ClusterApi for Hollow {
     fn limits(&self, _: Option<&str>) -> Result<LimitsInForce, ApiError> {
         absent()
     }
-    fn set_limits(&self, _: LimitChanges) -> BoxFuture<'_, Result<LimitsInForce, ApiError>> {
+    fn set_limits(&self, _: LimitChanges, _: Change) -> BoxFuture<'_, Result<LimitsInForce, ApiError>> {
         nothing()
     }
     fn finalize(&self) -> BoxFuture<'_, Result<u32, ApiError>> {
@@ -130,28 +130,31 @@ impl ClusterApi for Hollow {
 }
 
 impl AccessApi for Hollow {
-    fn create_token(&self, _: NewToken) -> BoxFuture<'_, Result<(Token, String), ApiError>> {
+    fn create_token(&self, _: NewToken, _: Change) -> BoxFuture<'_, Result<(Token, String), ApiError>> {
         unreachable!("nobody asks")
     }
     fn tokens(&self) -> Result<Vec<Token>, ApiError> {
         unreachable!("nobody asks")
     }
-    fn add_user(&self, _: NewUser) -> BoxFuture<'_, Result<(), ApiError>> {
+    fn add_user(&self, _: NewUser, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         unreachable!("nobody asks")
     }
     fn users(&self) -> Result<Vec<User>, ApiError> {
         unreachable!("nobody asks")
     }
-    fn remove_user(&self, _: String) -> BoxFuture<'_, Result<(), ApiError>> {
+    fn remove_user(&self, _: String, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         unreachable!("nobody asks")
     }
     fn record(&self, _: &Grant, _: String) -> BoxFuture<'_, Result<(), ApiError>> {
         unreachable!("nobody asks")
     }
+    fn refusals(&self) -> BoxFuture<'_, Vec<quorate_api::RefusedBy>> {
+        Box::pin(async { Vec::new() })
+    }
     fn changes(&self) -> Result<Vec<Change>, ApiError> {
         unreachable!("nobody asks")
     }
-    fn revoke_token(&self, _: String) -> BoxFuture<'_, Result<(), ApiError>> {
+    fn revoke_token(&self, _: String, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         unreachable!("nobody asks")
     }
 }

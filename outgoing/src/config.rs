@@ -101,7 +101,7 @@ pub struct Authorization {
     pub credentials_file: Option<PathBuf>,
 }
 
-/// A token by the grant of OAuth 2.0 for client credentials.
+/// A token by OAuth 2.0, for a client's secret or for an assertion that its key has signed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the other names say it, or are explained above")]
@@ -111,6 +111,28 @@ pub struct OAuth2 {
     pub client_secret: Option<Secret>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_secret_file: Option<PathBuf>,
+    /// `client_credentials`, the default, or `urn:ietf:params:oauth:grant-type:jwt-bearer`, which takes the next keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub grant_type: Option<String>,
+    /// A private key of RSA, in PEM.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client_certificate_key: Option<Secret>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client_certificate_key_file: Option<PathBuf>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client_certificate_key_id: Option<String>,
+    /// `RS256`, the default, `RS384` or `RS512`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub signature_algorithm: Option<String>,
+    /// Default: `client_id`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub iss: Option<String>,
+    /// Default: `token_url`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub audience: Option<String>,
+    /// More claims of the assertion.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub claims: Option<serde_json::Map<String, serde_json::Value>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub scopes: Vec<String>,
     /// Who gives out the token.

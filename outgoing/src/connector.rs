@@ -39,11 +39,11 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 type BoxStream = Box<dyn Stream>;
 
 /// An open connection.
-pub(crate) struct Link {
+pub struct Link {
     io: TokioIo<BoxStream>,
     /// Requests name the whole URL, since a proxy reads them.
     is_proxied: bool,
-    speaks_http2: bool,
+    pub(crate) speaks_http2: bool,
     host: String,
 }
 
@@ -91,7 +91,7 @@ impl Service<Uri> for ToProxy {
 }
 
 impl Connector {
-    async fn open(&self, to: Uri) -> io::Result<Link> {
+    pub(crate) async fn open(&self, to: Uri) -> io::Result<Link> {
         let is_encrypted = to.scheme_str() == Some("https");
         let proxy = self.proxies.to(&to);
         let is_proxied = proxy.as_ref().is_some_and(|proxy| !is_socks(proxy));

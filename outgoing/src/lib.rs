@@ -3,10 +3,12 @@
 //!
 //! Read an [`HttpConfig`] from a file, make a [`Client`] of it and keep that: it keeps connections and tokens.
 
+mod assertion;
 mod client;
 mod config;
 mod connector;
 mod credentials;
+mod dialer;
 mod error;
 mod oauth2;
 mod proxy;
@@ -17,5 +19,6 @@ mod transport;
 
 pub use client::{Client, Request, Response};
 pub use config::{Authorization, BasicAuth, HeaderValues, HttpConfig, OAuth2, TlsConfig};
+pub use dialer::Dialer;
 pub use error::Error;
-pub use secret::{MaskedUrl, Secret};
+pub use secret::{MaskedUrl, Secret, from_yaml};

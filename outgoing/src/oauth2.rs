@@ -1,4 +1,4 @@
-//! Tokens that another server gives out, by the grant for client credentials (RFC 6749, 4.4).
+//! Tokens that another server gives out, by the grant for client credentials (RFC 6749, 4.4) or for an assertion.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,6 +13,7 @@ use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+use crate::assertion::{Assertion, JWT_BEARER};
 use crate::credentials::{basic, secret_value};
 use crate::secret::Source;
 use crate::target::Target;
@@ -23,6 +24,7 @@ use crate::{Error, OAuth2, Secret};
 const MARGIN: Duration = Duration::from_secs(10);
 /// A token that was never taken is not replaced more often.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(30);
+const CLIENT_CREDENTIALS: &str = "client_credentials";
 const MAX_ANSWER_BYTES: usize = 1 << 20;
 
 /// Fetches a token and keeps it.
@@ -30,7 +32,9 @@ pub(crate) struct TokenSource {
     transport: Arc<Transport>,
     from: Target,
     id: String,
+    /// The client's secret, or the key that signs its assertions.
     secret: Option<Source>,
+    assertion: Option<Assertion>,
     /// What the request says beside the login.
     form: Vec<(String, String)>,
     kept: Mutex<Kept>,
@@ -73,8 +77,40 @@ impl TokenSource {
         if config.client_id.is_empty() || url.is_empty() {
             return Err(Error::Config("oauth2 needs client_id and token_url".into()));
         }
-        let secret = config.client_secret.as_ref().map(Secret::reveal);
-        let mut form = vec![("grant_type".to_owned(), "client_credentials".to_owned())];
+        let source = |name, text: &Option<Secret>, file: &Option<_>| {
+            Source::of(name, text.as_ref().map(Secret::reveal), file.as_ref(), folder)
+        };
+        let grant = config
+            .grant_type
+            .as_deref()
+            .filter(|grant| !grant.is_empty())
+            .unwrap_or(CLIENT_CREDENTIALS);
+        let (secret, assertion) = match grant {
+            CLIENT_CREDENTIALS => (
+                source(
+                    "oauth2.client_secret",
+                    &config.client_secret,
+                    &config.client_secret_file,
+                )?,
+                None,
+            ),
+            JWT_BEARER => {
+                let name = "oauth2.client_certificate_key";
+                let key = source(
+                    name,
+                    &config.client_certificate_key,
+                    &config.client_certificate_key_file,
+                )?;
+                let missing = || Error::Config(format!("this grant_type needs {name} or {name}_file"));
+                (Some(key.ok_or_else(missing)?), Some(Assertion::new(config)?))
+            }
+            other => {
+                return Err(Error::Config(format!(
+                    "oauth2.grant_type: expected {CLIENT_CREDENTIALS} or {JWT_BEARER}, found {other:?}"
+                )));
+            }
+        };
+        let mut form = vec![("grant_type".to_owned(), grant.to_owned())];
         if !config.scopes.is_empty() {
             form.push(("scope".into(), config.scopes.join(" ")));
         }
@@ -89,12 +125,8 @@ impl TokenSource {
             )?),
             from: Target::parse(url)?,
             id: config.client_id.clone(),
-            secret: Source::of(
-                "oauth2.client_secret",
-                secret,
-                config.client_secret_file.as_ref(),
-                folder,
-            )?,
+            secret,
+            assertion,
             form,
             kept: Mutex::default(),
         })
@@ -137,7 +169,7 @@ impl TokenSource {
 
     async fn fetch(&self, secret: String, in_form: &mut bool, deadline: Deadline) -> Result<Token, Error> {
         let (mut status, mut body) = self.ask(&secret, *in_form, deadline).await?;
-        if !*in_form && matches!(status, 400 | 401) {
+        if !*in_form && self.assertion.is_none() && matches!(status, 400 | 401) {
             // Servers needn't understand both ways, and don't say which one they do.
             let (second, answer) = self.ask(&secret, true, deadline).await?;
             if second == 200 {
@@ -190,7 +222,9 @@ impl TokenSource {
     fn request(&self, secret: &str, in_form: bool) -> Result<http::Request<Full<Bytes>>, Error> {
         let mut form = Serializer::new(String::new());
         form.extend_pairs(&self.form);
-        if in_form {
+        if let Some(assertion) = &self.assertion {
+            form.append_pair("assertion", &assertion.sign(secret)?);
+        } else if in_form {
             form.append_pair("client_id", &self.id);
             if !secret.is_empty() {
                 form.append_pair("client_secret", secret);
@@ -205,7 +239,7 @@ impl TokenSource {
             HeaderValue::from_static("application/x-www-form-urlencoded"),
         );
         headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
-        if !in_form {
+        if !in_form && self.assertion.is_none() {
             let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
             let login = basic(&encoded(&self.id), &encoded(secret));
             headers.insert(AUTHORIZATION, secret_value(&login, "authorization")?);

@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::Error;
@@ -48,6 +49,14 @@ impl Serialize for Secret {
     }
 }
 
+/// Reads YAML that holds secrets.
+///
+/// # Errors
+/// Name line and column, but don't show the lines.
+pub fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
+    serde_saphyr::from_str(text).map_err(|error| Error::Config(error.without_snippet().to_string()))
+}
+
 /// A URL that is shown without its password.
 #[derive(Clone, Default, PartialEq, Eq, Hash, Deserialize)]
 #[serde(transparent)]
@@ -70,7 +79,13 @@ impl fmt::Display for MaskedUrl {
         let start = self.0.find("://").map_or(0, |at| at + 3);
         let (scheme, rest) = self.0.split_at(start);
         let authority = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-        match rest[..authority].rfind('@') {
+        // A password with an unescaped `/`, `?` or `#` ends the authority early, with a port that is no number.
+        let port = rest[..authority].rsplit_once(':').map(|(_, port)| port);
+        let is_cut = port.is_some_and(|port| port.parse::<u16>().is_err() && !port.ends_with(']'));
+        match rest[..authority]
+            .rfind('@')
+            .or_else(|| rest.rfind('@').filter(|_| is_cut))
+        {
             Some(at) => {
                 let user = rest[..at].split(':').next().unwrap_or_default();
                 write!(out, "{scheme}{user}:{MASK}{}", &rest[at..])
@@ -179,6 +194,7 @@ mod tests {
             ("http://hush@proxy", "http://hush:<secret>@proxy"),
             ("http://ann:hu@sh@proxy", "http://ann:<secret>@proxy"),
             ("http://proxy/a:b@c", "http://proxy/a:b@c"),
+            ("http://ann:hu/sh@proxy", "http://ann:<secret>@proxy"),
             ("ann:hush@proxy", "ann:<secret>@proxy"),
         ] {
             assert_eq!(MaskedUrl::new(url).to_string(), shown);

@@ -41,6 +41,7 @@ pub(crate) struct Transport {
 
 struct Current {
     material: Material,
+    connector: Connector,
     connections: Connections,
     /// Why newer files aren't used. Said once.
     complaint: Option<String>,
@@ -80,13 +81,7 @@ impl Transport {
     ) -> Result<Transport, Error> {
         let tls = TlsSources::new(tls.unwrap_or(&TlsConfig::default()), folder, speaks_http2)?;
         let proxies = Arc::new(Proxies::new(proxy, |name| std::env::var(name).ok())?);
-        let material = tls.read()?;
-        let connections = connections(&tls, &material, &proxies)?;
-        let current = Mutex::new(Current {
-            material,
-            connections,
-            complaint: None,
-        });
+        let current = Mutex::new(Current::new(&tls, tls.read()?, &proxies)?);
         Ok(Transport {
             tls,
             proxies,
@@ -101,21 +96,12 @@ impl Transport {
             if self.current.lock().material == material {
                 return Ok(None);
             }
-            Ok(Some((
-                connections(&self.tls, &material, &self.proxies)?,
-                material,
-            )))
+            Current::new(&self.tls, material, &self.proxies).map(Some)
         });
         let mut current = self.current.lock();
         match renewed {
             Ok(None) => current.complaint = None,
-            Ok(Some((connections, material))) => {
-                *current = Current {
-                    material,
-                    connections,
-                    complaint: None,
-                }
-            }
+            Ok(Some(renewed)) => *current = renewed,
             Err(error) => {
                 let complaint = error.to_string();
                 if current.complaint.as_ref() != Some(&complaint) {
@@ -124,6 +110,12 @@ impl Transport {
                 }
             }
         }
+    }
+
+    /// What opens connections now. Reads files.
+    pub(crate) fn connector(&self) -> Connector {
+        self.renew();
+        self.current.lock().connector.clone()
     }
 
     /// Sends a request. The answer's body is still to be read.
@@ -188,22 +180,30 @@ pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send 
     }
 }
 
-fn connections(tls: &TlsSources, material: &Material, proxies: &Arc<Proxies>) -> Result<Connections, Error> {
-    let mut tcp = HttpConnector::new();
-    tcp.enforce_http(false);
-    tcp.set_nodelay(true);
-    tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
-    let connector = Connector {
-        tcp,
-        tls: tls.build(material)?,
-        server_name: tls.server_name.clone(),
-        proxies: proxies.clone(),
-    };
-    Ok(legacy::Client::builder(TokioExecutor::new())
-        .timer(TokioTimer::new())
-        .pool_timer(TokioTimer::new())
-        .pool_idle_timeout(IDLE_TIMEOUT)
-        .http2_keep_alive_interval(PING_INTERVAL)
-        .http2_keep_alive_timeout(PING_TIMEOUT)
-        .build(connector))
+impl Current {
+    fn new(tls: &TlsSources, material: Material, proxies: &Arc<Proxies>) -> Result<Current, Error> {
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
+        let connector = Connector {
+            tcp,
+            tls: tls.build(&material)?,
+            server_name: tls.server_name.clone(),
+            proxies: proxies.clone(),
+        };
+        let connections = legacy::Client::builder(TokioExecutor::new())
+            .timer(TokioTimer::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .http2_keep_alive_interval(PING_INTERVAL)
+            .http2_keep_alive_timeout(PING_TIMEOUT)
+            .build(connector.clone());
+        Ok(Current {
+            material,
+            connector,
+            connections,
+            complaint: None,
+        })
+    }
 }

@@ -49,15 +49,27 @@ const tries = (page, address, options) =>
     [address, options],
   );
 
-/** Deletions and writes, as simple requests that browsers send unasked, and as others. */
+const SILENCE = {
+  matchers: [{ name: 'alertname', value: '.+', isRegex: true }],
+  startsAt: new Date().toISOString(),
+  endsAt: new Date(Date.now() + 3600e3).toISOString(),
+  createdBy: 'foreign',
+  comment: 'quiet',
+};
+
+/** Deletions, writes, silences and rules, as simple requests that browsers send unasked, and as others. */
 async function changesNothing(page, node) {
   const form = { 'Content-Type': 'application/x-www-form-urlencoded' };
   for (const [path, options] of [
     ['/api/v1/admin/tsdb/delete_series?match[]=kept', { method: 'POST', mode: 'no-cors' }],
     ['/api/v1/admin/tsdb/delete_series', { method: 'POST', body: 'match[]=kept', headers: form }],
     ['/api/v1/admin/tsdb/delete_series?match[]=kept', { method: 'PUT' }],
+    ['/api/v1/admin/tsdb/delete_series?match[]=kept', { method: 'POST', credentials: 'include' }],
     ['/api/v1/admin/tsdb/delete_series?match[]=kept', { method: 'POST', headers: { 'Quorate-Page': '1' } }],
     ['/api/v1/write', { method: 'POST', mode: 'no-cors', body: '\0' }],
+    ['/alertmanager/api/v2/silences', { method: 'POST', body: JSON.stringify(SILENCE) }],
+    ['/config/v1/rules/foreign', { method: 'POST', body: 'name: a\nrules: [{record: a, expr: "1"}]' }],
+    ['/alertmanager/api/v1/alerts', { method: 'POST', body: 'alertmanager_config: a' }],
   ]) {
     const answer = await tries(page, node + path, options);
     // 0 is an answer that the page may not see.
@@ -138,9 +150,11 @@ test('who has a token logs in; a foreign page reads and changes nothing', async 
   await settled(second.page);
   assert.match(await second.page.locator('.facts').innerText(), /^1 series/);
 
-  // In the same browser, beside the tab that is logged in.
+  // In the same browser, beside the tab that is logged in. The browser also knows a password, which it adds by itself.
   const { origins } = await foreignPage(t);
   const foreign = await context.newPage();
+  await foreign.goto(`http://anybody:${token}@${cluster.nodes[0].http}/api/v1/labels`);
+  assert.equal((await foreign.goto(`${cluster.url()}/api/v1/labels`)).status(), 200);
   for (const origin of origins) {
     await foreign.goto(origin);
     for (const credentials of ['omit', 'include']) {

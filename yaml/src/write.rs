@@ -33,6 +33,13 @@ fn put(out: &mut String, node: &Node, indent: usize, replace: &dyn Fn(&str) -> O
                 out.push_str(&format!("{pad}{}:", scalar(&key.name)));
                 match (&value.value, replace(&key.name)) {
                     (Value::Scalar(_), Some(text)) => out.push_str(&format!(" {}\n", scalar(text))),
+                    (Value::Sequence(items), Some(text)) => {
+                        out.push_str(&format!(" [{}]\n", vec![scalar(text); items.len()].join(", ")));
+                    }
+                    (_, Some(text)) if is_nested(value) => {
+                        out.push('\n');
+                        put(out, value, indent + 2, &|_| Some(text));
+                    }
                     _ if is_nested(value) => {
                         out.push('\n');
                         put(out, value, indent + 2, replace);

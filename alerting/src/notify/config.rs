@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_query::parse::parse_duration;
-use quorate_yaml::{Fields, Mistake, Mistakes, Node};
+use quorate_yaml::{Fields, Mistake, Mistakes, Node, Value};
 
 use super::functions::NotifyFunctions;
 use super::inhibit::InhibitRule;
@@ -126,6 +126,23 @@ pub fn mask_secrets(text: &str) -> String {
         }
         _ => String::new(),
     }
+}
+
+/// The first key of a configuration that makes nodes read a file of theirs.
+pub fn file_key(text: &str) -> Option<String> {
+    fn find(node: &Node, is_root: bool) -> Option<String> {
+        match &node.value {
+            Value::Sequence(items) => items.iter().find_map(|item| find(item, false)),
+            Value::Mapping(entries) => entries.iter().find_map(|(key, value)| match key.name.as_str() {
+                // Labels are keys there.
+                "route" | "inhibit_rules" if is_root => None,
+                name if name == "files" || name.ends_with("_file") => Some(name.to_owned()),
+                _ => find(value, false),
+            }),
+            Value::Null | Value::Scalar(_) => None,
+        }
+    }
+    find(&Node::parse(text).ok()?, true)
 }
 
 fn read_global(fields: &mut Fields<'_>) -> (Globals, i64) {

@@ -13,7 +13,7 @@ mod silence;
 mod state;
 
 pub use alert::{Alert, Message, fingerprint, show_time};
-pub use config::{NotifyConfig, TemplateFile, mask_secrets};
+pub use config::{NotifyConfig, TemplateFile, file_key, mask_secrets};
 pub use group::{Group, GroupId, Told};
 pub use matchers::{all_match, parse_matchers, show_matcher};
 pub use receivers::{Integration, Mail, Request, Secrets, TokenFrom, Verdict};

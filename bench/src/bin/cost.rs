@@ -60,7 +60,7 @@ struct Args {
         long,
         value_enum,
         value_delimiter = ',',
-        default_value = "quorate,victoria-metrics,prometheus"
+        default_value = "quorate,quorate-tls,victoria-metrics,prometheus"
     )]
     products: Vec<Product>,
     #[command(flatten)]
@@ -128,6 +128,9 @@ fn run(args: &Args, kind: Kind) -> Result<()> {
     }
     println!("{kind:?}: {} series, {} scrapes", load.series, load.scrapes);
     println!("{}", show(&results));
+    if let Some(percent) = tls_percent(&results) {
+        println!("TLS everywhere: {percent:+.1} % CPU a sample");
+    }
     let run = Run {
         load: kind,
         series: load.series,
@@ -177,7 +180,7 @@ fn measure_product(product: Product, load: LoadOptions, data: &DataArgs) -> Resu
     let processes = running.pids.len() as f64;
     let empty_bytes: u64 = sum(&running, measure::memory_bytes)?;
     let (cpu_before_s, written_before) = (running.cpu_seconds()?, sum(&running, measure::written_bytes)?);
-    let sent = load.send(&running.targets)?;
+    let sent = running.send(&load)?;
     let used_s = running.cpu_seconds()? - cpu_before_s;
     let written: u64 = sum(&running, measure::written_bytes)? - written_before;
     let peak_memory_bytes = sum(&running, measure::peak_memory_bytes)?;
@@ -190,7 +193,7 @@ fn measure_product(product: Product, load: LoadOptions, data: &DataArgs) -> Resu
     let idle_from_s = running.cpu_seconds()?;
     std::thread::sleep(IDLE.1);
     let idle_s = running.cpu_seconds()? - idle_from_s;
-    let half = at_half(&load, &sent).send(&running.targets)?;
+    let half = running.send(&at_half(&load, &sent))?;
     let data = running.directory.clone();
     running
         .stop()
@@ -239,6 +242,16 @@ fn sum<T: std::iter::Sum>(running: &Running, of: impl Fn(u32) -> Result<T>) -> R
 
 fn quantile_ms(sent: &Sent, quantile: f64) -> f64 {
     sent.latency_us.value_at_quantile(quantile) as f64 / 1e3
+}
+
+/// What encryption adds to the CPU time. A product that is named several times counts with its mean.
+fn tls_percent(results: &[Cost]) -> Option<f64> {
+    let mean = |product: Product| {
+        let runs = results.iter().filter(|cost| cost.product == product.name());
+        let runs: Vec<f64> = runs.map(|cost| cost.cpu_us_per_sample).collect();
+        (!runs.is_empty()).then(|| runs.iter().sum::<f64>() / runs.len() as f64)
+    };
+    Some((mean(Product::QuorateEncrypted)? / mean(Product::Quorate)? - 1.0) * 100.0)
 }
 
 /// What the others are compared with: VictoriaMetrics, or else Prometheus.

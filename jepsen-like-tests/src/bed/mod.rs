@@ -25,7 +25,7 @@ mod tap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use rustix::process::Signal;
 
 use self::cgroup::CpuGroup;
@@ -35,6 +35,7 @@ use self::names::Names;
 use self::network::Network;
 use self::reaper::Reaper;
 use self::shim::Control;
+use crate::certificates::{self, Login};
 use crate::cluster::Node;
 use crate::process;
 
@@ -52,6 +53,7 @@ const STOP: Duration = Duration::from_secs(60);
 /// A cluster on its bed.
 #[derive(Debug)]
 pub struct Bed {
+    login: Option<Login>,
     hosts: Vec<Host>,
     network: Option<Network>,
     names: Names,
@@ -90,6 +92,7 @@ impl Bed {
         let mut bed = Bed {
             hosts: Vec::new(),
             network: None,
+            login: None,
             reaper: Reaper::start(&names, &ids, &images, options.keep)?,
             binary,
             names,
@@ -98,7 +101,7 @@ impl Bed {
         std::fs::create_dir(&images).with_context(|| images.display().to_string())?;
         let library = shim::compile(&bed.names.directory)?;
         if options.certificates {
-            make_certificates(&bed.binary, &ids, &bed.names)?;
+            bed.login = Some(make_certificates(&bed.binary, &ids, &bed.names)?);
         }
         bed.network = Some(Network::create(&bed.names, &ids, options.network, options.seed)?);
         bed.hosts = at_once(&ids, |id| host(*id, &ids, &bed.names, &images, &library, options))?;
@@ -124,6 +127,7 @@ impl Bed {
                 http: host.http.clone(),
                 grpc: host.grpc.clone(),
                 dir: host.data(&state),
+                login: self.login.clone(),
             }
         };
         self.hosts.iter().map(node).collect()
@@ -304,21 +308,17 @@ fn certificates(names: &Names) -> PathBuf {
     names.directory.join("certificates")
 }
 
-fn make_certificates(binary: &Path, ids: &[u64], names: &Names) -> Result<()> {
+fn make_certificates(binary: &Path, ids: &[u64], names: &Names) -> Result<Login> {
     let nodes: Vec<String> = ids
         .iter()
         .map(|id| format!("{id}={}", names.node_address(*id)))
         .collect();
-    let mut make = std::process::Command::new(binary);
-    make.args(["cert", "init", "--nodes", &nodes.join(","), "--out"])
-        .arg(certificates(names));
-    let made = make.output().with_context(|| format!("{make:?}"))?;
-    ensure!(
-        made.status.success(),
-        "{make:?}: {}",
-        String::from_utf8_lossy(&made.stderr)
-    );
-    Ok(())
+    certificates::make(
+        binary,
+        &["init", "--nodes", &nodes.join(",")],
+        &certificates(names),
+    )?;
+    Login::read(&certificates(names).join("admin"))
 }
 
 fn arguments(id: u64, ids: &[u64], names: &Names, options: &BedOptions) -> Vec<String> {
@@ -334,7 +334,7 @@ fn arguments(id: u64, ids: &[u64], names: &Names, options: &BedOptions) -> Vec<S
         ("http_listen".to_owned(), at(id, HTTP_PORT)),
         ("grpc_listen".to_owned(), at(id, GRPC_PORT)),
         ("data_dir".to_owned(), data.display().to_string()),
-        ("insecure".to_owned(), "true".to_owned()),
+        ("insecure".to_owned(), (!options.certificates).to_string()),
     ];
     let given = |key: &str| options.settings.iter().any(|(name, _)| name == key);
     // So that the few targets of a test reach every shard.

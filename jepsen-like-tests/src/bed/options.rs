@@ -19,7 +19,7 @@ pub struct BedOptions {
     pub binary: PathBuf,
     /// Configuration by key, as in `("flush.interval", "5s")`.
     pub settings: Vec<(String, String)>,
-    /// Whether nodes have certificates, and encrypt what they say to each other. Clients don't.
+    /// Whether nodes and clients have certificates, and nothing goes without encryption.
     pub certificates: bool,
     /// Environment of the nodes.
     pub environment: Vec<(String, String)>,

@@ -34,7 +34,7 @@ struct Args {
     /// What the nodes' disks are made of.
     #[arg(long, value_enum, default_value_t = Where::Disk)]
     medium: Where,
-    /// Have nodes encrypt what they say to each other.
+    /// Give nodes and clients certificates: nothing goes without encryption.
     #[arg(long)]
     certificates: bool,
     /// Load in samples per second.
@@ -175,6 +175,7 @@ fn record(args: &Args, seed: u64, minutes: u64, totals: &Totals) -> Value {
         "date": jiff::Zoned::now().date().to_string(),
         "commit": commit.unwrap_or_else(|_| "?".to_owned()),
         "arguments": format!("--seed {seed} --minutes {} --mixes {} --medium {medium}", args.minutes, args.mixes),
+        "certificates": args.certificates,
         "minutes": minutes,
         "totals": totals.to_json(),
     })

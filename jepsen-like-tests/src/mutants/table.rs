@@ -220,13 +220,13 @@ const TESTED: [(&str, &str, &str); 8] = [
     ),
     (
         "any_node_certificate",
-        "node/src/grpc/guard_tests.rs",
-        "with_certificates_only_the_node_itself_gets_in",
+        "jepsen-like-tests/tests/certificates.rs",
+        "planted_holes_are_found",
     ),
     (
         "any_role",
-        "node/http/src/tests/access.rs",
-        "each_route_lets_in_who_has_its_role_and_nobody_else",
+        "jepsen-like-tests/tests/certificates.rs",
+        "planted_holes_are_found",
     ),
     (
         "left_before_commit",

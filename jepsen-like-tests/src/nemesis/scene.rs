@@ -16,7 +16,6 @@ use super::claims::Claims;
 use crate::bed::Bed;
 use crate::cluster::{Node, led_by};
 use crate::history::{Action, Orphan, Recorder, Stage};
-use crate::http::Http;
 use crate::wait;
 
 /// How long a node may take to answer how it stands.
@@ -65,7 +64,7 @@ impl<'a> Scene<'a> {
         // A connection is made when it is first used, within the runtime that drives it.
         let _inside = runtime.enter();
         for node in bed.nodes() {
-            let client = Client::builder().endpoint(node.grpc.as_str());
+            let client = node.client();
             clients.insert(node.id, client.timeout(STATUS).max_attempts(1).connect()?);
         }
         Ok(Scene {
@@ -193,7 +192,7 @@ impl<'a> Scene<'a> {
     /// Starts a node and waits until it is ready, or has ended.
     pub fn start(&self, id: u64) -> Result<Started> {
         self.bed.start_node(id)?;
-        let http = Http::new(&self.node(id)?.http, STATUS);
+        let http = self.node(id)?.http_client(STATUS);
         let started = wait::until(format_args!("node {id} to be ready"), BACK, || {
             if !self.bed.is_running(id) {
                 let exit = self.bed.exit_of(id).unwrap_or_else(|| "ended".to_owned());

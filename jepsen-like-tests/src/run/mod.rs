@@ -47,7 +47,7 @@ pub struct RunOptions {
     pub rate: u64,
     /// The `quorate` under test.
     pub binary: PathBuf,
-    /// Whether nodes encrypt what they say to each other.
+    /// Whether nodes and clients have certificates.
     pub certificates: bool,
     /// Environment of the nodes, e.g. which bug a mutant has.
     pub environment: Vec<(String, String)>,

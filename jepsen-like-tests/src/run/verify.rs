@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use crate::bed::{Bed, Clock, DiskFault};
 use crate::checker::Verdict;
-use crate::cluster::{Node, await_ready, client_of_all};
+use crate::cluster::{Node, client_of_all};
 use crate::history::{Action, Recorder, Stage};
 use crate::nemesis::scene::Scene;
 use crate::{readback, wait};
@@ -39,9 +39,10 @@ pub(super) fn heal(bed: &Bed, scene: &Scene<'_>) -> Result<()> {
 }
 
 fn all_ready(nodes: &[Node]) -> Result<()> {
-    nodes
-        .iter()
-        .try_for_each(|node| await_ready(&node.http, HEAL).with_context(|| format!("node {}", node.id)))
+    nodes.iter().try_for_each(|node| {
+        node.await_ready(HEAL)
+            .with_context(|| format!("node {}", node.id))
+    })
 }
 
 /// Waits until some node knows a leader of every group, and returns the number of shards.

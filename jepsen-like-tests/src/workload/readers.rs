@@ -107,7 +107,7 @@ pub async fn ask_in_the_end(nodes: &[Node], recorder: &Recorder) -> Result<()> {
 }
 
 fn client_of(node: &Node, timeout: Duration) -> Result<Client> {
-    let builder = Client::builder().endpoint(node.grpc.as_str());
+    let builder = node.client();
     Ok(builder.max_attempts(1).timeout(timeout).connect()?)
 }
 

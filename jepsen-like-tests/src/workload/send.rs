@@ -46,7 +46,7 @@ impl Target {
             0 => Target::Unary(client()?),
             1 => Target::Stream(Arc::new(client()?.write_stream(MAX_IN_FLIGHT))),
             _ => {
-                let nodes = nodes.iter().map(|node| Http::new(&node.http, CALL_TIMEOUT));
+                let nodes = nodes.iter().map(|node| node.http_client(CALL_TIMEOUT));
                 Target::Http(Arc::new(nodes.collect()), (writer / 3) as usize)
             }
         })
@@ -54,12 +54,12 @@ impl Target {
 
     /// One node by gRPC and one by HTTP.
     pub(super) fn of_node(node: &Node) -> Result<[Target; 2]> {
-        let client = Client::builder()
-            .endpoint(node.grpc.as_str())
+        let client = node
+            .client()
             .timeout(CALL_TIMEOUT)
             .attempt_timeout(ATTEMPT_TIMEOUT)
             .connect()?;
-        let http = Http::new(&node.http, CALL_TIMEOUT);
+        let http = node.http_client(CALL_TIMEOUT);
         Ok([Target::Unary(client), Target::Http(Arc::new(vec![http]), 0)])
     }
 }

@@ -1,27 +1,28 @@
 //! Decides which requests are let in, by the credential that comes with them.
 
+mod presented;
+
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use http::header::AUTHORIZATION;
 use http::{Extensions, HeaderMap};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
-use quorate_api::{ApiError, Clock, Grant, Need, Role, Scope, Token, User, check_tenant};
+use quorate_api::{ApiError, Clock, Grant, Need, Role, Scope, Token, User};
 use quorate_config::Config;
 use quorate_fault::mutant;
 use quorate_metrics::Metrics;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode, TENANT_HEADER};
 
 use crate::oidc::{self, Flaw};
-use crate::passwords::{NOBODY_HERE, Passwords};
+use crate::passwords::{Attempt, NOBODY_HERE, Passwords, Verdict};
 use crate::token::{self, TokenHash};
-use crate::{Holder, Provider, Remote, Tls, WebLogin};
+use crate::{Holder, Provider, Refusals, Remote, Tls, WebLogin};
+pub use presented::Presented;
 
 /// The name of a certificate that may do everything: the first login, and the way back in.
 pub const ADMIN: &str = "admin";
@@ -39,6 +40,7 @@ pub struct AccessControl {
     /// Who else knows people.
     provider: OnceLock<Arc<Provider>>,
     refused: Family<Why, Counter>,
+    refusals: Arc<Refusals>,
 }
 
 /// When a credential is needed.
@@ -61,58 +63,6 @@ struct Why {
     reason: &'static str,
 }
 
-/// What comes with a request.
-pub struct Presented<'a> {
-    headers: &'a HeaderMap,
-    remote: Option<&'a Remote>,
-    /// What the web configuration file says, if it has users.
-    web: Option<&'a WebLogin>,
-}
-
-impl Presented<'_> {
-    /// Of a request, with the other side of its connection among its extensions.
-    pub fn of<'a>(headers: &'a HeaderMap, extensions: &'a Extensions) -> Presented<'a> {
-        Presented {
-            headers,
-            remote: extensions.get::<Arc<Remote>>().map(|remote| &**remote),
-            web: extensions.get::<WebLogin>(),
-        }
-    }
-
-    /// The tenant that the request names.
-    fn tenant(&self) -> Result<Option<&str>, ApiError> {
-        let Some(value) = self.headers.get(TENANT_HEADER) else {
-            return Ok(None);
-        };
-        let name = value.to_str().unwrap_or_default();
-        check_tenant(name)?;
-        Ok(Some(name))
-    }
-
-    /// The token, alone or as a password.
-    fn token(&self) -> Option<Result<String, Refusal>> {
-        let text = self.headers.get(AUTHORIZATION)?.to_str().unwrap_or_default();
-        let (scheme, value) = text.split_once(' ').unwrap_or((text, ""));
-        Some(match scheme.to_ascii_lowercase().as_str() {
-            "bearer" => Ok(value.trim().to_owned()),
-            "basic" => basic(self.headers)
-                .map(|(_, password)| password)
-                .ok_or(Refusal::Unreadable),
-            _ => Err(Refusal::Unreadable),
-        })
-    }
-}
-
-/// User and password of basic authentication.
-pub(crate) fn basic(headers: &HeaderMap) -> Option<(String, String)> {
-    let (scheme, value) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-    let decoded = scheme
-        .eq_ignore_ascii_case("basic")
-        .then(|| STANDARD.decode(value.trim()).ok())??;
-    let (user, password) = std::str::from_utf8(&decoded).ok()?.split_once(':')?;
-    Some((user.to_owned(), password.to_owned()))
-}
-
 /// Why a credential doesn't count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Refusal {
@@ -124,6 +74,8 @@ enum Refusal {
     Starting,
     /// No such user, or another password.
     Password,
+    /// Too many wrong passwords came from there.
+    Guessing,
     /// By the identity provider's rules.
     Oidc(Flaw),
 }
@@ -145,7 +97,7 @@ pub struct Standing {
 impl Standing {
     /// Lets the next message in, if the call still would be.
     pub fn admit(&self) -> Result<Grant, ApiError> {
-        let presented = Presented::of(&self.headers, &self.extensions);
+        let presented = Presented::of(&self.headers, &self.extensions).asking("gRPC", "an open stream");
         self.access.admit(self.need, &presented)
     }
 }
@@ -193,6 +145,7 @@ impl AccessControl {
             passwords: Passwords::new(NOBODY_HERE),
             provider: OnceLock::new(),
             refused,
+            refusals: tls.refusals().clone(),
         })
     }
 
@@ -216,12 +169,18 @@ impl AccessControl {
             return Ok(());
         }
         let users = self.users.load_full();
-        if let Some((name, password)) = basic(presented.headers)
+        if let Some((name, password)) = presented.basic()
             && !users.is_empty()
             && token::parts(&text).is_none()
         {
             let hash = users.get(&name).map(|(_, hash)| hash.as_str());
-            self.passwords.is_right(&name, &password, hash).await?;
+            let attempt = Attempt {
+                from: presented.address(),
+                user: &name,
+                password: &password,
+                hash,
+            };
+            self.passwords.check(attempt).await?;
         }
         Ok(())
     }
@@ -248,30 +207,40 @@ impl AccessControl {
         }
     }
 
+    /// Whether everybody is let in just because only this machine reaches the node.
+    pub fn trusts_this_machine(&self) -> bool {
+        self.needed == Needed::OnceThereIsOne && self.is_open()
+    }
+
     /// Lets a request in, or says what it lacks.
     pub fn admit(&self, need: Need, presented: &Presented<'_>) -> Result<Grant, ApiError> {
         let wanted = match need {
             Need::Tenant(_) => presented.tenant()?,
             _ => None,
         };
-        let from = presented.remote.and_then(|remote| remote.address);
+        let from = presented.address();
         if need == Need::Nothing || (self.is_open() && presented.web.is_none()) {
             return Ok(Grant {
                 who: "anybody".into(),
+                is_admin: need != Need::Nothing,
                 from,
                 tenant: wanted.unwrap_or(DEFAULT_TENANT).into(),
             });
         }
-        let login = self.login(presented).map_err(|why| self.refuse(need, why))?;
+        let login = self
+            .login(presented)
+            .map_err(|why| self.refuse(need, why, presented))?;
         login
             .grant(need, wanted, from)
-            .inspect_err(|_| self.count("role"))
+            .inspect_err(|error| self.note_refusal(presented, &login.who, "role", &error.message))
     }
 
     fn login(&self, presented: &Presented<'_>) -> Result<Login, Refusal> {
-        let holder = presented.remote.and_then(|remote| remote.holder.as_ref());
-        if let Some(login) = holder.and_then(|holder| self.by_certificate(holder)) {
+        if let Some(login) = presented.remote.and_then(|remote| self.by_certificate(remote)) {
             return Ok(login);
+        }
+        if presented.web == Some(&WebLogin::Limited) {
+            return Err(Refusal::Guessing);
         }
         if let Some(WebLogin::User(name)) = presented.web {
             let scope = |role, tenant| Scope { role, tenant };
@@ -295,9 +264,9 @@ impl AccessControl {
         }
         let tokens = self.tokens.load();
         let Some((id, secret)) = token::parts(&text) else {
-            return match basic(presented.headers) {
+            return match presented.basic() {
                 Some(_) if tokens.is_none() => Err(Refusal::Starting),
-                Some((name, password)) => self.by_password(&name, &password),
+                Some((name, password)) => self.by_password(&name, &password, presented.address()),
                 None => Err(Refusal::Unreadable),
             };
         };
@@ -316,26 +285,41 @@ impl AccessControl {
     }
 
     /// For a password that [`AccessControl::learn`] has found right.
-    fn by_password(&self, name: &str, password: &str) -> Result<Login, Refusal> {
+    fn by_password(&self, name: &str, password: &str, from: Option<IpAddr>) -> Result<Login, Refusal> {
         let users = self.users.load();
-        let (user, hash) = users.get(name).ok_or(Refusal::Password)?;
-        if !self.passwords.knows(name, password, hash) {
-            return Err(Refusal::Password);
+        let known = users.get(name);
+        let attempt = Attempt {
+            from,
+            user: name,
+            password,
+            hash: known.map(|(_, hash)| hash.as_str()),
+        };
+        match (self.passwords.known(attempt), known) {
+            (Some(Verdict::Right), Some((user, _))) => Ok(Login {
+                who: format!("user {name}"),
+                scopes: user.scopes.clone(),
+            }),
+            (Some(Verdict::Limited), _) => Err(Refusal::Guessing),
+            _ => Err(Refusal::Password),
         }
-        Ok(Login {
-            who: format!("user {name}"),
-            scopes: user.scopes.clone(),
-        })
     }
 
-    fn by_certificate(&self, holder: &Holder) -> Option<Login> {
+    fn by_certificate(&self, remote: &Remote) -> Option<Login> {
         let admin = |who: String| Login {
             who,
             scopes: vec![Scope::ADMIN],
         };
-        match holder {
+        match remote.holder.as_ref()? {
             Holder::User { cluster, name } if Some(cluster) == self.cluster.as_ref() && name == ADMIN => {
                 Some(admin(name.clone()))
+            }
+            Holder::User { cluster, name }
+                if Some(cluster) == self.cluster.as_ref() && !remote.scopes.is_empty() =>
+            {
+                Some(Login {
+                    who: format!("certificate {name}"),
+                    scopes: remote.scopes.clone(),
+                })
             }
             // It could write to every log.
             Holder::Node { cluster, node } if Some(cluster) == self.cluster.as_ref() => {
@@ -345,7 +329,7 @@ impl AccessControl {
         }
     }
 
-    fn refuse(&self, need: Need, why: Refusal) -> ApiError {
+    fn refuse(&self, need: Need, why: Refusal, presented: &Presented<'_>) -> ApiError {
         let (reason, what) = match why {
             Refusal::Missing => (
                 "missing",
@@ -356,6 +340,10 @@ impl AccessControl {
             Refusal::Password => (
                 "password",
                 "there is no such user, the password is wrong, or it is a mistyped token",
+            ),
+            Refusal::Guessing => (
+                "guessing",
+                "ten wrong passwords for this user came from this address within a minute; wait a minute",
             ),
             Refusal::Unknown => ("unknown", "the token is unknown or was revoked"),
             Refusal::Expired => (
@@ -368,12 +356,19 @@ impl AccessControl {
             ),
             Refusal::Oidc(flaw) => flaw.explained(),
         };
-        self.count(reason);
+        // The advice is for the sender.
+        let fact = what.split([':', ';']).next().unwrap_or(what);
+        self.note_refusal(
+            presented,
+            &self.claimed(presented).unwrap_or_default(),
+            reason,
+            fact,
+        );
         let code = match why {
             Refusal::Starting => ErrorCode::Starting,
             Refusal::Missing => ErrorCode::Unauthenticated,
             // It may be a good one.
-            Refusal::Oidc(Flaw::Unreachable) => ErrorCode::CredentialRefused,
+            Refusal::Guessing | Refusal::Oidc(Flaw::Unreachable) => ErrorCode::CredentialRefused,
             // The sender keeps its samples until somebody has given it another token, or this node knows the new one.
             _ if need == Need::Tenant(Role::Write) => ErrorCode::CredentialRefused,
             _ => ErrorCode::Unauthenticated,
@@ -381,13 +376,36 @@ impl AccessControl {
         ApiError::new(code, what)
     }
 
-    fn count(&self, reason: &'static str) {
+    /// Who a refused request says it is. Unknown names are left out: people type passwords there.
+    fn claimed(&self, presented: &Presented<'_>) -> Option<String> {
+        let text = presented.token()?.ok()?;
+        if let Some((id, _)) = token::parts(&text) {
+            let tokens = self.tokens.load();
+            let known = tokens.as_ref().and_then(|tokens| tokens.get(id));
+            return Some(format!("token {}", known.map_or(id, |(token, _)| &token.name)));
+        }
+        let (name, _) = presented.basic()?;
+        self.users
+            .load()
+            .contains_key(&name)
+            .then(|| format!("user {name}"))
+    }
+
+    /// Whom this node has refused.
+    pub fn refusals(&self) -> &Arc<Refusals> {
+        &self.refusals
+    }
+
+    /// Counts a refusal under `reason`, and keeps a record of it.
+    pub fn note_refusal(&self, presented: &Presented<'_>, who: &str, reason: &'static str, why: &str) {
+        self.refusals
+            .note(presented.address(), who, &presented.asks.join(" "), why);
         self.refused.get_or_create(&Why { reason }).inc();
     }
 }
 
 impl Login {
-    fn grant(self, need: Need, wanted: Option<&str>, from: Option<IpAddr>) -> Result<Grant, ApiError> {
+    fn grant(&self, need: Need, wanted: Option<&str>, from: Option<IpAddr>) -> Result<Grant, ApiError> {
         let (role, tenant) = match need {
             Need::Nothing | Need::Login => (None, None),
             Need::Cluster(role) => (Some(role), None),
@@ -400,12 +418,21 @@ impl Login {
                 role,
                 tenant: tenant.map(str::to_owned),
             };
-            let what = format!("{} may not do this: it needs {needed}", self.who);
+            let mut what = format!("{} may not do this: it needs {needed}", self.who);
+            if tenant.is_some()
+                && self
+                    .scopes
+                    .iter()
+                    .any(|scope| scope.allows(role, scope.tenant.as_deref()))
+            {
+                what.push_str("; choose one of its tenants by X-Scope-OrgID or --tenant");
+            }
             return Err(ApiError::new(ErrorCode::Forbidden, what));
         }
         Ok(Grant {
             tenant: tenant.unwrap_or(DEFAULT_TENANT).into(),
-            who: self.who.into(),
+            who: self.who.as_str().into(),
+            is_admin: self.scopes.contains(&Scope::ADMIN),
             from,
         })
     }

@@ -2,6 +2,8 @@
 //! remembered, since agents send theirs with each request.
 
 use std::collections::HashSet;
+use std::net::IpAddr;
+use std::sync::Arc;
 
 use argon2::{Algorithm, Argon2, Params, Version};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
@@ -12,6 +14,8 @@ use parking_lot::Mutex;
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use tokio::sync::Semaphore;
+
+use crate::guesses::{Guesser, Guesses, Key};
 
 /// Checks that run or wait. More are refused, so that guessing can't take the node's time.
 const MOST_WAITING: usize = 32;
@@ -66,13 +70,33 @@ fn verify(password: &str, hash: &str) -> bool {
     }
 }
 
+/// A try to log in.
+#[derive(Clone, Copy)]
+pub(crate) struct Attempt<'a> {
+    pub(crate) from: Option<IpAddr>,
+    pub(crate) user: &'a str,
+    pub(crate) password: &'a str,
+    /// Of the user's password, if there is such a user.
+    pub(crate) hash: Option<&'a str>,
+}
+
+/// What a password turned out to be.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Right,
+    Wrong,
+    /// It wasn't looked at: too many wrong ones came from there.
+    Limited,
+}
+
 pub(crate) struct Passwords {
-    turn: Semaphore,
+    turn: Arc<Semaphore>,
     waiting: Semaphore,
     nobody: &'static str,
     /// What makes remembered passwords worthless to others.
     salt: [u8; 32],
-    right: Mutex<HashSet<[u8; 32]>>,
+    right: Mutex<HashSet<Key>>,
+    guesses: Mutex<Guesses>,
 }
 
 impl Default for Passwords {
@@ -85,50 +109,73 @@ impl Passwords {
     /// `nobody`: a hash like those that will be checked, of no password.
     pub(crate) fn new(nobody: &'static str) -> Passwords {
         Passwords {
-            turn: Semaphore::new(1),
+            turn: Arc::new(Semaphore::new(1)),
             waiting: Semaphore::new(MOST_WAITING),
             nobody,
             salt: rand::random(),
             right: Mutex::default(),
+            guesses: Mutex::default(),
         }
     }
-}
 
-impl Passwords {
-    /// Whether a login was found right before.
-    pub(crate) fn knows(&self, user: &str, password: &str, hash: &str) -> bool {
-        self.right.lock().contains(&self.key(&[user, password, hash]))
+    /// The verdict, if it takes no hashing. A password counts as a guess until it is found right.
+    pub(crate) fn known(&self, attempt: Attempt<'_>) -> Option<Verdict> {
+        let (guesser, key) = self.keys(attempt);
+        let mut guesses = self.guesses.lock();
+        // The right one too. Else the answer would tell it from the others, at no cost.
+        if guesses.are_used_up(guesser) {
+            return Some(Verdict::Limited);
+        }
+        if self.right.lock().contains(&key) {
+            return Some(Verdict::Right);
+        }
+        guesses.add(guesser, key);
+        guesses.is_wrong(guesser, key).then_some(Verdict::Wrong)
     }
 
-    /// Whether a password is the one of a user. `hash`: what is known of it, if there is such a user.
-    pub(crate) async fn is_right(
-        &self,
-        user: &str,
-        password: &str,
-        hash: Option<&str>,
-    ) -> Result<bool, ApiError> {
-        let key = self.key(&[user, password, hash.unwrap_or_default()]);
-        if self.right.lock().contains(&key) {
-            return Ok(true);
+    /// Whether a password is the one of a user.
+    pub(crate) async fn check(&self, attempt: Attempt<'_>) -> Result<Verdict, ApiError> {
+        if let Some(verdict) = self.known(attempt) {
+            return Ok(verdict);
         }
         let busy = || ApiError::new(ErrorCode::Overloaded, "too many logins are being checked; retry");
         let _waiting = self.waiting.try_acquire().map_err(|_| busy())?;
-        let _turn = self.turn.acquire().await.map_err(|_| busy())?;
-        let (password, known) = (password.to_owned(), hash.unwrap_or(self.nobody).to_owned());
-        let checked = tokio::task::spawn_blocking(move || verify(&password, &known)).await;
-        let is_right = hash.is_some() && matches!(checked, Ok(true));
-        if is_right {
-            let mut right = self.right.lock();
-            if right.len() >= MOST_REMEMBERED {
-                right.clear();
-            }
-            right.insert(key);
+        let turn = self.turn.clone().acquire_owned().await.map_err(|_| busy())?;
+        let (guesser, key) = self.keys(attempt);
+        // The panels of a dashboard come all at once.
+        let is_remembered = self.right.lock().contains(&key);
+        let password = attempt.password.to_owned();
+        let hash = attempt.hash.unwrap_or(self.nobody).to_owned();
+        // The turn goes with the work, which goes on when the client hangs up.
+        let checked = tokio::task::spawn_blocking(move || (is_remembered || verify(&password, &hash), turn));
+        let (fits, _turn) = checked.await.map_err(|_| busy())?;
+        let is_right = fits && attempt.hash.is_some();
+        let mut guesses = self.guesses.lock();
+        guesses.settle(guesser, key, is_right);
+        if !is_right {
+            return Ok(Verdict::Wrong);
         }
-        Ok(is_right)
+        let mut right = self.right.lock();
+        if right.len() >= MOST_REMEMBERED {
+            right.clear();
+        }
+        right.insert(key);
+        Ok(Verdict::Right)
+    }
+
+    fn keys(&self, attempt: Attempt<'_>) -> (Guesser, Key) {
+        let Attempt {
+            from,
+            user,
+            password,
+            hash,
+        } = attempt;
+        let guesser = Guesser::new(from, self.key(&[user]), hash.is_some());
+        (guesser, self.key(&[user, password, hash.unwrap_or_default()]))
     }
 
     /// Each part with its length: no two logins have the same key.
-    fn key(&self, parts: &[&str]) -> [u8; 32] {
+    fn key(&self, parts: &[&str]) -> Key {
         let mut context = Context::new(&SHA256);
         context.update(&self.salt);
         for part in parts {
@@ -144,6 +191,54 @@ impl Passwords {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    async fn check(passwords: &Passwords, from: &str, password: &str, hash: Option<&str>) -> Verdict {
+        let attempt = Attempt {
+            from: from.parse().ok(),
+            user: "ann",
+            password,
+            hash,
+        };
+        passwords.check(attempt).await.unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_remembered_password_ends_with_its_hash() {
+        let passwords = Passwords::default();
+        let [old, new] = ["old", "new"].map(|password| bcrypt::hash(password, 4).unwrap());
+        assert_eq!(check(&passwords, "::1", "old", Some(&old)).await, Verdict::Right);
+        assert_eq!(check(&passwords, "::1", "new", Some(&old)).await, Verdict::Wrong);
+        assert_eq!(check(&passwords, "::1", "old", Some(&new)).await, Verdict::Wrong);
+        assert_eq!(check(&passwords, "::1", "new", Some(&new)).await, Verdict::Right);
+        assert_eq!(check(&passwords, "::1", "new", None).await, Verdict::Wrong);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn ten_wrong_passwords_stop_their_address_for_a_minute() {
+        let (passwords, hash) = (Passwords::default(), bcrypt::hash("secret", 4).unwrap());
+        let ask = async |from, password: &str| check(&passwords, from, password, Some(&hash)).await;
+        for _ in 0..50 {
+            assert_eq!(ask("fd00::1", "the old one").await, Verdict::Wrong);
+        }
+        for guess in 1..10 {
+            assert_eq!(ask("fd00::1", "secret").await, Verdict::Right);
+            assert_eq!(ask("fd00::1", &guess.to_string()).await, Verdict::Wrong);
+        }
+        // Made-up users don't push the count out.
+        for user in 0..5_000 {
+            passwords.known(Attempt {
+                from: None,
+                user: &user.to_string(),
+                password: "",
+                hash: None,
+            });
+        }
+        assert_eq!(ask("fd00::1", "secret").await, Verdict::Limited);
+        assert_eq!(ask("fd00::2", "another").await, Verdict::Limited);
+        assert_eq!(ask("10.0.0.1", "secret").await, Verdict::Right);
+        tokio::time::advance(std::time::Duration::from_secs(60)).await;
+        assert_eq!(ask("fd00::1", "secret").await, Verdict::Right);
+    }
 
     #[test]
     fn hashes_are_those_of_the_standard() {

@@ -6,8 +6,9 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use quorate_proto::ErrorCode;
 
-use crate::{ApiError, check_tenant};
+use crate::{ApiError, Clock as _, SystemClock, check_tenant};
 
 /// What somebody may do with the data of a tenant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -114,10 +115,33 @@ pub enum Need {
 pub struct Grant {
     /// Who sent it, for people.
     pub who: Arc<str>,
+    /// Whether the sender may do everything: `admin@*`.
+    pub is_admin: bool,
     /// Where from.
     pub from: Option<IpAddr>,
     /// The tenant that it is about.
     pub tenant: Arc<str>,
+}
+
+impl Grant {
+    /// The record of a change that the sender asks for now.
+    pub fn asks(&self, what: String) -> Change {
+        Change {
+            time_ms: SystemClock.now_ms(),
+            who: self.who.to_string(),
+            from: self.from.map(|address| address.to_string()).unwrap_or_default(),
+            what,
+        }
+    }
+
+    /// For a configuration with a `key` that names a file. Nodes would send any file anywhere, their own keys too.
+    pub fn check_file_key(&self, key: Option<String>) -> Result<(), ApiError> {
+        let Some(key) = key.filter(|_| !self.is_admin) else {
+            return Ok(());
+        };
+        let what = format!("{key} names a file of the nodes, which needs admin@*; give the value itself");
+        Err(ApiError::new(ErrorCode::Forbidden, what))
+    }
 }
 
 /// A change that somebody asked for.
@@ -132,6 +156,28 @@ pub struct Change {
     /// What, in words.
     pub what: String,
 }
+
+/// Requests of one kind that a node has refused.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RefusedRequests {
+    /// When the first came, in milliseconds since 1970.
+    pub first_ms: i64,
+    /// When the last came.
+    pub last_ms: i64,
+    /// How many they were.
+    pub times: u64,
+    /// Who the sender said it was; empty for a stranger.
+    pub who: String,
+    /// The address that they came from.
+    pub from: String,
+    /// What they asked for.
+    pub what: String,
+    /// Why they were refused.
+    pub why: String,
+}
+
+/// A node's id, with what it has refused or why it doesn't tell.
+pub type RefusedBy = (u64, Result<Vec<RefusedRequests>, String>);
 
 /// A token, without what proves it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -180,24 +226,27 @@ pub struct NewUser {
     pub password: String,
 }
 
-/// The credentials that a cluster gives out.
+/// The credentials that a cluster gives out. Each change is stored together with its `record`.
 pub trait AccessApi: Send + Sync {
     /// Makes a token. Its text, the second part of the answer, can't be had again.
-    fn create_token(&self, new: NewToken) -> BoxFuture<'_, Result<(Token, String), ApiError>>;
+    fn create_token(&self, new: NewToken, record: Change)
+    -> BoxFuture<'_, Result<(Token, String), ApiError>>;
     /// All tokens that were not revoked.
     fn tokens(&self) -> Result<Vec<Token>, ApiError>;
     /// Ends a token.
-    fn revoke_token(&self, id: String) -> BoxFuture<'_, Result<(), ApiError>>;
+    fn revoke_token(&self, id: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
     /// Adds a user, or replaces the one of this name.
-    fn add_user(&self, new: NewUser) -> BoxFuture<'_, Result<(), ApiError>>;
+    fn add_user(&self, new: NewUser, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
     /// All users.
     fn users(&self) -> Result<Vec<User>, ApiError>;
     /// Ends a user's login.
-    fn remove_user(&self, name: String) -> BoxFuture<'_, Result<(), ApiError>>;
+    fn remove_user(&self, name: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
     /// Notes what somebody is about to change. Without the note it must not be done.
     fn record(&self, by: &Grant, what: String) -> BoxFuture<'_, Result<(), ApiError>>;
     /// The last changes, the oldest first.
     fn changes(&self) -> Result<Vec<Change>, ApiError>;
+    /// The last refusals of each node.
+    fn refusals(&self) -> BoxFuture<'_, Vec<RefusedBy>>;
 }
 
 #[cfg(test)]

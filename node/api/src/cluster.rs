@@ -142,7 +142,11 @@ pub trait ClusterApi: Send + Sync {
     /// The limits that count for all tenants, or for one.
     fn limits(&self, tenant: Option<&str>) -> Result<LimitsInForce, ApiError>;
     /// Changes limits, and says which are in force then. Returns once every shard applies them.
-    fn set_limits(&self, changes: LimitChanges) -> BoxFuture<'_, Result<LimitsInForce, ApiError>>;
+    fn set_limits(
+        &self,
+        changes: LimitChanges,
+        record: crate::Change,
+    ) -> BoxFuture<'_, Result<LimitsInForce, ApiError>>;
     /// Lets nodes write the newest formats that all of them know, and returns their level. There is no way back.
     fn finalize(&self) -> BoxFuture<'_, Result<u32, ApiError>>;
 }

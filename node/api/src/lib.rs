@@ -22,7 +22,9 @@ mod watching;
 mod worker;
 mod write;
 
-pub use access::{AccessApi, Change, Grant, Need, NewToken, NewUser, Role, Scope, Token, User};
+pub use access::{
+    AccessApi, Change, Grant, Need, NewToken, NewUser, RefusedBy, RefusedRequests, Role, Scope, Token, User,
+};
 pub use admin::{AdminApi, DeleteParams};
 pub use apis::Apis;
 pub use batches::{BatchPool, LentBatch};

@@ -24,10 +24,12 @@ use super::{CurrentView, MetaReplica, Peers};
 
 /// The formats of the first release.
 pub const FIRST: u32 = 1;
+/// From here on, a meta command can carry the record of who asked for it.
+pub const RECORDED: u32 = 4;
 /// The oldest level at which this version can take part in a cluster.
 pub const LOWEST: u32 = FIRST;
 /// The newest formats that this version knows.
-pub const HIGHEST: u32 = 3;
+pub const HIGHEST: u32 = 4;
 /// From here on, every node can hold a replica of [`WATCH_GROUP`](crate::meta::WATCH_GROUP).
 pub const WATCHES: u32 = 3;
 

@@ -25,7 +25,7 @@ fn need(path: &str) -> Option<Need> {
         (
             "quorate.v1.Cluster",
             "SetLimits" | "TransferLeader" | "Finalize" | "CreateToken" | "ListTokens" | "RevokeToken"
-            | "ListChanges" | "AddUser" | "ListUsers" | "RemoveUser",
+            | "ListChanges" | "ListRefusals" | "AddUser" | "ListUsers" | "RemoveUser",
         ) => Need::Cluster(Role::Admin),
         ("quorate.v1.Alerts", "ListRules" | "ListAlerts" | "ListSilences" | "ListAlertEvents") => {
             Need::Tenant(Role::Read)
@@ -80,7 +80,7 @@ where
             return Either::Right(ready(Ok(unknown.into_http())));
         };
         let is_stream = path == WRITE_STREAM;
-        let presented = Presented::of(request.headers(), request.extensions());
+        let presented = Presented::of(request.headers(), request.extensions()).asking("gRPC", path);
         match self.access.admit(need, &presented) {
             Ok(grant) => {
                 if is_stream {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_alerting::notify::{Silence, TemplateFile, mask_secrets, parse_matchers, show_matcher};
+use quorate_alerting::notify::{Silence, TemplateFile, file_key, mask_secrets, parse_matchers, show_matcher};
 use quorate_alerting::rules::{AlertState, Reading, RuleKind, read_rules, write_rule_group};
 use quorate_api::{ApiError, Clock as _, NotifySource, SystemClock, WatchAnswer, WatchRequest, WatchedGroup};
 use quorate_proto::ErrorCode;
@@ -208,6 +208,7 @@ impl Alerts for AlertsService {
             .collect();
         // Of two templates with one name, the later file's counts: always the same one.
         templates.sort_by(|a, b| a.name.cmp(&b.name));
+        grant(&request)?.check_file_key(file_key(&text))?;
         let source = NotifySource { text, templates };
         let what = "change the notification configuration".to_owned();
         self.change(&request, what, WatchRequest::PutConfig(source))

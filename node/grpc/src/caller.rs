@@ -69,6 +69,7 @@ mod tests {
     fn the_smaller_time_counts() {
         let mut request = Request::new(());
         request.extensions_mut().insert(Grant {
+            is_admin: false,
             who: "anybody".into(),
             from: None,
             tenant: "default".into(),

@@ -12,10 +12,11 @@ use quorate_proto::v1::{
     AddUserRequest, AddUserResponse, CardinalityRequest, CardinalityResponse, Change, ChecksumRequest,
     ChecksumResponse, CreateTokenRequest, CreateTokenResponse, DeleteSeriesRequest, DeleteSeriesResponse,
     FinalizeRequest, FinalizeResponse, GetLimitsRequest, GroupChecksum, GroupStatus, LimitValue,
-    LimitsResponse, ListChangesRequest, ListChangesResponse, ListTokensRequest, ListTokensResponse,
-    ListUsersRequest, ListUsersResponse, NodeStatus, RemoveUserRequest, RemoveUserResponse, ReplicaStatus,
-    RevokeTokenRequest, RevokeTokenResponse, SetLimitsRequest, StatusRequest, StatusResponse, Token,
-    TransferLeaderRequest, TransferLeaderResponse, User,
+    LimitsResponse, ListChangesRequest, ListChangesResponse, ListRefusalsRequest, ListRefusalsResponse,
+    ListTokensRequest, ListTokensResponse, ListUsersRequest, ListUsersResponse, NodeRefusals, NodeStatus,
+    Refusal, RemoveUserRequest, RemoveUserResponse, ReplicaStatus, RevokeTokenRequest, RevokeTokenResponse,
+    SetLimitsRequest, StatusRequest, StatusResponse, Token, TransferLeaderRequest, TransferLeaderResponse,
+    User,
 };
 use tonic::{Request, Response, Status};
 
@@ -135,14 +136,14 @@ impl Cluster for ClusterService {
         });
         let of = request.get_ref().tenant.as_deref().unwrap_or("all tenants");
         let what = format!("set limits of {of}: {}", named.collect::<Vec<_>>().join(" "));
-        let api = &self.recorded(&request, what).await?.cluster;
+        let (api, record) = (&self.0.apis()?.cluster, grant(&request)?.asks(what));
         let SetLimitsRequest { tenant, changes } = request.into_inner();
         let changes = changes.into_iter().map(|change| (change.name, change.value));
         let changes = LimitChanges {
             tenant,
             changes: changes.collect(),
         };
-        let limits = api.set_limits(changes).await?;
+        let limits = api.set_limits(changes, record).await?;
         Ok(Response::new(limits_response(limits)))
     }
 
@@ -161,7 +162,7 @@ impl Cluster for ClusterService {
     ) -> Result<Response<CreateTokenResponse>, Status> {
         let asked = request.get_ref();
         let what = format!("make token {} with {}", asked.name, asked.scopes.join(" "));
-        let api = &self.recorded(&request, what).await?.access;
+        let (api, record) = (&self.0.apis()?.access, grant(&request)?.asks(what));
         let CreateTokenRequest {
             name,
             scopes,
@@ -172,7 +173,7 @@ impl Cluster for ClusterService {
             scopes: parsed(&scopes)?,
             lifetime_ms,
         };
-        let (made, text) = api.create_token(new).await?;
+        let (made, text) = api.create_token(new, record).await?;
         Ok(Response::new(CreateTokenResponse {
             token: Some(token(made)),
             text,
@@ -193,8 +194,8 @@ impl Cluster for ClusterService {
         request: Request<RevokeTokenRequest>,
     ) -> Result<Response<RevokeTokenResponse>, Status> {
         let what = format!("revoke token {}", request.get_ref().id);
-        let api = &self.recorded(&request, what).await?.access;
-        api.revoke_token(request.into_inner().id).await?;
+        let (api, record) = (&self.0.apis()?.access, grant(&request)?.asks(what));
+        api.revoke_token(request.into_inner().id, record).await?;
         Ok(Response::new(RevokeTokenResponse {}))
     }
 
@@ -205,7 +206,7 @@ impl Cluster for ClusterService {
             asked.name,
             asked.scopes.join(" ")
         );
-        let api = &self.recorded(&request, what).await?.access;
+        let (api, record) = (&self.0.apis()?.access, grant(&request)?.asks(what));
         let AddUserRequest {
             name,
             scopes,
@@ -216,7 +217,7 @@ impl Cluster for ClusterService {
             scopes: parsed(&scopes)?,
             password,
         };
-        api.add_user(new).await?;
+        api.add_user(new, record).await?;
         Ok(Response::new(AddUserResponse {}))
     }
 
@@ -237,9 +238,24 @@ impl Cluster for ClusterService {
         request: Request<RemoveUserRequest>,
     ) -> Result<Response<RemoveUserResponse>, Status> {
         let what = format!("remove user {}", request.get_ref().name);
-        let api = &self.recorded(&request, what).await?.access;
-        api.remove_user(request.into_inner().name).await?;
+        let (api, record) = (&self.0.apis()?.access, grant(&request)?.asks(what));
+        api.remove_user(request.into_inner().name, record).await?;
         Ok(Response::new(RemoveUserResponse {}))
+    }
+
+    async fn list_refusals(
+        &self,
+        _: Request<ListRefusalsRequest>,
+    ) -> Result<Response<ListRefusalsResponse>, Status> {
+        let nodes = self.0.apis()?.access.refusals().await.into_iter();
+        let nodes = nodes.map(|(node, told)| NodeRefusals {
+            node,
+            error: told.as_ref().err().cloned().unwrap_or_default(),
+            refusals: told.into_iter().flatten().map(refusal).collect(),
+        });
+        Ok(Response::new(ListRefusalsResponse {
+            nodes: nodes.collect(),
+        }))
     }
 
     async fn list_changes(
@@ -256,6 +272,18 @@ impl Cluster for ClusterService {
         Ok(Response::new(ListChangesResponse {
             changes: changes.collect(),
         }))
+    }
+}
+
+fn refusal(refused: api::RefusedRequests) -> Refusal {
+    Refusal {
+        first_ms: refused.first_ms,
+        last_ms: refused.last_ms,
+        times: refused.times,
+        who: refused.who,
+        from: refused.from,
+        what: refused.what,
+        why: refused.why,
     }
 }
 

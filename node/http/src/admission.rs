@@ -21,34 +21,51 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
     if is_question {
         need = Need::Nothing;
     }
-    if let Some(web) = &app.web {
-        // As in Prometheus, only that probes can neither log in nor wait.
-        let is_free = is_question || request.uri().path().starts_with("/-/");
-        if !is_free {
-            web.take()?;
-        }
-        if let Some(login) = web.login(request.headers()).await? {
+    // As in Prometheus, only that probes can neither log in nor wait.
+    let is_free = need == Need::Nothing && (is_question || request.uri().path().starts_with("/-/"));
+    let mut has_web_users = false;
+    if let Some(web) = app.web.as_ref().filter(|_| !is_free) {
+        web.take()?;
+        let presented = Presented::of(request.headers(), request.extensions());
+        if let Some(login) = web.login(presented.basic(), presented.address()).await? {
             request.extensions_mut().insert(login);
-            if need == Need::Nothing && !is_free {
+            has_web_users = true;
+            if need == Need::Nothing {
                 need = Need::Login;
             }
         }
     }
-    let access = &app.access;
-    let presented = Presented::of(request.headers(), request.extensions());
-    access.learn(&presented).await?;
+    let (access, headers) = (&app.access, request.headers());
+    let presented =
+        Presented::of(headers, request.extensions()).asking(request.method().as_str(), request.uri().path());
+    if need != Need::Nothing {
+        access.learn(&presented).await?;
+    }
     let grant = access.admit(need, &presented)?;
-    let changes = matches!(
-        need,
-        Need::Tenant(Role::Write | Role::Admin) | Need::Cluster(Role::Write | Role::Admin)
-    );
+    let changes = matches!(need, Need::Tenant(role) | Need::Cluster(role) if role != Role::Read);
     // Browsers add certificates and passwords by themselves, whichever page makes them send a request, and reach nodes
     // that nobody else does.
-    if changes && is_of_foreign_page(request.headers()) {
-        let what = "a page of another site may not change anything here";
-        return Err(ApiError::new(ErrorCode::Forbidden, what));
-    }
-    Ok(grant)
+    let why = if changes && is_of_foreign_page(headers) {
+        "a page of another site may not change anything here"
+    } else if changes && !has_web_users && may_be_rebound(headers) && access.trusts_this_machine() {
+        "without a login, only a page at localhost or at an IP address may change something; open it there, or make a token"
+    } else {
+        return Ok(grant);
+    };
+    access.note_refusal(&presented, &grant.who, "foreign_page", why);
+    Err(ApiError::new(ErrorCode::Forbidden, why))
+}
+
+/// Whether the page has a name that its owner may have pointed at this machine (DNS rebinding). The browser takes such a
+/// page for one of this node.
+fn may_be_rebound(headers: &HeaderMap) -> bool {
+    let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok());
+    let Some(authority) = origin.and_then(|origin| origin.strip_prefix("http://")) else {
+        return false;
+    };
+    let host = authority.split(':').next().unwrap_or_default();
+    let is_address = host.starts_with('[') || host.parse::<std::net::Ipv4Addr>().is_ok();
+    !is_address && host.rsplit('.').next() != Some("localhost")
 }
 
 /// Whether a page that this node didn't serve made a browser send the request.

@@ -16,6 +16,7 @@ mod extras;
 mod features;
 mod federate;
 mod formats;
+mod guarded;
 mod heads;
 mod json;
 mod origins;
@@ -50,6 +51,7 @@ pub use backend::{Backend, Running};
 pub use server::serve;
 
 use body::BodyLimits;
+use guarded::{Guarded, Routes};
 use heads::HeadLimits;
 use origins::Origins;
 use quorate_access::{AccessControl, Descriptors, WebConfig};
@@ -155,7 +157,7 @@ impl App {
         let write = || post(remote_write::remote_write);
         let query = || get(query::instant).post(query::instant);
         let range = || get(query::range).post(query::range);
-        Router::new()
+        Routes::new()
             .route("/api/v1/write", self.observed("write", WRITE, write()))
             .route("/api/v1/push", self.observed("write", WRITE, write()))
             .route("/api/v1/receive", self.observed("write", WRITE, write()))
@@ -255,6 +257,7 @@ impl App {
                 heads::NO_ROOM,
                 self.observed("refused", Need::Nothing, any(admin::no_room_for_head)),
             )
+            .finish()
             .fallback(admin::nothing_here)
             .method_not_allowed_fallback(admin::wrong_method)
             .layer(middleware::from_fn_with_state(self.clone(), origins::allow))
@@ -263,7 +266,7 @@ impl App {
 
     /// What pages and clients ask about a Prometheus before they trust it. There are no targets here, which is a valid
     /// answer.
-    fn about_the_node(&self) -> Router<App> {
+    fn about_the_node(&self) -> Routes {
         let free = page::routes(admin::FRONT_PAGE);
         let about_the_program = Router::new()
             .route("/api/v1/status/buildinfo", get(admin::build_info))
@@ -284,19 +287,19 @@ impl App {
     }
 
     /// Lets those in who have what a route needs, counts its requests under `handler`, and lets shutdown wait for them.
-    fn observed(&self, handler: &'static str, need: Need, route: MethodRouter<App>) -> MethodRouter<App> {
+    fn observed(&self, handler: &'static str, need: Need, route: MethodRouter<App>) -> Guarded {
         let observe = move |State(app): State<App>, request: Request, next: Next| {
             observe(app, handler, need, request, next)
         };
-        route.layer(middleware::from_fn_with_state(self.clone(), observe))
+        Guarded(route.layer(middleware::from_fn_with_state(self.clone(), observe)))
     }
 
     /// The same for several routes that aren't told apart.
-    fn observe(&self, routes: Router<App>, handler: &'static str, need: Need) -> Router<App> {
+    fn observe(&self, routes: Router<App>, handler: &'static str, need: Need) -> Routes {
         let observe = move |State(app): State<App>, request: Request, next: Next| {
             observe(app, handler, need, request, next)
         };
-        routes.route_layer(middleware::from_fn_with_state(self.clone(), observe))
+        Routes(routes.route_layer(middleware::from_fn_with_state(self.clone(), observe)))
     }
 }
 

@@ -50,6 +50,7 @@ impl Clock for FixedClock {
 }
 
 struct Server {
+    app: App,
     // Dropped last, which closes the connections.
     runtime: tokio::runtime::Runtime,
     address: SocketAddr,
@@ -124,7 +125,7 @@ fn server_behind(backend: Arc<Backend>, change: impl FnOnce(&mut Config)) -> Ser
     runtime.spawn(serve(
         listener,
         Arc::new(Tls::none()),
-        app,
+        app.clone(),
         CancellationToken::new(),
     ));
     let agent = ureq::Agent::config_builder()
@@ -133,6 +134,7 @@ fn server_behind(backend: Arc<Backend>, change: impl FnOnce(&mut Config)) -> Ser
         .build()
         .into();
     Server {
+        app,
         runtime,
         address,
         backend,

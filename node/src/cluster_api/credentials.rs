@@ -5,14 +5,17 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_access::{AccessControl, NewSecret, Tokens, Users, hash_password};
+use quorate_access::{AccessControl, NewSecret, Refusals, Tokens, Users, hash_password};
 use quorate_api::{
-    AccessApi, ApiError, Change, Clock as _, Grant, NewToken, NewUser, Scope, SystemClock, Token, User,
+    AccessApi, ApiError, Change, Clock as _, Grant, NewToken, NewUser, RefusedBy, Scope, SystemClock, Token,
+    User,
 };
 use quorate_cluster::meta::{Access, Command, MetaState, Reply, StoredChange, StoredToken, StoredUser};
-use quorate_cluster::{CurrentView, MetaReplica, Peers, View, level};
+use quorate_cluster::{CurrentView, MetaReplica, Peers, View};
 use quorate_proto::ErrorCode;
 use tokio::sync::watch;
+
+use super::Audit;
 
 /// How long this node may take to hear of a change that it made.
 const LEARNED_WITHIN: Duration = Duration::from_secs(2);
@@ -20,14 +23,14 @@ const MAX_NAME_BYTES: usize = 128;
 const MAX_SCOPES: usize = 64;
 const MIN_PASSWORD_BYTES: usize = 8;
 const MAX_PASSWORD_BYTES: usize = 1_024;
-/// Most characters of a note about a change.
-const MAX_WORDS: usize = 1_000;
 
 /// The credentials of the cluster.
 pub(crate) struct Credentials {
     pub peers: Arc<Peers>,
     pub view: Arc<CurrentView>,
     pub meta: MetaReplica,
+    pub audit: Audit,
+    pub refusals: Arc<Refusals>,
     /// Whether an administrator has a certificate, and so needs no token.
     pub has_certificates: bool,
 }
@@ -88,7 +91,13 @@ impl Credentials {
         Ok(())
     }
 
-    async fn command(&self, command: Command, is_known: impl Fn(&View) -> bool) -> Result<(), ApiError> {
+    async fn command(
+        &self,
+        command: Command,
+        record: Change,
+        is_known: impl Fn(&View) -> bool,
+    ) -> Result<(), ApiError> {
+        let command = self.audit.recorded(record, command).await?;
         if let Reply::Refused(why) = self.meta.command(&self.peers, &command).await? {
             return Err(ApiError::new(ErrorCode::BadData, why));
         }
@@ -98,7 +107,11 @@ impl Credentials {
 }
 
 impl AccessApi for Credentials {
-    fn create_token(&self, new: NewToken) -> BoxFuture<'_, Result<(Token, String), ApiError>> {
+    fn create_token(
+        &self,
+        new: NewToken,
+        record: Change,
+    ) -> BoxFuture<'_, Result<(Token, String), ApiError>> {
         async move {
             self.check(&new, &*self.view.known()?)?;
             let (secret, created_ms) = (NewSecret::random(), SystemClock.now_ms());
@@ -118,8 +131,10 @@ impl AccessApi for Credentials {
             };
             let id = token.id.clone();
             let command = Command::AddToken { id, token: stored };
-            self.command(command, |view| view.access.tokens().contains_key(&token.id))
-                .await?;
+            self.command(command, record, |view| {
+                view.access.tokens().contains_key(&token.id)
+            })
+            .await?;
             Ok((token, secret.text))
         }
         .boxed()
@@ -135,7 +150,7 @@ impl AccessApi for Credentials {
         Ok(tokens)
     }
 
-    fn add_user(&self, new: NewUser) -> BoxFuture<'_, Result<(), ApiError>> {
+    fn add_user(&self, new: NewUser, record: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         async move {
             self.check_user(&new, &*self.view.known()?)?;
             let NewUser {
@@ -153,8 +168,10 @@ impl AccessApi for Credentials {
                 name: name.clone(),
                 user: user.clone(),
             };
-            self.command(command, |view| view.access.users().get(&name) == Some(&user))
-                .await
+            self.command(command, record, |view| {
+                view.access.users().get(&name) == Some(&user)
+            })
+            .await
         }
         .boxed()
     }
@@ -169,7 +186,7 @@ impl AccessApi for Credentials {
         Ok(users)
     }
 
-    fn remove_user(&self, name: String) -> BoxFuture<'_, Result<(), ApiError>> {
+    fn remove_user(&self, name: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         async move {
             if !self.view.known()?.access.users().contains_key(&name) {
                 return Err(ApiError::new(
@@ -178,29 +195,14 @@ impl AccessApi for Credentials {
                 ));
             }
             let command = Command::RemoveUser(name.clone());
-            self.command(command, |view| !view.access.users().contains_key(&name))
+            self.command(command, record, |view| !view.access.users().contains_key(&name))
                 .await
         }
         .boxed()
     }
 
     fn record(&self, by: &Grant, what: String) -> BoxFuture<'_, Result<(), ApiError>> {
-        let from = by.from.map(|address| address.to_string()).unwrap_or_default();
-        tracing::info!(who = %by.who, from, what, "change");
-        let change = StoredChange {
-            time_ms: SystemClock.now_ms(),
-            who: by.who.to_string(),
-            from,
-            what: what.chars().take(MAX_WORDS).collect(),
-        };
-        async move {
-            // The first release can't keep it; the log of this node has it.
-            if self.view.known()?.level == level::FIRST {
-                return Ok(());
-            }
-            self.command(Command::Record(change), |_| true).await
-        }
-        .boxed()
+        self.audit.record(by.asks(what)).boxed()
     }
 
     fn changes(&self) -> Result<Vec<Change>, ApiError> {
@@ -214,16 +216,20 @@ impl AccessApi for Credentials {
         Ok(view.access.changes().iter().map(change).collect())
     }
 
-    fn revoke_token(&self, id: String) -> BoxFuture<'_, Result<(), ApiError>> {
+    fn refusals(&self) -> BoxFuture<'_, Vec<RefusedBy>> {
+        super::refusals::of_all(&self.peers, &self.refusals).boxed()
+    }
+
+    fn revoke_token(&self, id: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         async move {
             if !self.view.known()?.access.tokens().contains_key(&id) {
                 return Err(ApiError::new(
                     ErrorCode::NotFound,
-                    format!("there is no token {id}"),
+                    "there is no token with this id; `quorate access token list` shows the ids",
                 ));
             }
             let command = Command::RevokeToken(id.clone());
-            self.command(command, |view| !view.access.tokens().contains_key(&id))
+            self.command(command, record, |view| !view.access.tokens().contains_key(&id))
                 .await
         }
         .boxed()

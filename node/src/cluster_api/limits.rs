@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_api::{ApiError, LIMITS, Limit, LimitChanges, LimitValue, LimitsInForce, check_tenant};
+use quorate_api::{ApiError, Change, LIMITS, Limit, LimitChanges, LimitValue, LimitsInForce, check_tenant};
 use quorate_cluster::View;
 use quorate_cluster::meta::{Command, Reply};
 use quorate_proto::ErrorCode;
@@ -31,7 +31,11 @@ pub(super) fn in_force(view: &View, tenant: Option<&str>) -> LimitsInForce {
 }
 
 /// Changes limits, and has every shard apply them.
-pub(super) async fn set(node: &Administration, wanted: LimitChanges) -> Result<LimitsInForce, ApiError> {
+pub(super) async fn set(
+    node: &Administration,
+    wanted: LimitChanges,
+    record: Change,
+) -> Result<LimitsInForce, ApiError> {
     if let Some(tenant) = &wanted.tenant {
         check_tenant(tenant)?;
     }
@@ -39,6 +43,7 @@ pub(super) async fn set(node: &Administration, wanted: LimitChanges) -> Result<L
         tenant: wanted.tenant.clone(),
         changes: wanted.changes.clone(),
     };
+    let command = node.audit.recorded(record, command).await?;
     if let Reply::Refused(why) = node.commands.set_limits(&command).await? {
         return Err(ApiError::new(ErrorCode::BadData, why));
     }

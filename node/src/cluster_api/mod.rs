@@ -1,8 +1,10 @@
 //! Tells how the cluster stands, and administers it, for every frontend.
 
+mod audit;
 mod cardinality;
 mod credentials;
 mod limits;
+mod refusals;
 mod reports;
 
 use std::sync::Arc;
@@ -11,8 +13,8 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_api::{
-    ApiError, Cardinality, ClusterApi, ClusterStatus, GroupChecksum, GroupStatus, HeadStats, LimitChanges,
-    LimitsInForce, NodeStatus, Overview, ReplicaStatus,
+    ApiError, Cardinality, Change, ClusterApi, ClusterStatus, GroupChecksum, GroupStatus, HeadStats,
+    LimitChanges, LimitsInForce, NodeStatus, Overview, ReplicaStatus,
 };
 use quorate_cluster::meta::WATCH_GROUP;
 use quorate_cluster::{CurrentView, Leaders, LevelKeeper, Peers, Reconciler, View, level};
@@ -21,13 +23,16 @@ use quorate_replica::{Group, Shards};
 use quorate_storage::{Shard, StorageError};
 use quorate_write::ShardCommands;
 
+pub(crate) use audit::Audit;
 pub(crate) use credentials::{Credentials, follow_tokens};
+pub(crate) use refusals::own_refusals;
 pub(crate) use reports::{Reports, sent};
 
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The cluster as this node sees it, and what changes it.
 pub(crate) struct Administration {
+    pub audit: Audit,
     pub peers: Arc<Peers>,
     pub view: Arc<CurrentView>,
     pub shards: Arc<Shards>,
@@ -187,8 +192,12 @@ impl ClusterApi for Administration {
         Ok(limits::in_force(&*self.view.known()?, tenant))
     }
 
-    fn set_limits(&self, changes: LimitChanges) -> BoxFuture<'_, Result<LimitsInForce, ApiError>> {
-        limits::set(self, changes).boxed()
+    fn set_limits(
+        &self,
+        changes: LimitChanges,
+        record: Change,
+    ) -> BoxFuture<'_, Result<LimitsInForce, ApiError>> {
+        limits::set(self, changes, record).boxed()
     }
 
     fn finalize(&self) -> BoxFuture<'_, Result<u32, ApiError>> {

@@ -89,7 +89,9 @@ where
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let path = request.uri().path();
-        if !path.starts_with(INTERNAL) || path == VOUCH {
+        // Where every node has a certificate, nobody asks back.
+        let is_free = path == VOUCH && self.guard.tls.is_node(None, None).is_none();
+        if !path.starts_with(INTERNAL) || is_free {
             return Box::pin(self.inner.call(request));
         }
         let headers = Headers::of(request.headers());
@@ -99,9 +101,17 @@ where
         let mut inner = std::mem::replace(&mut self.inner, next);
         let guard = self.guard.clone();
         Box::pin(async move {
+            let from = remote.as_ref().and_then(|remote| remote.address);
             match guard.check(headers, remote).await {
                 Ok(()) => inner.call(request).await,
-                Err(refused) => Ok(refused.into_http()),
+                Err(refused) => {
+                    let what = format!("gRPC {}", request.uri().path());
+                    guard
+                        .tls
+                        .refusals()
+                        .note(from, "", &what, "it hasn't proved to be that node");
+                    Ok(refused.into_http())
+                }
             }
         })
     }

@@ -125,6 +125,8 @@ async fn with_certificates_only_the_node_itself_gets_in() {
     let own = channel(&folder("node-2"), 2, address);
     let as_node_3 = [(CLUSTER_ID_HEADER, CLUSTER), (NODE_ID_HEADER, "3")];
     assert_refused(&own, "node 2 as node 3", &as_node_3).await;
+    let vouch = outcome(&own, "/quorate.internal.v1.Peer/Vouch", &HeaderMap::new()).await;
+    assert_eq!(vouch, ErrorCode::UnknownCaller.name());
     let headers = as_node_2
         .iter()
         .map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()));

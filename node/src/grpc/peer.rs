@@ -12,8 +12,8 @@ use quorate_proto::internal::{
     EvaluatePartRequest, EvaluatePartResponse, ForwardRequest, ForwardResponse, FoundRequest, FoundResponse,
     HelloRequest, HelloResponse, MetaRequest, MetaResponse, ReadChangesRequest, ReadChangesResponse,
     ReadExtrasRequest, ReadExtrasResponse, ReadIndexRequest, ReadIndexResponse, ReadShardRequest,
-    ReadShardResponse, ReportRequest, ReportResponse, ShardCommandRequest, ShardCommandResponse,
-    VouchRequest, VouchResponse, WatchCallRequest, WatchCallResponse,
+    ReadShardResponse, RefusalsRequest, RefusalsResponse, ReportRequest, ReportResponse, ShardCommandRequest,
+    ShardCommandResponse, VouchRequest, VouchResponse, WatchCallRequest, WatchCallResponse,
 };
 use quorate_proto::{ErrorCode, status};
 use quorate_read::{serve_changes, serve_extras, serve_part, serve_shard};
@@ -24,7 +24,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Cells;
-use crate::cluster_api::sent;
+use crate::cluster_api::{own_refusals, sent};
 use crate::node::Node;
 
 /// Forwarded parts of one peer that are worked on at a time; more wait in its stream.
@@ -64,6 +64,14 @@ impl Peer for PeerService {
     async fn vouch(&self, request: Request<VouchRequest>) -> Result<Response<VouchResponse>, Status> {
         let own = self.cells.peers.is_own_pass(&request.get_ref().pass);
         Ok(Response::new(VouchResponse { own }))
+    }
+
+    async fn refusals(
+        &self,
+        request: Request<RefusalsRequest>,
+    ) -> Result<Response<RefusalsResponse>, Status> {
+        self.cells.peers.caller(request.metadata())?;
+        Ok(Response::new(own_refusals(self.cells.access.refusals())))
     }
 
     async fn found(&self, request: Request<FoundRequest>) -> Result<Response<FoundResponse>, Status> {

@@ -1,9 +1,14 @@
 //! Tokens that another server gives out.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::{Value, json};
 
 use crate::server::{Answer, Asked, Server, answer, client, send};
 
@@ -120,4 +125,56 @@ async fn a_provider_may_want_the_login_in_the_form() {
         "one try for each way, and one token without an end"
     );
     assert_eq!(server.asked()[1].header("authorization"), "Bearer token-1");
+}
+
+/// OpenSSL makes the keys, in both of their forms, and checks the signatures.
+#[tokio::test]
+async fn a_client_may_sign_an_assertion_instead() {
+    let dir = tempfile::tempdir().unwrap();
+    let openssl = |arguments: &str| {
+        let mut command = std::process::Command::new("openssl");
+        let done = command
+            .args(arguments.split(' '))
+            .current_dir(&dir)
+            .output()
+            .unwrap();
+        assert!(done.status.success(), "{arguments}: {done:?}");
+    };
+    openssl("genrsa -out pkcs8 2048");
+    openssl("rsa -in pkcs8 -traditional -out pkcs1");
+    let grant = "urn:ietf:params:oauth:grant-type:jwt-bearer";
+    for (key, bits) in [("pkcs8", 256), ("pkcs1", 384), ("pkcs8", 512)] {
+        let server = Server::plain(|_| answer(200, r#"{"access_token": "given"}"#)).await;
+        let url = server.url("/token");
+        let config = format!(
+            "oauth2: {{client_id: ann, grant_type: '{grant}', token_url: '{url}', client_certificate_key_file: {key}, \
+             client_certificate_key_id: k, signature_algorithm: RS{bits}, claims: {{team: 7}}}}"
+        );
+        send(&client(dir.path(), &config), &server.url("/"))
+            .await
+            .unwrap();
+        let asked = server.asked();
+        assert_eq!(asked[0].header("authorization"), "");
+        assert_eq!(asked[1].header("authorization"), "Bearer given");
+        let form: BTreeMap<_, _> = form_urlencoded::parse(asked[0].body.as_bytes()).collect();
+        assert_eq!((form.len(), &*form["grant_type"]), (2, grant));
+        let bytes = |part: &str| URL_SAFE_NO_PAD.decode(part).unwrap();
+        let (message, signature) = form["assertion"].rsplit_once('.').unwrap();
+        fs::write(dir.path().join("message"), message).unwrap();
+        fs::write(dir.path().join("signature"), bytes(signature)).unwrap();
+        openssl(&format!(
+            "dgst -sha{bits} -prverify {key} -signature signature message"
+        ));
+        let parts = message
+            .split('.')
+            .map(|part| serde_json::from_slice(&bytes(part)).unwrap());
+        let parts: Vec<Value> = parts.collect();
+        assert_eq!(
+            parts[0],
+            json!({"alg": format!("RS{bits}"), "typ": "JWT", "kid": "k"})
+        );
+        let claims = ["iss", "sub", "aud", "team"].map(|name| &parts[1][name]);
+        assert_eq!(json!(claims), json!(["ann", "ann", url, 7]));
+        assert!(parts[1]["exp"].as_u64() > parts[1]["iat"].as_u64());
+    }
 }

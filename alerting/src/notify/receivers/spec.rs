@@ -522,12 +522,16 @@ pub(crate) const SPECS: &[Spec] = &[
 pub(crate) fn is_secret(name: &str) -> bool {
     const OTHERS: &[&str] = &[
         "bearer_token",
+        "client_certificate_key",
         "client_secret",
         "credentials",
         "key",
         "password",
+        "proxy_connect_header",
         "proxy_url",
         "secret_key",
+        "secrets",
+        "token_url",
     ];
     let mut keys = SPECS.iter().flat_map(|spec| spec.keys);
     OTHERS.contains(&name)

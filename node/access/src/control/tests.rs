@@ -1,3 +1,5 @@
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use parking_lot::Mutex;
 
 use super::*;
@@ -23,6 +25,7 @@ fn control(needed: Needed) -> AccessControl {
         passwords: Passwords::new(NOBODY_HERE),
         provider: OnceLock::new(),
         refused: Family::default(),
+        refusals: Arc::default(),
     }
 }
 

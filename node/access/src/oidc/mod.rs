@@ -130,7 +130,7 @@ impl Provider {
             Some(path) => {
                 let place = || format!("oidc.http_config_file {}", path.display());
                 let text = std::fs::read_to_string(path).with_context(place)?;
-                let parsed = serde_saphyr::from_str(&text).with_context(place)?;
+                let parsed = quorate_outgoing::from_yaml(&text).with_context(place)?;
                 (parsed, path.parent().unwrap_or(Path::new("")))
             }
         };

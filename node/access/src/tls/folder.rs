@@ -10,7 +10,9 @@ use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
+use rustls::server::danger::ClientCertVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use tokio_util::sync::CancellationToken;
 
 use super::{Holder, expiry};
 
@@ -29,7 +31,7 @@ pub(super) struct Files {
     authorities: Vec<u8>,
     certificate: Vec<u8>,
     key: Vec<u8>,
-    pub(super) revoked: Vec<u8>,
+    revoked: Vec<u8>,
 }
 
 impl Files {
@@ -56,6 +58,10 @@ pub(super) struct Loaded {
     pub(super) http: Arc<ServerConfig>,
     pub(super) grpc: Arc<ServerConfig>,
     pub(super) client: Arc<ClientConfig>,
+    /// Whose certificates count.
+    pub(super) trusted: Arc<dyn ClientCertVerifier>,
+    /// Cancelled when other files are in force.
+    pub(super) replaced: CancellationToken,
     /// Whom the certificate is for.
     pub(super) holder: Holder,
     /// Its last second, since 1970.
@@ -107,6 +113,8 @@ impl Loaded {
             http: secured.server(b"http/1.1").with_context(unfit)?,
             grpc: secured.server(b"h2").with_context(unfit)?,
             client: secured.client().with_context(unfit)?,
+            trusted: secured.clients().with_context(unfit)?,
+            replaced: CancellationToken::new(),
             holder,
             expires,
             authorities_expire,
@@ -132,16 +140,20 @@ struct Secured {
 
 impl Secured {
     /// Takes clients without a certificate too: what they may do is decided for each request.
-    fn server(&self, protocol: &[u8]) -> anyhow::Result<Arc<ServerConfig>> {
+    fn clients(&self) -> anyhow::Result<Arc<dyn ClientCertVerifier>> {
         let clients = WebPkiClientVerifier::builder_with_provider(self.roots.clone(), self.provider.clone())
             .with_crls(self.revoked.iter().cloned())
             .only_check_end_entity_revocation()
             .allow_unknown_revocation_status()
             .allow_unauthenticated()
             .build()?;
+        Ok(clients)
+    }
+
+    fn server(&self, protocol: &[u8]) -> anyhow::Result<Arc<ServerConfig>> {
         let mut config = ServerConfig::builder_with_provider(self.provider.clone())
             .with_safe_default_protocol_versions()?
-            .with_client_cert_verifier(clients)
+            .with_client_cert_verifier(self.clients()?)
             .with_single_cert(self.chain.clone(), self.key.clone_key())?;
         // Go's clients refuse gRPC over a connection on which it wasn't agreed.
         config.alpn_protocols = vec![protocol.to_vec()];

@@ -1,5 +1,6 @@
 //! Who a certificate is for.
 
+use quorate_api::Scope;
 use rustls::pki_types::CertificateDer;
 use webpki::EndEntityCert;
 
@@ -47,6 +48,23 @@ impl Holder {
             Holder::Authority { cluster } => format!("{SCHEME}{cluster}/authority"),
         }
     }
+}
+
+/// The alternative name that gives a certificate a role.
+pub(super) fn scope_name(cluster: &str, scope: &Scope) -> String {
+    format!("{SCHEME}{cluster}/role/{scope}")
+}
+
+/// The roles that a verified certificate has in a cluster.
+pub(super) fn scopes(certificate: &CertificateDer<'_>, cluster: &str) -> Vec<Scope> {
+    let Ok(certificate) = EndEntityCert::try_from(certificate) else {
+        return Vec::new();
+    };
+    let prefix = format!("{SCHEME}{cluster}/role/");
+    let names = certificate.valid_uri_names();
+    names
+        .filter_map(|name| name.strip_prefix(&prefix)?.parse().ok())
+        .collect()
 }
 
 fn node(name: &str) -> Option<Holder> {

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use quorate_api::{Clock as _, SystemClock};
+use quorate_api::{Clock as _, Scope, SystemClock};
 use rcgen::{
     BasicConstraints, Certificate, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType, date_time_ymd,
@@ -17,6 +17,7 @@ use rustls::pki_types::pem::PemObject as _;
 
 use super::Holder;
 use super::folder::{AUTHORITIES, CERTIFICATE, KEY, REVOKED};
+use super::holder::scope_name;
 use super::signed::Signed;
 
 const AUTHORITY_KEY: &str = "ca.key";
@@ -29,6 +30,8 @@ pub(super) const DAY: Duration = Duration::from_secs(86_400);
 /// Signs the certificates of a cluster.
 pub struct Authority {
     cluster: String,
+    /// The subject of its certificate.
+    name: String,
     certificate: String,
     key: KeyPair,
     signed: Signed,
@@ -44,10 +47,12 @@ impl Authority {
     /// A new authority for a cluster.
     pub fn new(cluster: &str) -> anyhow::Result<Authority> {
         let key = KeyPair::generate()?;
-        let mut params = authority_params(cluster)?;
-        valid(&mut params, AUTHORITY_DAYS);
+        let name = name_of(cluster, &key);
+        let mut params = authority_params(cluster, &name)?;
+        valid(&mut params, DAY * AUTHORITY_DAYS);
         Ok(Authority {
             cluster: cluster.to_owned(),
+            name,
             certificate: params.self_signed(&key)?.pem(),
             key,
             signed: Signed::default(),
@@ -66,10 +71,18 @@ impl Authority {
         let Some(Holder::Authority { cluster }) = Holder::of(&der) else {
             anyhow::bail!("{}: not the certificate of an authority for a cluster", place());
         };
+        let key =
+            KeyPair::from_pem(&key).with_context(|| folder.join(AUTHORITY_KEY).display().to_string())?;
+        let mut name = name_of(&cluster, &key);
+        if !der.windows(name.len()).any(|bytes| bytes == name.as_bytes()) {
+            // The first authorities have no more in their names.
+            name = format!("Quorate cluster {cluster}");
+        }
         Ok(Authority {
             cluster,
+            name,
             certificate,
-            key: KeyPair::from_pem(&key).with_context(|| folder.join(AUTHORITY_KEY).display().to_string())?,
+            key,
             signed: Signed::read(&read(SIGNED)?)
                 .with_context(|| folder.join(SIGNED).display().to_string())?,
         })
@@ -91,7 +104,7 @@ impl Authority {
     }
 
     fn save_revoked(&self, folder: &Path) -> anyhow::Result<()> {
-        let issuer = Issuer::new(authority_params(&self.cluster)?, &self.key);
+        let issuer = Issuer::new(authority_params(&self.cluster, &self.name)?, &self.key);
         match self.signed.revoked(&issuer, now())? {
             Some(list) => write(&folder.join(REVOKED), &list, 0o644),
             None => Ok(()),
@@ -124,11 +137,11 @@ impl Authority {
             ExtendedKeyUsagePurpose::ServerAuth,
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
-        self.issue(&holder, params, days)
+        self.issue(&holder, params, DAY * days)
     }
 
-    /// A certificate for somebody who uses the cluster.
-    pub fn user(&mut self, name: &str, days: u32) -> anyhow::Result<Issued> {
+    /// A certificate for somebody who uses the cluster in these roles.
+    pub fn user(&mut self, name: &str, scopes: &[Scope], lifetime: Duration) -> anyhow::Result<Issued> {
         let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte);
         ensure!(
             !name.is_empty() && name.len() <= 64 && name.bytes().all(allowed),
@@ -140,18 +153,27 @@ impl Authority {
         };
         let mut params = CertificateParams::default();
         params.subject_alt_names = vec![SanType::URI(holder.name().try_into()?)];
+        for scope in scopes {
+            let name = scope_name(&self.cluster, scope);
+            params.subject_alt_names.push(SanType::URI(name.try_into()?));
+        }
         params.distinguished_name.push(DnType::CommonName, name);
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        self.issue(&holder, params, days)
+        self.issue(&holder, params, lifetime)
     }
 
-    fn issue(&mut self, holder: &Holder, mut params: CertificateParams, days: u32) -> anyhow::Result<Issued> {
-        valid(&mut params, days);
+    fn issue(
+        &mut self,
+        holder: &Holder,
+        mut params: CertificateParams,
+        lifetime: Duration,
+    ) -> anyhow::Result<Issued> {
+        valid(&mut params, lifetime);
         params.serial_number = Some(self.signed.add(holder));
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.use_authority_key_identifier_extension = true;
         let key = KeyPair::generate()?;
-        let issuer = Issuer::new(authority_params(&self.cluster)?, &self.key);
+        let issuer = Issuer::new(authority_params(&self.cluster, &self.name)?, &self.key);
         let certificate: Certificate = params.signed_by(&key, &issuer)?;
         Ok(Issued {
             certificate: certificate.pem(),
@@ -170,26 +192,33 @@ impl Authority {
     }
 }
 
+/// Two authorities of a cluster need two names: a list of revoked certificates is found by the name of its issuer, and
+/// with the list of the other one no certificate would count.
+fn name_of(cluster: &str, key: &KeyPair) -> String {
+    format!(
+        "Quorate cluster {cluster} {:08x}",
+        crc32c::crc32c(key.public_key_raw())
+    )
+}
+
 /// What issued certificates say of their issuer follows from this, so it has to stay the same.
-fn authority_params(cluster: &str) -> anyhow::Result<CertificateParams> {
+fn authority_params(cluster: &str, name: &str) -> anyhow::Result<CertificateParams> {
     let holder = Holder::Authority {
         cluster: cluster.to_owned(),
     };
     let mut params = CertificateParams::default();
     params.subject_alt_names = vec![SanType::URI(holder.name().try_into()?)];
     params.distinguished_name = rcgen::DistinguishedName::new();
-    params
-        .distinguished_name
-        .push(DnType::CommonName, format!("Quorate cluster {cluster}"));
+    params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(params)
 }
 
-fn valid(params: &mut CertificateParams, days: u32) {
+fn valid(params: &mut CertificateParams, lifetime: Duration) {
     let now = date_time_ymd(1970, 1, 1) + now();
     params.not_before = now - VALID_BEFORE;
-    params.not_after = now + DAY * days;
+    params.not_after = now + lifetime;
 }
 
 /// Since 1970, in whole seconds: certificates know no others.

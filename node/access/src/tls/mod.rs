@@ -17,20 +17,24 @@ use arc_swap::ArcSwap;
 use quorate_config::Config;
 use quorate_fault::mutant;
 use rustls::pki_types::ServerName;
+use rustls::{CertificateError, ServerConfig};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
-use tokio_rustls::{TlsAcceptor, TlsConnector};
-use tokio_util::sync::CancellationToken;
+use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 pub use holder::Holder;
 pub use issue::{Authority, Issued};
 pub use socket::{Remote, Socket};
 
-use crate::WebConfig;
+use crate::{Refusals, WebConfig};
 pub(crate) use folder::certificates;
 use folder::{Files, Loaded};
 
 /// The first byte of a connection that is encrypted.
 const HANDSHAKE: u8 = 0x16;
+
+/// For HTTP without encryption where that isn't taken. With a status of 4xx, senders would drop their samples.
+const USE_HTTPS: &[u8] = b"HTTP/1.0 503 Service Unavailable\r\ncontent-type: text/plain\r\n\r\nthis port speaks only TLS; use https://\n";
 
 /// What is spoken on a port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,18 +47,17 @@ pub enum Protocol {
 
 /// Secures the connections of a node, as its configuration says.
 pub struct Tls {
-    certificates: Option<Certificates>,
+    certificates: Option<Arc<Certificates>>,
     web: Option<Arc<WebConfig>>,
     /// Whether connections that aren't encrypted are taken, and made where the other side can't do better.
     plain: bool,
+    refusals: Arc<Refusals>,
 }
 
 struct Certificates {
     folder: PathBuf,
     cluster: String,
     current: ArcSwap<Loaded>,
-    /// Cancelled when certificates are revoked: who has one of them may be connected.
-    revocation: ArcSwap<CancellationToken>,
 }
 
 impl Tls {
@@ -86,14 +89,14 @@ impl Tls {
             config.node_id
         );
         Ok(Tls {
-            certificates: Some(Certificates {
+            certificates: Some(Arc::new(Certificates {
                 folder,
                 cluster,
                 current: ArcSwap::from_pointee(loaded),
-                revocation: ArcSwap::from_pointee(CancellationToken::new()),
-            }),
+            })),
             web,
             plain: config.insecure,
+            refusals: Arc::default(),
         })
     }
 
@@ -103,6 +106,7 @@ impl Tls {
             certificates: None,
             web: None,
             plain: true,
+            refusals: Arc::default(),
         }
     }
 
@@ -111,18 +115,23 @@ impl Tls {
         self.web.as_ref()
     }
 
+    /// Whom this node has refused.
+    pub fn refusals(&self) -> &Arc<Refusals> {
+        &self.refusals
+    }
+
     /// The cluster that the certificates are for.
     pub fn cluster(&self) -> Option<&str> {
         self.certificates.as_ref().map(|own| own.cluster.as_str())
     }
 
     /// Begins a connection that a port has taken.
-    pub async fn accept(&self, stream: TcpStream, protocol: Protocol) -> io::Result<Socket> {
+    pub async fn accept(&self, mut stream: TcpStream, protocol: Protocol) -> io::Result<Socket> {
         if protocol == Protocol::Http
             && let Some(config) = self.web.as_ref().and_then(|web| web.tls())
         {
-            let stream = TlsAcceptor::from(config).accept(stream).await?;
-            return Ok(Socket::of_web(stream.into()));
+            let stream = self.handshake(config, stream).await?;
+            return Ok(Socket::of_web(stream));
         }
         let Some(own) = &self.certificates else {
             return Ok(stream.into());
@@ -130,13 +139,42 @@ impl Tls {
         if self.plain && !begins_encrypted(&stream).await? {
             return Ok(stream.into());
         }
-        let current = own.current.load();
+        if protocol == Protocol::Http && !begins_encrypted(&stream).await? {
+            stream.write_all(USE_HTTPS).await?;
+            stream.shutdown().await?;
+            // Unread bytes would reset the connection before the client has the answer.
+            tokio::io::copy(&mut stream, &mut tokio::io::sink()).await?;
+            return Err(io::Error::other("the connection isn't encrypted"));
+        }
+        let current = own.current.load_full();
         let config = match protocol {
             Protocol::Http => current.http.clone(),
             Protocol::Grpc => current.grpc.clone(),
         };
-        let stream = TlsAcceptor::from(config).accept(stream).await?;
-        Ok(Socket::encrypted(stream.into(), &own.revocation.load()))
+        let stream = self.handshake(config, stream).await?;
+        Ok(Socket::encrypted(stream, own, &current))
+    }
+
+    async fn handshake(
+        &self,
+        config: Arc<ServerConfig>,
+        stream: TcpStream,
+    ) -> io::Result<TlsStream<TcpStream>> {
+        let from = socket::address(&stream);
+        let accepted = TlsAcceptor::from(config).accept(stream).await;
+        accepted.map(Into::into).inspect_err(|error| {
+            let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
+            if let Some(rustls::Error::InvalidCertificate(flaw)) = cause {
+                let why = match flaw {
+                    CertificateError::Revoked => "its certificate was revoked",
+                    CertificateError::ExpiredContext { .. } => "its certificate has expired",
+                    CertificateError::NotValidYetContext { .. } => "its certificate doesn't count yet",
+                    CertificateError::UnknownIssuer => "its certificate is of an unknown authority",
+                    _ => "its certificate isn't valid",
+                };
+                self.refusals.note(from, "", "a connection", why);
+            }
+        })
     }
 
     /// Connects to another node. Whoever answers has to have that node's certificate.
@@ -150,9 +188,12 @@ impl Tls {
             node,
         };
         let name = ServerName::try_from(name.name()).map_err(io::Error::other)?;
-        let config = own.current.load().client.clone();
-        match TlsConnector::from(config).connect(name, stream).await {
-            Ok(stream) => Ok(Socket::encrypted(stream.into(), &own.revocation.load())),
+        let current = own.current.load_full();
+        match TlsConnector::from(current.client.clone())
+            .connect(name, stream)
+            .await
+        {
+            Ok(stream) => Ok(Socket::encrypted(stream.into(), own, &current)),
             // Until the last node has its certificate.
             Err(_) if self.plain => Ok(connect(address).await?.into()),
             Err(error) => Err(io::Error::new(

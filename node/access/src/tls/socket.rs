@@ -6,19 +6,50 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use quorate_api::{Clock as _, Scope, SystemClock};
+use rustls::pki_types::{CertificateDer, UnixTime};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
-use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tokio_util::sync::WaitForCancellationFutureOwned;
 
-use super::Holder;
+use super::folder::Loaded;
+use super::{Certificates, Holder, expiry, holder};
 
 /// A connection of a port, or to another node.
 pub struct Socket {
     stream: Stream,
     remote: Arc<Remote>,
-    /// Ends the connection, so that the other side has to show its certificate again.
-    ended: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
+    shown: Option<Box<Shown>>,
+}
+
+/// The certificate of the other side. The connection lasts only while it counts.
+struct Shown {
+    certificate: CertificateDer<'static>,
+    between: Vec<CertificateDer<'static>>,
+    /// The last second of a client's certificate. Nodes keep their connections: an expiry must not part a cluster.
+    last_s: Option<i64>,
+    own: Arc<Certificates>,
+    /// Ready when the files that it was judged by are replaced.
+    replaced: Pin<Box<WaitForCancellationFutureOwned>>,
+}
+
+impl Shown {
+    fn counts(&mut self, context: &mut Context<'_>) -> bool {
+        while self.replaced.as_mut().poll(context).is_ready() {
+            let current = self.own.current.load();
+            let verified =
+                current
+                    .trusted
+                    .verify_client_cert(&self.certificate, &self.between, UnixTime::now());
+            if verified.is_err() {
+                return false;
+            }
+            self.replaced.set(current.replaced.clone().cancelled_owned());
+        }
+        self.last_s
+            .is_none_or(|last_s| SystemClock.now_ms() / 1_000 <= last_s)
+    }
 }
 
 /// The other side of a connection.
@@ -28,6 +59,8 @@ pub struct Remote {
     pub address: Option<IpAddr>,
     /// Whose certificate it has shown.
     pub holder: Option<Holder>,
+    /// The roles that the certificate names.
+    pub scopes: Vec<Scope>,
 }
 
 enum Stream {
@@ -47,10 +80,10 @@ impl From<TcpStream> for Socket {
         Socket {
             remote: Arc::new(Remote {
                 address: address(&stream),
-                holder: None,
+                ..Remote::default()
             }),
             stream: Stream::Plain(stream),
-            ended: None,
+            shown: None,
         }
     }
 }
@@ -61,29 +94,46 @@ impl Socket {
         Socket {
             remote: Arc::new(Remote {
                 address: address(stream.get_ref().0),
-                holder: None,
+                ..Remote::default()
             }),
             stream: Stream::Encrypted(Box::new(stream)),
-            ended: None,
+            shown: None,
         }
     }
 
-    /// An encrypted connection. It ends when `revocation` is cancelled.
-    pub(super) fn encrypted(stream: TlsStream<TcpStream>, revocation: &CancellationToken) -> Socket {
+    /// An encrypted connection, which was begun by the files `judged_by`.
+    pub(super) fn encrypted(
+        stream: TlsStream<TcpStream>,
+        own: &Arc<Certificates>,
+        judged_by: &Loaded,
+    ) -> Socket {
         let (connection, session) = stream.get_ref();
-        let shown = session.peer_certificates().and_then(|chain| chain.first());
+        let mut remote = Remote {
+            address: address(connection),
+            ..Remote::default()
+        };
+        let chain = session.peer_certificates().and_then(|chain| chain.split_first());
+        let shown = chain.map(|(certificate, between)| {
+            remote.holder = Holder::of(certificate);
+            remote.scopes = holder::scopes(certificate, &own.cluster);
+            let is_node = matches!(remote.holder, Some(Holder::Node { .. }));
+            Box::new(Shown {
+                certificate: certificate.clone(),
+                between: between.to_vec(),
+                last_s: expiry::of(certificate).filter(|_| !is_node),
+                own: own.clone(),
+                replaced: Box::pin(judged_by.replaced.clone().cancelled_owned()),
+            })
+        });
         Socket {
-            remote: Arc::new(Remote {
-                address: address(connection),
-                holder: shown.and_then(Holder::of),
-            }),
+            remote: Arc::new(remote),
             stream: Stream::Encrypted(Box::new(stream)),
-            ended: Some(Box::pin(revocation.clone().cancelled_owned())),
+            shown,
         }
     }
 }
 
-fn address(stream: &TcpStream) -> Option<IpAddr> {
+pub(super) fn address(stream: &TcpStream) -> Option<IpAddr> {
     stream.peer_addr().ok().map(|address| address.ip().to_canonical())
 }
 
@@ -103,8 +153,7 @@ impl AsyncRead for Socket {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let ended = self.ended.as_mut();
-        if ended.is_some_and(|ended| ended.as_mut().poll(context).is_ready()) {
+        if self.shown.as_mut().is_some_and(|shown| !shown.counts(context)) {
             // As if the other side had closed it.
             return Poll::Ready(Ok(()));
         }

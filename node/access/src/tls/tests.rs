@@ -86,6 +86,8 @@ async fn a_revoked_certificate_loses_its_connections_and_gets_no_others() {
     let mut seen = None;
     server.reload(&mut seen);
     let (_near, mut far) = meet(&client, &server).await.unwrap();
+    let third = open(&folders.issue(&mut authority, 3), 3);
+    let (_third, mut stays) = meet(&third, &server).await.unwrap();
     assert_eq!(
         far.remote().holder,
         Some(Holder::Node {
@@ -108,6 +110,8 @@ async fn a_revoked_certificate_loses_its_connections_and_gets_no_others() {
         "the connection is closed"
     );
     assert!(meet(&client, &server).await.is_err());
+    assert_eq!(stays.read(&mut [0; 9]).await.unwrap(), 3, "others stay");
+    assert_eq!(server.refusals().all()[0].why, "its certificate was revoked");
 
     // Another certificate for the same node, by the authority as it was saved.
     let mut authority = Authority::open(&folders.of("authority")).unwrap();
@@ -119,6 +123,12 @@ async fn a_revoked_certificate_loses_its_connections_and_gets_no_others() {
 async fn an_authority_is_replaced_while_nodes_run() {
     let folders = Folders(tempfile::tempdir().unwrap());
     let (mut old, mut new) = (Authority::new("c").unwrap(), Authority::new("c").unwrap());
+    // The old one's list of revoked certificates stays in the folders.
+    folders.issue(&mut old, 3);
+    old.revoke(&Holder::Node {
+        cluster: "c".into(),
+        node: 3,
+    });
     let (one, two) = (folders.issue(&mut old, 1), folders.issue(&mut old, 2));
     let (server, client) = (open(&one, 1), open(&two, 2));
     let (mut seen_by_server, mut seen_by_client) = (None, None);
@@ -131,9 +141,14 @@ async fn an_authority_is_replaced_while_nodes_run() {
     std::fs::write(two.join("ca.crt"), &both).unwrap();
     server.reload(&mut seen_by_server);
     client.reload(&mut seen_by_client);
-    assert!(meet(&client, &server).await.is_ok());
+    let (_near, mut far) = meet(&client, &server).await.unwrap();
     folders.issue(&mut new, 1);
     server.reload(&mut seen_by_server);
+    assert_eq!(
+        far.read(&mut [0; 9]).await.unwrap(),
+        0,
+        "connections end with their authority"
+    );
     std::fs::write(one.join("ca.crt"), &both).unwrap();
     server.reload(&mut seen_by_server);
     assert!(

@@ -96,7 +96,8 @@ impl Certificates {
     pub(super) fn reload(&self, seen: &mut Option<Files>) -> Option<anyhow::Result<()>> {
         let files = match Files::read(&self.folder) {
             Ok(files) => files,
-            Err(error) => return Some(Err(error)),
+            // Said once, and the same files count again when they are back.
+            Err(error) => return seen.take().map(|_| Err(error)),
         };
         if seen.as_ref() == Some(&files) {
             return None;
@@ -108,13 +109,9 @@ impl Certificates {
                 "{CERTIFICATE} is for somebody else: {}",
                 loaded.holder.name()
             );
-            self.current.store(Arc::new(loaded));
+            self.current.swap(Arc::new(loaded)).replaced.cancel();
             Ok(())
         });
-        let revoked = seen.as_ref().is_some_and(|seen| seen.revoked != files.revoked);
-        if revoked && loaded.is_ok() {
-            self.revocation.swap(Arc::default()).cancel();
-        }
         *seen = Some(files);
         Some(loaded)
     }
@@ -131,13 +128,29 @@ fn announce(file: &str, seconds_left: i64, announced: &mut i64) {
     match days {
         0 => tracing::error!(
             file,
-            "a certificate has expired, and nobody connects to this node any more; make a new one, the node \
-             takes it over by itself"
+            "a certificate has expired, and nobody connects to this node any more; make a new one with `quorate cert node`, \
+             the node takes it over by itself"
         ),
         _ => tracing::warn!(
             file,
             days_left = seconds_left / DAY,
-            "a certificate expires soon; make a new one, the node takes it over by itself"
+            "a certificate expires soon; make a new one with `quorate cert node`, the node takes it over by itself"
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_expiry_is_announced_30_7_and_1_days_ahead() {
+        let mut announced = i64::MAX;
+        let hours = (-48..40 * 24).rev().filter(|hours| {
+            let before = announced;
+            announce(CERTIFICATE, hours * 3_600, &mut announced);
+            announced != before
+        });
+        assert_eq!(hours.collect::<Vec<_>>(), [30 * 24, 7 * 24, 24, 0]);
     }
 }

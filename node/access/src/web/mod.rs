@@ -4,20 +4,21 @@ mod clients;
 mod file;
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context as _;
 use arc_swap::ArcSwap;
-use http::{HeaderMap, HeaderName, HeaderValue};
+use http::{HeaderName, HeaderValue};
 use parking_lot::Mutex;
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use rustls::ServerConfig;
 use tokio::time::Instant;
 
-use crate::control::basic;
-use crate::passwords::Passwords;
+use crate::passwords::{Attempt, Passwords, Verdict};
+use crate::token;
 use file::{File, Material, Rate};
 
 /// The file in force.
@@ -51,6 +52,8 @@ pub enum WebLogin {
     User(Arc<str>),
     /// Nobody that the file knows: another credential is needed.
     Needed,
+    /// Somebody who has sent too many wrong passwords.
+    Limited,
 }
 
 impl WebConfig {
@@ -88,22 +91,31 @@ impl WebConfig {
         self.current.load().headers.clone()
     }
 
-    /// Looks at the login of a request. `None`: the file has no users.
-    pub async fn login(&self, headers: &HeaderMap) -> Result<Option<WebLogin>, ApiError> {
+    /// Looks at user and password of a request. `None`: the file has no users.
+    pub async fn login(
+        &self,
+        basic: Option<(String, String)>,
+        from: Option<IpAddr>,
+    ) -> Result<Option<WebLogin>, ApiError> {
         let current = self.current.load_full();
         if current.users.is_empty() {
             return Ok(None);
         }
-        let Some((user, password)) = basic(headers) else {
+        let Some((user, password)) = basic.filter(|(_, password)| token::parts(password).is_none()) else {
             return Ok(Some(WebLogin::Needed));
         };
         let hash = current.users.get(&user).map(String::as_str);
-        Ok(Some(
-            match self.passwords.is_right(&user, &password, hash).await? {
-                true => WebLogin::User(user.into()),
-                false => WebLogin::Needed,
-            },
-        ))
+        let attempt = Attempt {
+            from,
+            user: &user,
+            password: &password,
+            hash,
+        };
+        Ok(Some(match self.passwords.check(attempt).await? {
+            Verdict::Right => WebLogin::User(user.into()),
+            Verdict::Wrong => WebLogin::Needed,
+            Verdict::Limited => WebLogin::Limited,
+        }))
     }
 
     /// Refuses a request beyond the rate that the file allows.
@@ -128,7 +140,7 @@ impl Current {
     fn read(path: &Path, before: Option<&Seen>) -> anyhow::Result<Option<Current>> {
         let place = || format!("web_config_file {}", path.display());
         let text = std::fs::read_to_string(path).with_context(place)?;
-        let parsed = serde_saphyr::from_str::<Option<File>>(&text);
+        let parsed = quorate_outgoing::from_yaml::<Option<File>>(&text);
         let file = parsed.with_context(place)?.unwrap_or_default();
         let folder = path.parent().unwrap_or(Path::new(""));
         let section = file.tls_server_config.as_ref().filter(|section| section.is_on());

@@ -121,19 +121,6 @@ fn files_are_judged_as_prometheus_judges_them() {
     }
 }
 
-#[tokio::test]
-async fn right_passwords_are_remembered_and_wrong_ones_are_not() {
-    let (passwords, hash) = (Passwords::default(), bcrypt::hash("secret", 4).unwrap());
-    for _ in 0..2 {
-        assert!(passwords.is_right("ann", "secret", Some(&hash)).await.unwrap());
-        assert!(!passwords.is_right("ann", "other", Some(&hash)).await.unwrap());
-        assert!(!passwords.is_right("bob", "secret", None).await.unwrap());
-    }
-    // A changed password ends the old one.
-    let changed = bcrypt::hash("new", 4).unwrap();
-    assert!(!passwords.is_right("ann", "secret", Some(&changed)).await.unwrap());
-}
-
 #[tokio::test(start_paused = true)]
 async fn requests_beyond_the_rate_are_refused_until_time_has_passed() {
     let tmp = tempfile::tempdir().unwrap();

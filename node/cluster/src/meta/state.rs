@@ -194,6 +194,8 @@ pub enum Command {
     },
     /// Ends a user's login.
     RemoveUser(String),
+    /// A command with the record of who asked for it. Neither counts without the other.
+    Recorded(StoredChange, Box<Command>),
 }
 
 /// The answer to a [`Command`].
@@ -253,6 +255,10 @@ impl MetaState {
                 access.record(change);
                 Ok(())
             }),
+            (Command::Recorded(change, command), Some(_)) => match self.apply(*command) {
+                Reply::Done => self.apply(Command::Record(change)),
+                other => other,
+            },
             (Command::AddUser { name, user }, Some(cluster)) => {
                 cluster.change_access(|access| access.add_user(name, user))
             }
@@ -411,6 +417,29 @@ pub(crate) mod tests {
             level: level::FIRST,
             access: Arc::default(),
         }
+    }
+
+    #[test]
+    fn a_record_is_kept_with_its_change_or_not_at_all() {
+        let mut state = MetaState {
+            cluster: Some(Cluster {
+                level: level::RECORDED,
+                ..cluster()
+            }),
+        };
+        let recorded = |command| Command::Recorded(StoredChange::default(), Box::new(command));
+        let before = state.clone();
+        state.apply(recorded(Command::SetLimits {
+            tenant: None,
+            changes: vec![("unknown".into(), Some(1))],
+        }));
+        assert_eq!(state, before);
+        state.apply(recorded(Command::AddUser {
+            name: "ann".into(),
+            user: StoredUser::default(),
+        }));
+        let access = state.cluster.unwrap().access;
+        assert_eq!((access.users().len(), access.changes().len()), (1, 1));
     }
 
     #[test]

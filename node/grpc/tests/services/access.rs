@@ -41,6 +41,7 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Cluster/ListTokens", Scope("admin@*")),
     ("/quorate.v1.Cluster/RevokeToken", Scope("admin@*")),
     ("/quorate.v1.Cluster/ListChanges", Scope("admin@*")),
+    ("/quorate.v1.Cluster/ListRefusals", Scope("admin@*")),
     ("/quorate.v1.Cluster/AddUser", Scope("admin@*")),
     ("/quorate.v1.Cluster/ListUsers", Scope("admin@*")),
     ("/quorate.v1.Cluster/RemoveUser", Scope("admin@*")),

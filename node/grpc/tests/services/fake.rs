@@ -162,7 +162,7 @@ impl ClusterApi for Fake {
         };
         self.ask(format!("limits {tenant:?}"), limits)
     }
-    fn set_limits(&self, changes: LimitChanges) -> BoxFuture<'_, Result<LimitsInForce, ApiError>> {
+    fn set_limits(&self, changes: LimitChanges, _: Change) -> BoxFuture<'_, Result<LimitsInForce, ApiError>> {
         self.asked.lock().push(format!("{changes:?}"));
         Box::pin(std::future::ready(self.limits(changes.tenant.as_deref())))
     }
@@ -172,7 +172,7 @@ impl ClusterApi for Fake {
 }
 
 impl AccessApi for Fake {
-    fn create_token(&self, new: NewToken) -> BoxFuture<'_, Result<(Token, String), ApiError>> {
+    fn create_token(&self, new: NewToken, _: Change) -> BoxFuture<'_, Result<(Token, String), ApiError>> {
         let token = Token {
             id: "id".into(),
             name: new.name,
@@ -185,23 +185,26 @@ impl AccessApi for Fake {
     fn tokens(&self) -> Result<Vec<Token>, ApiError> {
         Ok(Vec::new())
     }
-    fn add_user(&self, _: NewUser) -> BoxFuture<'_, Result<(), ApiError>> {
+    fn add_user(&self, _: NewUser, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         Box::pin(std::future::ready(Ok(())))
     }
     fn users(&self) -> Result<Vec<User>, ApiError> {
         Ok(Vec::new())
     }
-    fn remove_user(&self, _: String) -> BoxFuture<'_, Result<(), ApiError>> {
+    fn remove_user(&self, _: String, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         Box::pin(std::future::ready(Ok(())))
     }
     fn record(&self, by: &Grant, what: String) -> BoxFuture<'_, Result<(), ApiError>> {
         self.asked.lock().push(format!("{}: {what}", by.who));
         Box::pin(std::future::ready(Ok(())))
     }
+    fn refusals(&self) -> BoxFuture<'_, Vec<quorate_api::RefusedBy>> {
+        Box::pin(async { Vec::new() })
+    }
     fn changes(&self) -> Result<Vec<Change>, ApiError> {
         Ok(Vec::new())
     }
-    fn revoke_token(&self, id: String) -> BoxFuture<'_, Result<(), ApiError>> {
+    fn revoke_token(&self, id: String, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         self.asked.lock().push(format!("revoke {id}"));
         Box::pin(std::future::ready(Ok(())))
     }

@@ -8,8 +8,8 @@ use http::StatusCode;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use jiff::Timestamp;
 use quorate_alerting::notify::{
-    Alert, Silence, SilenceMatcher, SilenceState, TemplateFile, all_match, mask_secrets, parse_matchers,
-    show_time,
+    Alert, Silence, SilenceMatcher, SilenceState, TemplateFile, all_match, file_key, mask_secrets,
+    parse_matchers, show_time,
 };
 use quorate_api::{ApiError, NotifySource, ToldAlert, WatchAnswer, WatchRequest};
 use quorate_proto::ErrorCode;
@@ -437,6 +437,7 @@ pub(in crate::alerts) async fn put_config(State(app): State<App>, request: Reque
                 "a secret reads <secret>: put the real one in its place, or its file",
             ));
         }
+        asked.grant.check_file_key(file_key(&source.text))?;
         let what = "change the notification configuration".to_owned();
         asked.change(&app, what, WatchRequest::PutConfig(source)).await?;
         Ok((StatusCode::CREATED, query::constant("null")).into_response())

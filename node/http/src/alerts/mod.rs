@@ -6,7 +6,6 @@ mod ruler;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::Request;
 use axum::response::Response;
 use axum::routing::{get, post};
@@ -14,6 +13,7 @@ use bytes::Bytes;
 use quorate_api::{ApiError, Grant, Need, Role, WatchAnswer, WatchRequest};
 use quorate_proto::ErrorCode;
 
+use super::guarded::Routes;
 use super::{App, READ, WRITE, body, grant};
 
 const RULES: Need = Need::Tenant(Role::Rules);
@@ -70,8 +70,8 @@ type Answered = Result<Response, ApiError>;
 
 impl App {
     /// The routes of rules, alerts and notifications.
-    pub(super) fn about_alerts(&self) -> Router<App> {
-        let mut router = Router::new()
+    pub(super) fn about_alerts(&self) -> Routes {
+        let mut router = Routes::new()
             .route(
                 "/api/v1/rules",
                 self.observed("rules", READ, get(prometheus::rules)),
@@ -125,9 +125,9 @@ impl App {
             )
     }
 
-    fn alertmanager(&self, prefix: &str) -> Router<App> {
+    fn alertmanager(&self, prefix: &str) -> Routes {
         let path = |rest: &str| format!("{prefix}/api/v2{rest}");
-        Router::new()
+        Routes::new()
             .route(
                 &path("/status"),
                 self.observed("alertmanager", READ, get(alertmanager::status)),

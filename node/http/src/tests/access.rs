@@ -144,6 +144,63 @@ fn each_route_lets_in_who_has_its_role_and_nobody_else() {
     }
 }
 
+/// The paths of a router. It tells them only when it is printed.
+fn paths(router: &impl std::fmt::Debug) -> Vec<String> {
+    let printed = format!("{router:?}");
+    let paths = printed
+        .split('"')
+        .filter(|text| text.starts_with('/') && !text.contains("fallback"));
+    paths.map(|path| path.replace(['{', '}', '*'], "")).collect()
+}
+
+/// Also those paths and methods that the table above lacks.
+#[test]
+fn no_route_is_open_unless_the_table_says_so() {
+    let server = server();
+    let mut tokens = Tokens::new();
+    let [neighbour, reader] =
+        ["admin@b", "read@*"].map(|scope| format!("Bearer {}", token(&mut tokens, scope, NOW_MS + 1)));
+    let expired = format!("Bearer {}", token(&mut tokens, "admin@*", NOW_MS));
+    let foreign = format!("Bearer {}", NewSecret::random().text);
+    server.access.set_tokens(tokens);
+    let (mut all, page) = (paths(&server.app.routes()), paths(&crate::page::routes("")));
+    let needs = |path: &str, needs| {
+        ROUTES
+            .iter()
+            .any(|row| row.1.split('?').next() == Some(path) && row.2 == needs)
+    };
+    all.retain(|path| !page.contains(path) && !needs(path, Nothing) && !path.starts_with("/-/refused/"));
+    assert!(all.len() > 50, "{all:?}");
+    for path in all {
+        for method in ["GET", "POST", "PUT", "DELETE"] {
+            let is_refused = |credential: Option<&str>, statuses: &[u16]| {
+                let mut request = http::Request::builder()
+                    .method(method)
+                    .uri(server.url(&path))
+                    .header("x-scope-orgid", "a");
+                if let Some(credential) = credential {
+                    request = request.header("authorization", credential);
+                }
+                let status = Server::read(server.agent.run(request.body("").unwrap())).status;
+                assert!(
+                    status == 405 || statuses.contains(&status),
+                    "{method} {path} {credential:?}: {status}"
+                );
+            };
+            is_refused(None, &[401]);
+            for credential in [&expired, &foreign, "Bearer x"] {
+                is_refused(Some(credential), &[401, 503]);
+            }
+            if !needs(&path, Login) {
+                is_refused(Some(&neighbour), &[403]);
+            }
+            if ["PUT", "DELETE"].contains(&method) {
+                is_refused(Some(&reader), &[403]);
+            }
+        }
+    }
+}
+
 #[test]
 fn refusals_say_what_is_missing_in_the_form_that_is_read() {
     let server = server();
@@ -204,7 +261,18 @@ fn pages_of_other_sites_change_nothing() {
     let open = self::server();
     let foreign = [("origin", "http://evil.example")];
     assert_eq!(open.post(delete, &foreign, &[]).status, 403);
-    assert_eq!(open.post("/api/v1/write", &foreign, NOTHING).status, 403);
+    let rebound = [("origin", "http://evil.example:7400"), ("quorate-page", "1")];
+    for (method, path, needs) in ROUTES {
+        if *method == "POST" && matches!(needs, Scope(scope) if !scope.starts_with("read")) {
+            assert_eq!(open.post(path, &foreign, NOTHING).status, 403, "{path}");
+            assert_eq!(open.post(path, &rebound, NOTHING).status, 403, "{path}");
+        }
+    }
+    assert_eq!(
+        open.post(delete, &[("origin", "http://localhost:7400"), rebound[1]], &[])
+            .status,
+        204
+    );
     assert_eq!(open.post(delete, &[], &[]).status, 204);
 }
 

@@ -134,7 +134,7 @@ impl ClusterApi for Fake {
     fn limits(&self, _: Option<&str>) -> Result<LimitsInForce, ApiError> {
         absent()
     }
-    fn set_limits(&self, _: LimitChanges) -> BoxFuture<'_, Result<LimitsInForce, ApiError>> {
+    fn set_limits(&self, _: LimitChanges, _: Change) -> BoxFuture<'_, Result<LimitsInForce, ApiError>> {
         Box::pin(async { absent() })
     }
     fn finalize(&self) -> BoxFuture<'_, Result<u32, ApiError>> {
@@ -148,7 +148,7 @@ fn absent<T>() -> Result<T, ApiError> {
 }
 
 impl AccessApi for Fake {
-    fn create_token(&self, new: NewToken) -> BoxFuture<'_, Result<(Token, String), ApiError>> {
+    fn create_token(&self, new: NewToken, _: Change) -> BoxFuture<'_, Result<(Token, String), ApiError>> {
         let token = Token {
             id: "id".into(),
             name: new.name,
@@ -161,23 +161,26 @@ impl AccessApi for Fake {
     fn tokens(&self) -> Result<Vec<Token>, ApiError> {
         Ok(Vec::new())
     }
-    fn add_user(&self, _: NewUser) -> BoxFuture<'_, Result<(), ApiError>> {
+    fn add_user(&self, _: NewUser, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         Box::pin(std::future::ready(Ok(())))
     }
     fn users(&self) -> Result<Vec<User>, ApiError> {
         Ok(Vec::new())
     }
-    fn remove_user(&self, _: String) -> BoxFuture<'_, Result<(), ApiError>> {
+    fn remove_user(&self, _: String, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         Box::pin(std::future::ready(Ok(())))
     }
     fn record(&self, by: &Grant, what: String) -> BoxFuture<'_, Result<(), ApiError>> {
         self.asked.lock().push(format!("{}: {what}", by.who));
         Box::pin(std::future::ready(Ok(())))
     }
+    fn refusals(&self) -> BoxFuture<'_, Vec<quorate_api::RefusedBy>> {
+        Box::pin(async { Vec::new() })
+    }
     fn changes(&self) -> Result<Vec<Change>, ApiError> {
         Ok(Vec::new())
     }
-    fn revoke_token(&self, id: String) -> BoxFuture<'_, Result<(), ApiError>> {
+    fn revoke_token(&self, id: String, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         self.asked.lock().push(format!("revoke {id}"));
         Box::pin(std::future::ready(Ok(())))
     }

@@ -2,13 +2,17 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod rotation;
+mod secrets;
+#[path = "../support/mod.rs"]
 mod support;
 
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::TcpListener;
+use std::io::Write as _;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use support::secured::{Node, Stop, certificates, certificates_of, free_address, output, write_until};
 use support::{Prometheus, agent, is_missing, quorate, wait_for};
@@ -54,6 +58,8 @@ fn a_node_with_certificates_knows_its_callers() {
         !plain.status.success() && said.contains("--certificates-dir"),
         "{said}"
     );
+    let (status, said) = support::get(&node.http, "/-/ready", &[]);
+    assert!(status == 503 && said.contains("https://"), "{said}");
     let secret = token.trim().rsplit('_').nth(1).unwrap();
     for shown in [
         std::fs::read_to_string(dir.join("log")).unwrap(),
@@ -75,126 +81,13 @@ fn a_node_with_certificates_knows_its_callers() {
     output(&mut node.admin(dir, &["access", "token", "revoke", &id]));
     let (done, said) = as_client(&["query", "1"], Some(&token));
     assert!(!done && said.contains("revoked"), "{said}");
-}
-
-/// Answers everybody that it doesn't know them. Returns its address.
-fn stranger() -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    std::thread::spawn(move || {
-        for stream in listener.incoming() {
-            let mut stream = BufReader::new(stream.unwrap());
-            let mut line = String::new();
-            while stream.read_line(&mut line).is_ok_and(|read| read > 2) {
-                line.clear();
-            }
-            // A client may hang up.
-            let _ = stream
-                .get_mut()
-                .write_all(b"HTTP/1.1 401 Who?\r\ncontent-length: 0\r\n\r\n");
-        }
-    });
-    address
-}
-
-/// In each place that takes a secret there is one to look for.
-#[test]
-fn no_secret_is_shown_anywhere() {
-    let tmp = tempfile::tempdir().unwrap();
-    let dir = tmp.path();
-    certificates(dir);
-    let pem = |name: &str| std::fs::read_to_string(dir.join("certificates/admin").join(name)).unwrap();
-    let (certificate, key) = (pem("tls.crt"), pem("tls.key"));
-    let indented = |text: &str| {
-        text.lines()
-            .map(|line| format!("    {line}\n"))
-            .collect::<String>()
-    };
-    std::fs::write(
-        dir.join("provider.yml"),
-        format!(
-            "basic_auth: {{username: quorate, password: canary-password}}\n\
-             http_headers: {{x-key: {{secrets: [canary-header]}}}}\n\
-             tls_config:\n  cert: |\n{}  key: |\n{}",
-            indented(&certificate),
-            indented(&key)
-        ),
-    )
-    .unwrap();
-    std::fs::write(
-        dir.join("web.yml"),
-        format!("basic_auth_users: {{ann: {HASH}}}\n"),
-    )
-    .unwrap();
-    let settings = [
-        "--insecure=true".to_owned(),
-        "--log-level=debug".to_owned(),
-        format!("--web-config-file={}", dir.join("web.yml").display()),
-        format!("--oidc-issuer=http://{}", stranger()),
-        "--oidc-audience=quorate".to_owned(),
-        format!("--oidc-http-config-file={}", dir.join("provider.yml").display()),
-    ];
-    let node = Node::start(dir, &settings);
-    let create = ["access", "token", "create", "a", "--role", "read@default"];
-    let token = output(&mut node.admin(dir, &create));
-    let login = format!("Basic {}", base64("ann:secret"));
-    let ask = |path: &str, authorization: &str| {
-        let request = agent().get(format!("http://{}{path}", node.http));
-        let mut answer = request.header("authorization", authorization).call().unwrap();
-        (
-            answer.status().as_u16(),
-            answer.body_mut().read_to_string().unwrap(),
-        )
-    };
-    let log = || std::fs::read_to_string(dir.join("log")).unwrap();
-    wait_for("the provider's refusal", || {
-        log().contains("answered 401").then_some(())
-    });
-
-    let mut shown = vec![node.command_line()];
-    for path in [
-        "/metrics",
-        "/api/v1/status/config",
-        "/api/v1/status/flags",
-        "/api/v1/status/runtimeinfo",
+    let audit = output(&mut node.admin(dir, &["audit", "--json"]));
+    for why in [
+        "this needs a credential",
+        "token a may not do this: it needs read@*",
+        "the token is unknown or was revoked",
     ] {
-        let (status, text) = ask(path, &login);
-        assert_eq!(status, 200, "{path}: {text}");
-        shown.push(text);
-    }
-    let wrong = format!("Basic {}", base64("ann:canary-wrong"));
-    for authorization in [
-        &wrong,
-        "Bearer canary-bearer",
-        "Bearer eyJjYW5hcnki.canary-claims.x",
-        "canary-scheme",
-    ] {
-        let (status, text) = ask("/api/v1/labels", authorization);
-        assert!(status == 401 || status == 503, "{authorization}: {status}");
-        shown.push(text);
-    }
-    for arguments in [&["audit", "--json"][..], &["access", "token", "list", "--json"]] {
-        shown.push(output(&mut node.admin(dir, arguments)));
-    }
-    for arguments in [
-        &["--help"][..],
-        &["server", "--help"],
-        &["query", "--help"],
-        &["export", "--help"],
-    ] {
-        shown.push(output(
-            quorate().args(arguments).env("QUORATE_TOKEN", "canary-variable"),
-        ));
-    }
-    shown.push(log());
-    let secret = token.trim().rsplit('_').nth(1).unwrap();
-    let key = key.lines().nth(1).unwrap();
-    let logins = [login.as_str(), wrong.as_str()].map(|login| login.strip_prefix("Basic ").unwrap());
-    for text in shown {
-        assert!(!text.is_empty());
-        for canary in ["canary", secret, key, HASH, logins[0], logins[1]] {
-            assert!(!text.contains(canary), "{canary} is in {text}");
-        }
+        assert!(audit.contains(&format!("\"why\":\"{why}\"")), "{audit}");
     }
 }
 
@@ -254,6 +147,24 @@ fn a_user_logs_in_with_a_password_until_removed() {
     assert_eq!(ask(&first), Some(401));
     admin(&["user", "remove", "ann"]);
     comes_to("ann:correct horse", 401);
+
+    let mut guesses = 0..;
+    wait_for("the limit on wrong passwords", || {
+        (ask(&format!("bob:{}", guesses.next()?)) == Some(503)).then_some(())
+    });
+    let audit = output(
+        quorate()
+            .args(["audit", "--json", "--endpoint", &node.grpc])
+            .env("QUORATE_TOKEN", &token),
+    );
+    assert!(
+        audit.contains("ten wrong passwords") && audit.contains("remove user ann"),
+        "{audit}"
+    );
+    assert!(
+        !audit.contains("ann: read@*"),
+        "what wasn't done has no record: {audit}"
+    );
 }
 
 /// With the keys that Prometheus's users know.
@@ -375,6 +286,18 @@ fn an_open_cluster_becomes_a_safe_one_without_losing_a_sample() {
     ]));
     let found: Value = serde_json::from_str(&found).unwrap();
     assert_eq!(found["data"]["result"][0]["value"][1], written.to_string());
+    // Each node tells whom the others have refused.
+    let stranger = dir.join("certificates/authority");
+    let asked = quorate()
+        .args(["query", "1", "--endpoint", &nodes[2].grpc, "--certificates-dir"])
+        .arg(stranger)
+        .output();
+    assert!(!asked.unwrap().status.success());
+    wait_for("the refusal by node 3", || {
+        output(&mut nodes[0].admin(dir, &["audit", "--json"]))
+            .contains("Query/Instant")
+            .then_some(())
+    });
     let refused = open(&["query", "1"]).output().unwrap();
     assert!(
         !refused.status.success(),
@@ -440,14 +363,5 @@ fn a_web_configuration_file_means_what_it_means_to_prometheus() {
 }
 
 fn base64(text: &str) -> String {
-    let mut encoder = Command::new("base64")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
-    encoder.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
-    String::from_utf8(encoder.wait_with_output().unwrap().stdout)
-        .unwrap()
-        .trim()
-        .to_owned()
+    STANDARD.encode(text)
 }

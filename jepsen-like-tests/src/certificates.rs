@@ -1,0 +1,66 @@
+//! Certificates for a cluster, and how its clients log in.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, ensure};
+use quorate_client::{ClientBuilder, TlsConfig};
+use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, parse_pem};
+
+/// Runs `quorate cert` with these words and `--out`. The certificates outlast clocks that jump a year ahead.
+pub fn make(program: &Path, words: &[&str], out: &Path) -> Result<()> {
+    let mut make = Command::new(program);
+    make.arg("cert")
+        .args(words)
+        .args(["--days", "3650", "--out"])
+        .arg(out);
+    let made = make.output().with_context(|| format!("{make:?}"))?;
+    ensure!(
+        made.status.success(),
+        "{make:?}: {}",
+        String::from_utf8_lossy(&made.stderr)
+    );
+    Ok(())
+}
+
+/// A client's folder, as [`make`] writes it.
+#[derive(Debug, Clone)]
+pub struct Login {
+    folder: PathBuf,
+    pub(crate) http: ureq::tls::TlsConfig,
+}
+
+impl Login {
+    /// Reads a folder.
+    pub fn read(folder: &Path) -> Result<Login> {
+        let read = |name: &str| {
+            std::fs::read(folder.join(name)).with_context(|| format!("{name} in {}", folder.display()))
+        };
+        let mut authorities = Vec::new();
+        for item in parse_pem(&read("ca.crt")?) {
+            if let PemItem::Certificate(authority) = item? {
+                authorities.push(authority);
+            }
+        }
+        let own = [Certificate::from_pem(&read("tls.crt")?)?];
+        let own = ClientCert::new_with_certs(&own, PrivateKey::from_pem(&read("tls.key")?)?);
+        let http = ureq::tls::TlsConfig::builder()
+            .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
+            .root_certs(authorities.into())
+            .client_cert(Some(own));
+        Ok(Login {
+            folder: folder.to_owned(),
+            http: http.build(),
+        })
+    }
+
+    pub(crate) fn secure(&self, client: ClientBuilder) -> ClientBuilder {
+        client.tls_config(TlsConfig {
+            ca_file: Some(self.folder.join("ca.crt")),
+            cert_file: Some(self.folder.join("tls.crt")),
+            key_file: Some(self.folder.join("tls.key")),
+            ..TlsConfig::default()
+        })
+    }
+}

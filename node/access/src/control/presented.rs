@@ -1,0 +1,84 @@
+//! What a request shows of its sender.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use http::header::AUTHORIZATION;
+use http::{Extensions, HeaderMap};
+use quorate_api::{ApiError, check_tenant};
+use quorate_proto::TENANT_HEADER;
+
+use super::Refusal;
+use crate::{Remote, WebLogin};
+
+/// What comes with a request.
+pub struct Presented<'a> {
+    headers: &'a HeaderMap,
+    pub(super) remote: Option<&'a Remote>,
+    /// What the web configuration file says, if it has users.
+    pub(super) web: Option<&'a WebLogin>,
+    /// Method and path.
+    pub(super) asks: [&'a str; 2],
+}
+
+impl<'a> Presented<'a> {
+    /// Of a request, with the other side of its connection among its extensions.
+    pub fn of(headers: &'a HeaderMap, extensions: &'a Extensions) -> Presented<'a> {
+        Presented {
+            headers,
+            remote: extensions.get::<Arc<Remote>>().map(|remote| &**remote),
+            web: extensions.get::<WebLogin>(),
+            asks: ["", ""],
+        }
+    }
+
+    /// Says what is asked for, for the record of refusals. The path is without its query, which may hold secrets.
+    #[must_use]
+    pub fn asking(self, method: &'a str, path: &'a str) -> Presented<'a> {
+        Presented {
+            asks: [method, path],
+            ..self
+        }
+    }
+
+    /// Where it comes from.
+    pub fn address(&self) -> Option<IpAddr> {
+        self.remote.and_then(|remote| remote.address)
+    }
+
+    /// The tenant that the request names.
+    pub(super) fn tenant(&self) -> Result<Option<&str>, ApiError> {
+        let Some(value) = self.headers.get(TENANT_HEADER) else {
+            return Ok(None);
+        };
+        let name = value.to_str().unwrap_or_default();
+        check_tenant(name)?;
+        Ok(Some(name))
+    }
+
+    /// The token, alone or as a password.
+    pub(super) fn token(&self) -> Option<Result<String, Refusal>> {
+        let text = self.headers.get(AUTHORIZATION)?.to_str().unwrap_or_default();
+        let (scheme, value) = text.split_once(' ').unwrap_or((text, ""));
+        Some(match scheme.to_ascii_lowercase().as_str() {
+            "bearer" => Ok(value.trim().to_owned()),
+            "basic" => self
+                .basic()
+                .map(|(_, password)| password)
+                .ok_or(Refusal::Unreadable),
+            _ => Err(Refusal::Unreadable),
+        })
+    }
+
+    /// User and password of basic authentication.
+    pub fn basic(&self) -> Option<(String, String)> {
+        let (scheme, value) = self.headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+        let decoded = scheme
+            .eq_ignore_ascii_case("basic")
+            .then(|| STANDARD.decode(value.trim()).ok())??;
+        let (user, password) = std::str::from_utf8(&decoded).ok()?.split_once(':')?;
+        Some((user.to_owned(), password.to_owned()))
+    }
+}

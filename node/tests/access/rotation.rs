@@ -1,0 +1,339 @@
+//! Credentials expire and are replaced while samples arrive. Not one is lost.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+use std::process::Stdio;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use quorate_access::Authority;
+use serde_json::{Value, json};
+
+use crate::support::secured::{Node, certificates, output, times};
+use crate::support::{Prometheus, data, is_missing, now_ms, quorate, say, wait_for};
+
+/// Of the target, which is scraped twice a second.
+const SERIES: usize = 250;
+/// Each is the name of a way to log in, of the queue that uses it, and of the tenant that it writes to.
+const LOGINS: [&str; 4] = ["tls_config", "basic_auth", "authorization", "oauth2"];
+
+/// A real Prometheus that sends all it scrapes to a node, once by each login.
+struct Agent<'a> {
+    dir: &'a Path,
+    node: &'a Node,
+    prometheus: Prometheus,
+}
+
+impl<'a> Agent<'a> {
+    fn start(dir: &'a Path, node: &'a Node, provider: &Provider) -> Agent<'a> {
+        let ca = dir.join("certificates/admin/ca.crt");
+        let logins = [
+            json!({"ca_file": ca, "cert_file": dir.join("client/tls.crt"), "key_file": dir.join("client/tls.key")}),
+            json!({"username": "any", "password_file": dir.join("basic_auth")}),
+            json!({"credentials_file": dir.join("authorization")}),
+            json!({"client_id": "agent", "client_secret_file": dir.join("oauth2"), "token_url": format!("{}/token", provider.url)}),
+        ];
+        let queues = LOGINS.into_iter().zip(logins).map(|(name, login)| {
+            let mut queue = json!({
+                "name": name, "url": format!("https://{}/api/v1/write", node.http), "tls_config": {"ca_file": ca},
+                "queue_config": {"batch_send_deadline": "200ms", "max_backoff": "1s"}, "metadata_config": {"send": false},
+            });
+            queue[name] = login;
+            queue
+        });
+        let config = json!({
+            "global": {"scrape_interval": "500ms"},
+            "scrape_configs": [{"job_name": "load", "static_configs": [{"targets": [provider.url.strip_prefix("http://")]}]}],
+            "remote_write": queues.collect::<Value>(),
+        });
+        let prometheus = Prometheus::start(&dir.join("prometheus"), &config.to_string(), &[]);
+        Agent {
+            dir,
+            node,
+            prometheus,
+        }
+    }
+
+    fn stored(&self, login: &str, query: &str) -> Value {
+        let found = output(
+            &mut self
+                .node
+                .admin(self.dir, &["query", query, "--json", "--tenant", login]),
+        );
+        serde_json::from_str::<Value>(&found).unwrap()["data"].take()
+    }
+
+    /// Waits until each login has brought a sample that was scraped after this call began. Returns when it began.
+    fn arrives(&self) -> i64 {
+        let now_ms = now_ms();
+        for login in LOGINS {
+            wait_for(login, || {
+                times(&self.stored(login, "up[5m]"))
+                    .pop_last()
+                    .filter(|last| *last > now_ms)
+            });
+        }
+        now_ms
+    }
+
+    /// Waits until a queue complains of this.
+    fn complains(&self, login: &str, of: &str) {
+        wait_for(&format!("{login}: {of}"), || {
+            let log = std::fs::read_to_string(self.dir.join("prometheus/log")).unwrap();
+            let queue = format!("remote_name={login}");
+            log.lines()
+                .any(|line| line.contains(&queue) && line.contains(of))
+                .then_some(())
+        });
+    }
+
+    /// Waits until each login has brought all that was scraped so far. Returns how many samples that are.
+    fn has_lost_nothing(&self) -> usize {
+        let query = format!("sum(count_over_time(load[1d] @ {}))", self.arrives() as f64 / 1e3);
+        let count = |data: Value| data["result"][0]["value"][1].as_str().unwrap().parse().unwrap();
+        let scraped = count(data(
+            &self.prometheus.address,
+            "/api/v1/query",
+            &[("query", &query)],
+        ));
+        for login in LOGINS {
+            wait_for(&format!("{scraped} samples by {login}"), || {
+                (count(self.stored(login, &query)) == scraped).then_some(())
+            });
+        }
+        scraped
+    }
+}
+
+/// Makes a token for a tenant, and puts it into the file of that name.
+fn give_token(dir: &Path, node: &Node, tenant: &str, expires: &str) {
+    let role = format!("write@{tenant}");
+    let create = [
+        "access",
+        "token",
+        "create",
+        tenant,
+        "--role",
+        &role,
+        "--expires",
+        expires,
+    ];
+    std::fs::write(dir.join(tenant), output(&mut node.admin(dir, &create))).unwrap();
+}
+
+fn revoke_token(dir: &Path, node: &Node, tenant: &str) {
+    let token = std::fs::read_to_string(dir.join(tenant)).unwrap();
+    output(&mut node.admin(
+        dir,
+        &["access", "token", "revoke", token.split('_').nth(1).unwrap()],
+    ));
+}
+
+/// `QUORATE_TEST_EXPIRED_SECONDS=600` leaves all four expired for ten minutes.
+#[test]
+fn a_prometheus_loses_nothing_while_its_credentials_change() {
+    if is_missing(
+        "a_prometheus_loses_nothing_while_its_credentials_change",
+        &["prometheus"],
+    ) {
+        return;
+    }
+    let tmp = tempfile::tempdir().unwrap();
+    let dir = tmp.path();
+    certificates(dir);
+    let provider = Provider::start(State::new("none", 0));
+    let settings = [
+        format!("--oidc-issuer={}", provider.url),
+        "--oidc-audience=quorate".to_owned(),
+        "--oidc-refresh-pause=1s".to_owned(),
+    ];
+    let node = Node::start(dir, &settings);
+    let mut authority = Authority::open(&dir.join("certificates/authority")).unwrap();
+    let mut renew = |secret: &'static str, seconds: u32| {
+        let roles = ["write@tls_config".parse().unwrap()];
+        let issued = authority
+            .user("agent", &roles, Duration::from_secs(seconds.into()))
+            .unwrap();
+        authority.save_issued(&issued, &dir.join("client")).unwrap();
+        for tenant in ["basic_auth", "authorization"] {
+            give_token(dir, &node, tenant, &format!("{seconds}s"));
+        }
+        // Nodes allow a minute for clocks that differ.
+        *provider.state.lock().unwrap() = State::new(secret, now_ms() / 1_000 + i64::from(seconds) - 60);
+        std::fs::write(dir.join("oauth2"), secret).unwrap();
+    };
+    renew("first", 3_600);
+    std::fs::write(
+        dir.join("authorization"),
+        quorate_access::NewSecret::random().text,
+    )
+    .unwrap();
+    revoke_token(dir, &node, "basic_auth");
+    let agent = Agent::start(dir, &node, &provider);
+    agent.complains("authorization", "unknown");
+    agent.complains("basic_auth", "revoked");
+    renew("second", 3_600);
+    agent.arrives();
+    renew("third", 3);
+    for login in LOGINS {
+        agent.complains(login, "expired");
+    }
+    let expired_s =
+        std::env::var("QUORATE_TEST_EXPIRED_SECONDS").map_or(1, |seconds| seconds.parse().unwrap());
+    let expired_ms = now_ms();
+    std::thread::sleep(Duration::from_secs(expired_s));
+    for login in LOGINS {
+        let last = times(&agent.stored(login, "up[1d]")).pop_last().unwrap();
+        assert!(last <= expired_ms, "{login} writes although it has expired");
+    }
+    renew("fourth", 3_600);
+    let samples = agent.has_lost_nothing();
+    say(format_args!(
+        "expired for {expired_s} s: each of {LOGINS:?} brought all {samples} samples"
+    ));
+}
+
+#[test]
+fn our_own_sender_takes_a_new_token_from_its_file() {
+    let tmp = tempfile::tempdir().unwrap();
+    let dir = tmp.path();
+    certificates(dir);
+    let node = Node::start(dir, &[]);
+    give_token(dir, &node, "default", "1h");
+    revoke_token(dir, &node, "default");
+    let mut write = quorate();
+    write.args([
+        "write",
+        "--endpoint",
+        &node.grpc,
+        "--timeout=2m",
+        "--token-file=default",
+    ]);
+    write
+        .arg("--certificates-dir=certificates/authority")
+        .current_dir(dir);
+    let mut writer = write.stdin(Stdio::piped()).spawn().unwrap();
+    writer.stdin.take().unwrap().write_all(b"kept 7\n").unwrap();
+    wait_for("a refusal", || {
+        output(&mut node.admin(dir, &["audit", "--json"]))
+            .contains("was revoked")
+            .then_some(())
+    });
+    give_token(dir, &node, "default", "1h");
+    assert!(writer.wait().unwrap().success());
+}
+
+/// An identity provider on this machine, which gives tokens to one client. It is also the target.
+struct Provider {
+    url: String,
+    state: Arc<Mutex<State>>,
+}
+
+struct State {
+    key: EcdsaKeyPair,
+    /// The client's secret, and the id of the key.
+    secret: &'static str,
+    /// When its tokens expire.
+    ends_s: i64,
+}
+
+impl State {
+    fn new(secret: &'static str, ends_s: i64) -> State {
+        State {
+            key: EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).unwrap(),
+            secret,
+            ends_s,
+        }
+    }
+
+    fn answer(&self, url: &str, path: &str, login: &str) -> (u16, Value) {
+        let text = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
+        match path {
+            "/.well-known/openid-configuration" => {
+                (200, json!({"issuer": url, "jwks_uri": format!("{url}/keys")}))
+            }
+            "/keys" => {
+                let point = self.key.public_key().as_ref();
+                let (x, y) = (text(&point[1..33]), text(&point[33..]));
+                let key = json!({"kty": "EC", "crv": "P-256", "kid": self.secret, "x": x, "y": y});
+                (200, json!({"keys": [key]}))
+            }
+            _ if login != format!("Basic {}", STANDARD.encode(format!("agent:{}", self.secret))) => {
+                (401, json!({"error": "invalid_client"}))
+            }
+            _ => {
+                let head = json!({"alg": "ES256", "kid": self.secret}).to_string();
+                let claims = json!({
+                    "iss": url, "aud": "quorate", "sub": "agent", "exp": self.ends_s, "roles": ["write@oauth2"],
+                });
+                let message = format!(
+                    "{}.{}",
+                    text(head.as_bytes()),
+                    text(claims.to_string().as_bytes())
+                );
+                let signature = self.key.sign(&SystemRandom::new(), message.as_bytes()).unwrap();
+                let token = format!("{message}.{}", text(signature.as_ref()));
+                (
+                    200,
+                    json!({"access_token": token, "token_type": "Bearer", "expires_in": 5}),
+                )
+            }
+        }
+    }
+}
+
+impl Provider {
+    fn start(state: State) -> Provider {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let provider = Provider {
+            url: format!("http://{}", listener.local_addr().unwrap()),
+            state: Arc::new(Mutex::new(state)),
+        };
+        let (url, state) = (provider.url.clone(), provider.state.clone());
+        std::thread::spawn(move || {
+            for stream in listener.incoming() {
+                // A client may hang up.
+                let _ = serve(stream.unwrap(), &url, &state);
+            }
+        });
+        provider
+    }
+}
+
+fn serve(stream: TcpStream, url: &str, state: &Mutex<State>) -> std::io::Result<()> {
+    let mut stream = BufReader::new(stream);
+    let (mut first, mut login, mut length) = (String::new(), String::new(), 0);
+    stream.read_line(&mut first)?;
+    loop {
+        let mut line = String::new();
+        stream.read_line(&mut line)?;
+        let Some((name, value)) = line.trim().split_once(": ") else {
+            break;
+        };
+        match name.to_ascii_lowercase().as_str() {
+            "authorization" => login = value.to_owned(),
+            "content-length" => length = value.parse().unwrap(),
+            _ => {}
+        }
+    }
+    stream.read_exact(&mut vec![0; length])?;
+    let path = first.split(' ').nth(1).unwrap_or_default();
+    let (status, media, body) = if path == "/metrics" {
+        let lines = (0..SERIES).map(|number| format!("load{{number=\"{number}\"}} {}\n", now_ms()));
+        (200, "text/plain", lines.collect())
+    } else {
+        let (status, body) = state.lock().unwrap().answer(url, path, &login);
+        (status, "application/json", body.to_string())
+    };
+    let head = format!("HTTP/1.1 {status} .\r\ncontent-type: {media}\r\nconnection: close\r\n");
+    write!(
+        stream.get_mut(),
+        "{head}content-length: {}\r\n\r\n{body}",
+        body.len()
+    )
+}

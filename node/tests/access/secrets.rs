@@ -1,0 +1,359 @@
+//! In each place that takes a secret there is a canary to look for.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpListener;
+
+use serde_json::{Value, json};
+
+use crate::support::secured::{Node, certificates, free_address, output};
+use crate::support::{agent, get, quorate, wait_for};
+use crate::{HASH, base64};
+
+/// Answers everybody that it doesn't know them. Returns its address.
+fn stranger() -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    std::thread::spawn(move || {
+        for stream in listener.incoming() {
+            let mut stream = stream.unwrap();
+            std::thread::spawn(move || {
+                stream.read_exact(&mut [0])?;
+                stream.write_all(b"HTTP/1.1 401 Who?\r\nconnection: close\r\ncontent-length: 0\r\n\r\n")?;
+                // Unread bytes would reset the connection.
+                std::io::copy(&mut stream, &mut std::io::sink())
+            });
+        }
+    });
+    address
+}
+
+#[test]
+fn no_secret_is_shown_anywhere() {
+    let tmp = tempfile::tempdir().unwrap();
+    let dir = tmp.path();
+    certificates(dir);
+    let pem = |name: &str| std::fs::read_to_string(dir.join("certificates/admin").join(name)).unwrap();
+    let (certificate, key) = (pem("tls.crt"), pem("tls.key"));
+    let indented = |text: &str| {
+        text.lines()
+            .map(|line| format!("    {line}\n"))
+            .collect::<String>()
+    };
+    std::fs::write(
+        dir.join("provider.yml"),
+        format!(
+            "basic_auth: {{username: quorate, password: canary-password}}\n\
+             http_headers: {{x-key: {{secrets: [canary-header]}}}}\n\
+             tls_config:\n  cert: |\n{}  key: |\n{}",
+            indented(&certificate),
+            indented(&key)
+        ),
+    )
+    .unwrap();
+    std::fs::write(
+        dir.join("web.yml"),
+        format!("basic_auth_users: {{ann: {HASH}}}\n"),
+    )
+    .unwrap();
+    let settings = [
+        "--insecure=true".to_owned(),
+        "--log-level=debug".to_owned(),
+        format!("--web-config-file={}", dir.join("web.yml").display()),
+        format!("--oidc-issuer=http://{}", stranger()),
+        "--oidc-audience=quorate".to_owned(),
+        format!("--oidc-http-config-file={}", dir.join("provider.yml").display()),
+    ];
+    let node = Node::start(dir, &settings);
+    let create = ["access", "token", "create", "a", "--role", "read@default"];
+    let token = output(&mut node.admin(dir, &create));
+    let login = format!("Basic {}", base64("ann:secret"));
+    let ask = |path: &str, authorization: &str| {
+        let request = agent().get(format!("http://{}{path}", node.http));
+        let mut answer = request.header("authorization", authorization).call().unwrap();
+        (
+            answer.status().as_u16(),
+            answer.body_mut().read_to_string().unwrap(),
+        )
+    };
+    let log = || std::fs::read_to_string(dir.join("log")).unwrap();
+    wait_for("the provider's refusal", || {
+        log().contains("answered 401").then_some(())
+    });
+
+    let mut shown = vec![node.command_line()];
+    for path in [
+        "/metrics",
+        "/api/v1/status/config",
+        "/api/v1/status/flags",
+        "/api/v1/status/runtimeinfo",
+    ] {
+        let (status, text) = ask(path, &login);
+        assert_eq!(status, 200, "{path}: {text}");
+        shown.push(text);
+    }
+    let wrong = format!("Basic {}", base64("ann:canary-wrong"));
+    for authorization in [
+        &wrong,
+        "Bearer canary-bearer",
+        "Bearer eyJjYW5hcnki.canary-claims.x",
+        "canary-scheme",
+    ] {
+        let (status, text) = ask("/api/v1/labels", authorization);
+        assert!(status == 401 || status == 503, "{authorization}: {status}");
+        shown.push(text);
+    }
+    // The token in the place of its id.
+    shown.push(printed(
+        &mut node.admin(dir, &["access", "token", "revoke", token.trim()]),
+    ));
+    for arguments in [&["audit", "--json"][..], &["access", "token", "list", "--json"]] {
+        shown.push(output(&mut node.admin(dir, arguments)));
+    }
+    for arguments in [
+        &["--help"][..],
+        &["server", "--help"],
+        &["query", "--help"],
+        &["export", "--help"],
+    ] {
+        shown.push(output(
+            quorate().args(arguments).env("QUORATE_TOKEN", "canary-variable"),
+        ));
+    }
+    shown.push(log());
+    let secret = token.trim().rsplit('_').nth(1).unwrap();
+    let key = key.lines().nth(1).unwrap();
+    let logins = [login.as_str(), wrong.as_str()].map(|login| login.strip_prefix("Basic ").unwrap());
+    for text in shown {
+        assert!(!text.is_empty());
+        for canary in ["canary", secret, key, HASH, logins[0], logins[1]] {
+            assert!(!text.contains(canary), "{canary} is in {text}");
+        }
+    }
+}
+
+/// All that a command prints, whether it succeeds or not.
+fn printed(command: &mut std::process::Command) -> String {
+    let done = command.output().unwrap();
+    String::from_utf8([done.stdout, done.stderr].concat()).unwrap()
+}
+
+/// Every secret of `http_config`, in set-ups that fail at `server` or before.
+fn http_configs(server: &str) -> Vec<Value> {
+    let proxy = format!("http://ann:canary@{server}");
+    let url = format!("http://{server}/token");
+    vec![
+        json!({"basic_auth": {"username": "ann", "password": "canary"}}),
+        json!({"authorization": {"credentials": "canary"}}),
+        json!({"bearer_token": "canary", "http_headers": {"x-key": {"secrets": ["canary"]}}}),
+        json!({"proxy_url": proxy, "proxy_connect_header": {"x-key": ["canary"]}}),
+        json!({"oauth2": {"client_id": "ann", "client_secret": "canary", "token_url": proxy}}),
+        json!({"oauth2": {
+            "client_id": "ann", "token_url": format!("https://{server}"), "proxy_url": proxy,
+            "proxy_connect_header": {"x-key": ["canary"]},
+        }}),
+        json!({"oauth2": {
+            "client_id": "ann", "token_url": url, "client_certificate_key": "canary",
+            "grant_type": "urn:ietf:params:oauth:grant-type:jwt-bearer",
+        }}),
+    ]
+}
+
+/// The receiver `all` sends to `server` alone. `unused` has the kinds that can't be sent there.
+fn receivers(server: &str) -> Value {
+    let (api, hook) = (
+        format!("http://{server}/"),
+        format!("http://{server}/canary?key=canary"),
+    );
+    let hooks = http_configs(server)
+        .into_iter()
+        .map(|config| json!({"url": hook, "http_config": config}));
+    let mut all = json!({
+        "name": "all",
+        "webhook_configs": hooks.collect::<Value>(),
+        "email_configs": [{
+            "to": "a@example.org", "from": "b@example.org", "smarthost": server, "force_implicit_tls": true,
+            "auth_username": "ann", "auth_password": "canary", "auth_secret": "canary",
+        }],
+        "slack_configs": [{"api_url": hook}, {"app_url": api, "app_token": "canary"}],
+        "pagerduty_configs": [{"url": api, "routing_key": "canary"}, {"url": api, "service_key": "canary"}],
+        "opsgenie_configs": [{"api_url": api, "api_key": "canary"}],
+        "telegram_configs": [{"api_url": api, "bot_token": "canary", "chat_id": 1}],
+        "wechat_configs": [{"api_url": api, "api_secret": "canary", "corp_id": "a"}],
+        "victorops_configs": [{"api_url": api, "api_key": "canary", "routing_key": "a"}],
+        "rocketchat_configs": [{"api_url": api, "token": "canary", "token_id": "canary"}],
+        "alertmanager_configs": [{"url": format!("http://ann:canary@{server}")}],
+        "twilio_configs": [{"api_url": api, "account_sid": "a", "auth_token": "canary", "to": "1", "from": "2"}],
+        "aliyun_sms_configs": [{
+            "api_url": api, "access_key_id": "a", "access_key_secret": "canary", "to": "1", "sign_name": "a",
+            "template_code": "a",
+        }],
+    });
+    for kind in ["discord", "msteams", "msteamsv2", "mattermost", "wecom_robot"] {
+        all[format!("{kind}_configs")] = json!([{"webhook_url": hook}]);
+    }
+    for kind in ["dingtalk_configs", "feishu_configs"] {
+        all[kind] = json!([{"webhook_url": hook, "secret": "canary"}]);
+    }
+    let unused = json!({
+        "name": "unused",
+        "pushover_configs": [{"user_key": "canary", "token": "canary", "http_config": {"proxy_url": api}}],
+        "incidentio_configs": [{"url": hook, "alert_source_token": "canary"}],
+        "sns_configs": [{"api_url": api, "topic_arn": "a", "sigv4": {"access_key": "a", "secret_key": "canary"}}],
+    });
+    json!({
+        "global": {"smtp_auth_password": "canary", "opsgenie_api_key": "canary"},
+        "route": {"receiver": "all", "group_wait": "0s"},
+        "receivers": [all, unused],
+    })
+}
+
+#[test]
+fn no_secret_of_a_receiver_is_shown_anywhere() {
+    let tmp = tempfile::tempdir().unwrap();
+    let dir = tmp.path();
+    certificates(dir);
+    let node = Node::start(
+        dir,
+        &[
+            "--insecure=true".into(),
+            "--log-level=debug,openraft=error".into(),
+        ],
+    );
+    let file = dir.join("alertmanager.yml");
+    std::fs::write(&file, receivers(&stranger()).to_string()).unwrap();
+    let mut shown = vec![output(quorate().args(["alerts", "config", "check"]).arg(&file))];
+    wait_for("the group that holds receivers", || {
+        let applied = node
+            .admin(dir, &["alerts", "config", "apply"])
+            .arg(&file)
+            .output();
+        applied.unwrap().status.success().then_some(())
+    });
+    let alert = agent().post(format!("http://{}/alertmanager/api/v2/alerts", node.http));
+    assert_eq!(
+        alert
+            .send(r#"[{"labels": {"alertname": "A"}}]"#)
+            .unwrap()
+            .status(),
+        200
+    );
+    let run = |arguments: &[&str]| printed(&mut node.admin(dir, arguments));
+    let tested = run(&["alerts", "test", "all"]);
+    assert!(tested.contains("telegram") && tested.contains("401"), "{tested}");
+    let history = wait_for("a failed notification", || {
+        Some(run(&["alerts", "history", "--json"])).filter(|said| said.contains("401"))
+    });
+    shown.extend([
+        tested,
+        history,
+        run(&["alerts", "config", "show"]),
+        run(&["audit"]),
+    ]);
+    for path in [
+        "/metrics",
+        "/alertmanager/api/v2/status",
+        "/alertmanager/api/v2/receivers",
+        "/alertmanager/api/v1/alerts",
+        "/api/v1/alert_events",
+    ] {
+        let (status, text) = get(&node.http, path, &[]);
+        assert_eq!(status, 200, "{path}: {text}");
+        shown.push(text);
+    }
+    shown.push(std::fs::read_to_string(dir.join("log")).unwrap());
+    let login = base64("ann:canary");
+    for line in shown.iter().flat_map(|text| text.lines()) {
+        assert!(!line.contains("canary") && !line.contains(&login), "{line}");
+    }
+}
+
+#[test]
+fn a_mistake_in_a_file_shows_no_secret() {
+    let tmp = tempfile::tempdir().unwrap();
+    let file = tmp.path().join("file.yml");
+    let (web, http) = ("--web-config-file", "--oidc-http-config-file");
+    for (flag, text) in [
+        (web, "tls_server_config: {key: canary, sert: a}"),
+        (web, "basic_auth_users: {ann: canary}"),
+        (web, "basic_auth_users: canary"),
+        (http, "basic_auth: {password: canary, usr: ann}"),
+        (http, "authorization: canary"),
+        (http, "bearer_token: 'canary"),
+        (http, "tls_config: {cert: a, key: canary}"),
+        (http, "proxy_url: ftp://ann:canary/1@127.0.0.1"),
+    ] {
+        std::fs::write(&file, text).unwrap();
+        let mut server = quorate();
+        server.args([
+            "server",
+            "--node-id=1",
+            "--replication-factor=1",
+            "--oidc-audience=a",
+        ]);
+        server.args(["--http-listen", &free_address(), "--grpc-listen", &free_address()]);
+        server.arg(format!("--oidc-issuer=http://{}", stranger()));
+        let said = printed(
+            server
+                .arg("--data-dir")
+                .arg(tmp.path().join("data"))
+                .arg(flag)
+                .arg(&file),
+        );
+        assert!(
+            said.contains("_config_file") && !said.contains("canary"),
+            "{text}: {said}"
+        );
+    }
+}
+
+/// Else a tenant could have a node send its key.
+#[test]
+fn only_an_administrator_names_files_of_the_nodes() {
+    let tmp = tempfile::tempdir().unwrap();
+    let dir = tmp.path();
+    let node = Node::start_as(
+        dir,
+        1,
+        (free_address(), free_address()),
+        &["--replication-factor=1".into()],
+    );
+    let command = |token: &str, arguments: &[&str]| {
+        let mut command = quorate();
+        command
+            .args(arguments)
+            .args(["--endpoint", &node.grpc])
+            .env("QUORATE_TOKEN", token);
+        command
+    };
+    wait_for("the node's start", || {
+        command("", &["alerts"])
+            .output()
+            .unwrap()
+            .status
+            .success()
+            .then_some(())
+    });
+    let root = output(&mut command(
+        "",
+        &["access", "token", "create", "root", "--role", "admin@*"],
+    ));
+    let team = output(&mut command(
+        &root,
+        &["access", "token", "create", "team", "--role", "admin@default"],
+    ));
+    let config = "route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url_file: url}]}]";
+    let file = dir.join("alertmanager.yml");
+    std::fs::write(&file, config).unwrap();
+    let said = printed(command(&team, &["alerts", "config", "apply"]).arg(&file));
+    assert!(said.contains("url_file names a file of the nodes"), "{said}");
+    let request = agent().post(format!("http://{}/alertmanager/api/v1/alerts", node.http));
+    let request = request.header("authorization", format!("Bearer {}", team.trim()));
+    assert_eq!(
+        request
+            .send(json!({"alertmanager_config": config}).to_string())
+            .unwrap()
+            .status(),
+        403
+    );
+    output(command(&root, &["alerts", "config", "apply"]).arg(&file));
+}
