@@ -11,7 +11,7 @@ use quorate_api::{
     User,
 };
 use quorate_cluster::meta::{Access, Command, MetaState, Reply, StoredChange, StoredToken, StoredUser};
-use quorate_cluster::{CurrentView, MetaReplica, Peers, View};
+use quorate_cluster::{CurrentView, MetaReplica, Peers, View, flush_meta};
 use quorate_proto::ErrorCode;
 use tokio::sync::watch;
 
@@ -237,7 +237,7 @@ impl AccessApi for Credentials {
 }
 
 /// Tells access control of every change.
-pub(crate) async fn follow_tokens(mut states: watch::Receiver<Arc<MetaState>>, access: Arc<AccessControl>) {
+pub(crate) async fn follow_tokens(mut states: watch::Receiver<Arc<MetaState>>, access: Arc<AccessControl>, meta: MetaReplica) {
     let mut last = None;
     loop {
         let current = states
@@ -251,7 +251,11 @@ pub(crate) async fn follow_tokens(mut states: watch::Receiver<Arc<MetaState>>, a
         {
             access.set_users(known_users(&current));
             access.set_tokens(known(&current));
-            last = Some(current);
+            let before: Arc<Access> = last.replace(current.clone()).unwrap_or_default();
+            // After a crash, the stored state counts until there is a leader. A revoked token must not be in it.
+            if (before.tokens(), before.users()) != (current.tokens(), current.users()) {
+                flush_meta(&meta).await;
+            }
         }
         if states.changed().await.is_err() {
             return std::future::pending().await;
