@@ -98,11 +98,13 @@ pub(super) async fn refused(need: Need, error: &ApiError, request: Request) -> R
     };
     if error.code == ErrorCode::Unauthenticated {
         // The page asks for credentials itself. For `Basic`, the browser would ask before it.
-        let schemes = match head.headers.contains_key(PAGE_HEADER) {
-            true => HeaderValue::from_static("Bearer"),
-            false => HeaderValue::from_static("Basic realm=\"quorate\", charset=\"UTF-8\", Bearer"),
-        };
-        response.headers_mut().insert(WWW_AUTHENTICATE, schemes);
+        let headers = response.headers_mut();
+        if !head.headers.contains_key(PAGE_HEADER) {
+            let basic = HeaderValue::from_static("Basic realm=\"quorate\", charset=\"UTF-8\"");
+            headers.append(WWW_AUTHENTICATE, basic);
+        }
+        // On a line of its own: Chromium understands no line with two schemes.
+        headers.append(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
     }
     response
 }

@@ -237,7 +237,11 @@ impl AccessApi for Credentials {
 }
 
 /// Tells access control of every change.
-pub(crate) async fn follow_tokens(mut states: watch::Receiver<Arc<MetaState>>, access: Arc<AccessControl>, meta: MetaReplica) {
+pub(crate) async fn follow_tokens(
+    mut states: watch::Receiver<Arc<MetaState>>,
+    access: Arc<AccessControl>,
+    meta: MetaReplica,
+) {
     let mut last = None;
     loop {
         let current = states

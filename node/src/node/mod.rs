@@ -155,7 +155,11 @@ impl Node {
         essential(
             tasks,
             "tokens",
-            follow_tokens(meta_states.clone(), cells.access.clone(), node.groups.meta.clone()),
+            follow_tokens(
+                meta_states.clone(),
+                cells.access.clone(),
+                node.groups.meta.clone(),
+            ),
         );
         let supervisor = node.supervisor(settings::group_config(config));
         essential(tasks, "supervisor", supervisor.run(meta_states, stop.clone()));
@@ -272,7 +276,7 @@ impl Node {
             readiness,
             write_timeout: config.write.request_timeout,
             has_certificates: config.certificates_dir.is_some(),
-refusals: cells.access.refusals().clone(),
+            refusals: cells.access.refusals().clone(),
             groups,
         }
     }
@@ -419,7 +423,7 @@ impl Core for Node {
             admin: self.admin.clone(),
             pending: self.pending.clone(),
             cluster: Arc::new(Administration {
-audit: audit.clone(),
+                audit: audit.clone(),
                 peers: self.groups.peers.clone(),
                 view: self.groups.view.clone(),
                 shards: self.groups.shards.clone(),
@@ -431,7 +435,7 @@ audit: audit.clone(),
                 timeout: self.write_timeout,
             }),
             access: Arc::new(Credentials {
-audit,
+                audit,
                 peers: self.groups.peers.clone(),
                 view: self.groups.view.clone(),
                 meta: self.groups.meta.clone(),

@@ -7,7 +7,8 @@ mod secrets;
 #[path = "../support/mod.rs"]
 mod support;
 
-use std::io::Write as _;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -164,6 +165,46 @@ fn a_user_logs_in_with_a_password_until_removed() {
     assert!(
         !audit.contains("ann: read@*"),
         "what wasn't done has no record: {audit}"
+    );
+}
+
+#[test]
+fn a_command_goes_through_the_proxy_of_the_environment() {
+    let tmp = tempfile::tempdir().unwrap();
+    let dir = tmp.path();
+    output(
+        quorate()
+            .args(["cert", "init", "--nodes=1=node.localhost", "--out=certificates"])
+            .current_dir(dir),
+    );
+    let node = Node::start(dir, &[]);
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (proxy, grpc) = (listener.local_addr().unwrap(), node.grpc.clone());
+    // Every tunnel leads to the node.
+    std::thread::spawn(move || {
+        for near in listener.incoming() {
+            let (mut near, far) = (near.unwrap(), TcpStream::connect(&grpc).unwrap());
+            BufReader::new(&near)
+                .lines()
+                .map_while(Result::ok)
+                .find(String::is_empty);
+            // A client may hang up.
+            let _ = near.write_all(b"HTTP/1.1 200 OK\r\n\r\n");
+            for (mut from, mut to) in [(near.try_clone().unwrap(), far.try_clone().unwrap()), (far, near)] {
+                std::thread::spawn(move || std::io::copy(&mut from, &mut to));
+            }
+        }
+    });
+    // No node has this port.
+    let endpoint = format!("--endpoint=node.localhost:{}", proxy.port());
+    let mut command = quorate();
+    command
+        .args(["query", "1", &endpoint, "--certificates-dir=certificates/admin"])
+        .current_dir(dir);
+    output(
+        command
+            .env("HTTPS_PROXY", format!("http://{proxy}"))
+            .env("NO_PROXY", ""),
     );
 }
 

@@ -128,13 +128,13 @@ fn announce(file: &str, seconds_left: i64, announced: &mut i64) {
     match days {
         0 => tracing::error!(
             file,
-            "a certificate has expired, and nobody connects to this node any more; make a new one with `quorate cert node`, \
+            "a certificate has expired, and nobody connects to this node any more; make a new one with `cert node`, \
              the node takes it over by itself"
         ),
         _ => tracing::warn!(
             file,
             days_left = seconds_left / DAY,
-            "a certificate expires soon; make a new one with `quorate cert node`, the node takes it over by itself"
+            "a certificate expires soon; make a new one with `cert node`, the node takes it over by itself"
         ),
     }
 }
