@@ -27,7 +27,7 @@ use quorate_watch::Watch;
 use quorate_write::{Admin, Batchers, Forwarder, Quotas, ShardCommands, WriteFrontend, WritePath};
 
 use crate::bootstrap::bootstrap;
-use crate::cluster_api::{Administration, Credentials, Reports, follow_tokens};
+use crate::cluster_api::{Administration, Audit, Credentials, Reports, follow_tokens};
 use crate::grpc;
 use crate::own_metrics::OwnMetrics;
 use crate::server::{Core, Kind, Start, Tasks, until};
@@ -55,6 +55,7 @@ struct Node {
     write_timeout: Duration,
     public: PublicGate,
     has_certificates: bool,
+    refusals: Arc<quorate_access::Refusals>,
 }
 
 /// Brings a node up: data directory, gRPC for peers, membership of the cluster, log, storage, shards.
@@ -155,7 +156,11 @@ impl Node {
         essential(
             tasks,
             "tokens",
-            follow_tokens(meta_states.clone(), cells.access.clone()),
+            follow_tokens(
+                meta_states.clone(),
+                cells.access.clone(),
+                node.groups.meta.clone(),
+            ),
         );
         let supervisor = node.supervisor(settings::group_config(config));
         essential(tasks, "supervisor", supervisor.run(meta_states, stop.clone()));
@@ -272,6 +277,7 @@ impl Node {
             readiness,
             write_timeout: config.write.request_timeout,
             has_certificates: config.certificates_dir.is_some(),
+            refusals: cells.access.refusals().clone(),
             groups,
         }
     }
@@ -407,12 +413,18 @@ impl Node {
 
 impl Core for Node {
     fn apis(&self) -> Apis {
+        let audit = Audit {
+            peers: self.groups.peers.clone(),
+            view: self.groups.view.clone(),
+            meta: self.groups.meta.clone(),
+        };
         Apis {
             write: self.write.clone(),
             query: Arc::new(self.queries.clone()),
             admin: self.admin.clone(),
             pending: self.pending.clone(),
             cluster: Arc::new(Administration {
+                audit: audit.clone(),
                 peers: self.groups.peers.clone(),
                 view: self.groups.view.clone(),
                 shards: self.groups.shards.clone(),
@@ -424,10 +436,12 @@ impl Core for Node {
                 timeout: self.write_timeout,
             }),
             access: Arc::new(Credentials {
+                audit,
                 peers: self.groups.peers.clone(),
                 view: self.groups.view.clone(),
                 meta: self.groups.meta.clone(),
                 has_certificates: self.has_certificates,
+                refusals: self.refusals.clone(),
             }),
             watch: self.watch.clone(),
         }
