@@ -39,12 +39,16 @@ const IMPORTS: &[(&str, &[&str])] = &[
         "access",
         &["fault", "proto", "outgoing", "api", "config", "metrics"],
     ),
-    ("collect", &["series", "ingest", "client"]),
+    (
+        "scrape",
+        &["yaml", "fault", "series", "proto", "ingest", "query", "outgoing"],
+    ),
+    ("collect", &["series", "ingest", "client", "outgoing", "scrape"]),
     (
         "cli",
         &[
             "series", "proto", "ingest", "query", "alerting", "client", "outgoing", "api", "config",
-            "access", "collect",
+            "access", "scrape", "collect",
         ],
     ),
     (
@@ -84,8 +88,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
         "node",
         &[
             "fault", "series", "proto", "ring", "raft-log", "storage", "ingest", "query", "api", "replica",
-            "cluster", "config", "metrics", "access", "cli", "http", "grpc", "sockets", "watch", "write",
-            "read",
+            "cluster", "config", "metrics", "access", "scrape", "cli", "http", "grpc", "sockets", "watch",
+            "write", "read",
         ],
     ),
     ("jepsen-like-tests", &["proto", "client"]),
@@ -106,6 +110,7 @@ const NESTED: &[(&str, &str)] = &[
     ("config", "node/config"),
     ("metrics", "node/metrics"),
     ("access", "node/access"),
+    ("scrape", "node/scrape"),
     ("collect", "node/collect"),
     ("http", "node/http"),
     ("grpc", "node/grpc"),
@@ -138,6 +143,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "replica",
             "cluster",
             "access",
+            "scrape",
             "collect",
             "cli",
             "http",

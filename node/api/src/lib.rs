@@ -19,6 +19,7 @@ pub mod parsing;
 mod query;
 mod readiness;
 mod rule_queries;
+mod scraping;
 mod watching;
 mod worker;
 mod write;
@@ -49,6 +50,7 @@ pub use query::{
 };
 pub use readiness::Readiness;
 pub use rule_queries::{ParsedQuery, RuleAnswer, RuleQueries, RuleQuery};
+pub use scraping::ScrapeApi;
 pub use watching::{
     NotifySource, Tested, ToldAlert, WatchAnswer, WatchApi, WatchRequest, WatchedGroup, WatchedRule,
 };

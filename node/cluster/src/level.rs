@@ -10,7 +10,7 @@
 //! | 1 | the formats of 0.1.0 |
 //! | 2 | version 3 of the meta state, which holds the level |
 //! | 3 | the watch group, which holds rules and alerts |
-//! | 4 | parts with deltas |
+//! | 4 | parts with deltas; version 4 of the meta state, which holds what is scraped |
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,6 +35,8 @@ pub const HIGHEST: u32 = 4;
 pub const WATCHES: u32 = 3;
 /// From here on, parts may hold deltas.
 pub const DELTAS: u32 = 4;
+/// From here on, the meta state holds what is scraped.
+pub const SCRAPES: u32 = 4;
 
 const ROUND: Duration = Duration::from_secs(1);
 /// How long this node may take to hear of the new level.

@@ -12,8 +12,9 @@ use quorate_proto::internal::{
     EvaluatePartRequest, EvaluatePartResponse, ForwardRequest, ForwardResponse, FoundRequest, FoundResponse,
     HelloRequest, HelloResponse, MetaRequest, MetaResponse, ReadChangesRequest, ReadChangesResponse,
     ReadExtrasRequest, ReadExtrasResponse, ReadIndexRequest, ReadIndexResponse, ReadShardRequest,
-    ReadShardResponse, RefusalsRequest, RefusalsResponse, ReportRequest, ReportResponse, ShardCommandRequest,
-    ShardCommandResponse, VouchRequest, VouchResponse, WatchCallRequest, WatchCallResponse,
+    ReadShardResponse, RefusalsRequest, RefusalsResponse, ReportRequest, ReportResponse, ScrapedRequest,
+    ScrapedResponse, ShardCommandRequest, ShardCommandResponse, VouchRequest, VouchResponse,
+    WatchCallRequest, WatchCallResponse,
 };
 use quorate_proto::{ErrorCode, status};
 use quorate_read::{Reader, serve_changes, serve_extras, serve_part, serve_shard};
@@ -26,6 +27,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::Cells;
 use crate::cluster_api::{Reports, own_refusals, sent};
+use crate::scraping::Scraping;
 
 /// Forwarded parts of one peer that are worked on at a time; more wait in its stream.
 const FORWARDS_IN_FLIGHT: usize = 512;
@@ -41,6 +43,7 @@ pub struct ForPeers {
     pub(crate) commands: Arc<ShardCommands>,
     pub(crate) reader: Arc<Reader>,
     pub(crate) watch: Arc<Watch>,
+    pub(crate) scraping: Arc<Scraping>,
     pub(crate) reports: Arc<Reports>,
 }
 
@@ -190,6 +193,11 @@ impl Peer for PeerService {
     ) -> Result<Response<WatchCallResponse>, Status> {
         let node = self.node(request.metadata())?;
         Ok(Response::new(node.watch.serve(request.into_inner()).await))
+    }
+
+    async fn scraped(&self, request: Request<ScrapedRequest>) -> Result<Response<ScrapedResponse>, Status> {
+        let node = self.node(request.metadata())?;
+        Ok(Response::new(node.scraping.serve(request.get_ref())))
     }
 
     async fn report(&self, request: Request<ReportRequest>) -> Result<Response<ReportResponse>, Status> {

@@ -30,6 +30,7 @@ use crate::bootstrap::bootstrap;
 use crate::cluster_api::{Administration, Audit, Credentials, Reports, follow_tokens};
 use crate::grpc;
 use crate::own_metrics::OwnMetrics;
+use crate::scraping::{ClusterGround, Scraping};
 use crate::server::{Core, Kind, Start, Tasks, until};
 use crate::settings;
 use groups::Groups;
@@ -46,6 +47,7 @@ struct Node {
     reconciler: Arc<Reconciler>,
     others: Arc<OtherGroups>,
     watch: Arc<Watch>,
+    scraping: Arc<Scraping>,
     level: Arc<LevelKeeper>,
     compaction: Arc<CompactionStats>,
     reports: Arc<Reports>,
@@ -174,6 +176,7 @@ impl Node {
         metrics.collect_from(Arc::new(figures::NodeFigures::new(&node)));
         metrics.register(|registry| node.queries.register(registry));
         metrics.register(|registry| node.watch.figures().register(registry));
+        metrics.register(|registry| node.scraping.scraper.figures().register(registry));
         if !config.own_metrics_interval.is_zero() {
             let own_metrics = OwnMetrics {
                 metrics: metrics.clone(),
@@ -259,11 +262,14 @@ impl Node {
             pending: pending.clone(),
             last: Default::default(),
         });
+        let write = Arc::new(WriteFrontend::new(write, metrics.clone(), memory.clone()));
+        let queries = Queries::new(reader.clone(), settings::query_limits(config));
         Node {
-            write: Arc::new(WriteFrontend::new(write, metrics.clone(), memory.clone())),
+            scraping: scraping(config, &groups, &write, &queries),
+            write,
             admin,
             commands,
-            queries: Queries::new(reader.clone(), settings::query_limits(config)),
+            queries,
             public: cells.public.gate.clone(),
             batchers,
             reader,
@@ -360,6 +366,7 @@ impl Node {
             .run(Arc::new(self.queries.clone()), self.write.clone());
         essential(tasks, "rules", rules);
         essential(tasks, "rule flushes", watch.run_flushes());
+        essential(tasks, "scraping", self.scraping.clone().run());
         essential(tasks, "meta flushes", cluster::run_meta_flushes(meta, log));
         essential(tasks, "memory watch", watch_memory(memory, stop.clone()));
         let (dir, reserve) = (config.data_dir.clone(), config.disk_reserve_bytes.0);
@@ -400,6 +407,7 @@ impl Node {
             commands: self.commands.clone(),
             reader: self.reader.clone(),
             watch: self.watch.clone(),
+            scraping: self.scraping.clone(),
             reports: self.reports.clone(),
         }
     }
@@ -444,6 +452,7 @@ impl Core for Node {
                 refusals: self.refusals.clone(),
             }),
             watch: self.watch.clone(),
+            scrape: self.scraping.clone(),
         }
     }
 
@@ -459,6 +468,7 @@ impl Core for Node {
 
     fn flush(&self) -> BoxFuture<'_, Result<(), String>> {
         async move {
+            self.scraping.scraper.stop();
             self.groups.gate.stop();
             for replica in self.groups.shards.all() {
                 flush_and_purge(&replica, &self.groups.log).await;
@@ -510,6 +520,22 @@ fn shard_commands(groups: &Groups) -> Arc<ShardCommands> {
     );
     let (shards, leaders) = (groups.shards.clone(), groups.leaders.clone());
     Arc::new(ShardCommands::new(shards, leaders, peers, gate, quotas))
+}
+
+fn scraping(
+    config: &Config,
+    groups: &Groups,
+    write: &Arc<WriteFrontend>,
+    queries: &Queries,
+) -> Arc<Scraping> {
+    let (view, leaders) = (groups.view.clone(), groups.leaders.clone());
+    let ground = ClusterGround::new(view, leaders, write.clone(), Arc::new(queries.clone()));
+    Arc::new(Scraping::new(
+        config,
+        ground,
+        groups.peers.clone(),
+        groups.meta.clone(),
+    ))
 }
 
 /// What keeps this node from being ready. A single leaderless shard does not: it would empty every load balancer at
