@@ -3,12 +3,17 @@
 use futures_util::future::BoxFuture;
 use quorate_proto::v1::ListTargetsResponse;
 
-use crate::ApiError;
+use crate::{ApiError, Change};
 
 /// The jobs of tenants, and their targets.
 pub trait ScrapeApi: Send + Sync {
     /// Replaces the jobs of a tenant by those in a configuration file of Prometheus, and returns their names.
-    fn apply(&self, tenant: String, yaml: String) -> BoxFuture<'_, Result<Vec<String>, ApiError>>;
+    fn apply(
+        &self,
+        tenant: String,
+        yaml: String,
+        record: Change,
+    ) -> BoxFuture<'_, Result<Vec<String>, ApiError>>;
 
     /// What was applied, without its secrets. Empty: nothing.
     fn config(&self, tenant: &str) -> Result<String, ApiError>;

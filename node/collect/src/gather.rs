@@ -81,10 +81,10 @@ impl Gatherer {
 }
 
 fn of_node(target: &Target) -> Points {
-    let figures = target.pid.and_then(process::gather);
+    let metrics = target.pid.and_then(process::gather);
     let mut points = Points::default();
-    points.plain("up", f64::from(u8::from(figures.is_some())));
-    points.extend(figures.unwrap_or_default());
+    points.plain("up", f64::from(u8::from(metrics.is_some())));
+    points.extend(metrics.unwrap_or_default());
     points.of_target("quorate", &target.instance)
 }
 

@@ -181,7 +181,7 @@ fn read_disks(points: &mut Points) -> Option<()> {
         .iter()
         .filter(|disk| is_whole_disk(&disk.name))
     {
-        for (metric, value) in disk_figures(disk) {
+        for (metric, value) in disk_metrics(disk) {
             if let Some(value) = value {
                 points.add(
                     format!("node_disk_{metric}"),
@@ -194,7 +194,7 @@ fn read_disks(points: &mut Points) -> Option<()> {
     Some(())
 }
 
-fn disk_figures(disk: &DiskStat) -> [(&'static str, Option<f64>); 17] {
+fn disk_metrics(disk: &DiskStat) -> [(&'static str, Option<f64>); 17] {
     let count = |value: u64| Some(value as f64);
     let seconds = |ms: u64| Some(ms as f64 / MS_PER_SECOND);
     [
@@ -250,7 +250,7 @@ fn is_whole_disk(device: &str) -> bool {
 
 fn read_network(points: &mut Points) -> Option<()> {
     for device in procfs::net::dev_status().ok()?.values() {
-        for (metric, value) in network_figures(device) {
+        for (metric, value) in network_metrics(device) {
             let labels = vec![("device", device.name.clone())];
             points.add(format!("node_network_{metric}_total"), labels, value as f64);
         }
@@ -258,7 +258,7 @@ fn read_network(points: &mut Points) -> Option<()> {
     Some(())
 }
 
-fn network_figures(device: &DeviceStatus) -> [(&'static str, u64); 16] {
+fn network_metrics(device: &DeviceStatus) -> [(&'static str, u64); 16] {
     [
         ("receive_bytes", device.recv_bytes),
         ("receive_packets", device.recv_packets),
@@ -388,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn every_required_figure_is_there() {
+    fn every_required_metric_is_there() {
         let shapes = own_shapes();
         for metric in [
             "node_cpu_seconds_total",

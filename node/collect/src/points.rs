@@ -18,12 +18,12 @@ pub(super) struct SeriesName {
 pub(super) struct Points(BTreeMap<SeriesName, f64>);
 
 impl Points {
-    /// Adds a figure without labels.
+    /// Adds a metric without labels.
     pub(super) fn plain(&mut self, metric: impl Into<String>, value: f64) {
         self.add(metric, Vec::new(), value);
     }
 
-    /// Adds a figure with labels.
+    /// Adds a metric with labels.
     pub(super) fn add(&mut self, metric: impl Into<String>, labels: Vec<(&'static str, String)>, value: f64) {
         self.0.insert(
             SeriesName {
@@ -49,7 +49,7 @@ impl Points {
         Points(self.0.into_iter().map(label).collect())
     }
 
-    /// Every figure, and a stale marker for each series of `before` that is gone.
+    /// Every metric, and a stale marker for each series of `before` that is gone.
     fn with_markers<'a>(&'a self, before: &'a Points) -> impl Iterator<Item = (&'a SeriesName, f64)> {
         let gone = before.0.keys().filter(|name| !self.0.contains_key(*name));
         let ended = gone.map(|name| (name, f64::from_bits(STALE_NAN_BITS)));

@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_living_process_has_figures_and_a_dead_one_none() {
+    fn a_living_process_has_metrics_and_a_dead_one_none() {
         let points = gather(std::process::id()).unwrap();
         let value = |metric: &str| {
             points

@@ -109,7 +109,7 @@ async fn run(
         let watched = targets.borrow().clone();
         let now_ms = now_ms();
         let mut points = gatherer.gather(&watched, now_ms, options.interval).await;
-        points.extend(own_figures(&counters).of_target("quorate-collector", &gatherer.host_instance));
+        points.extend(own_metrics(&counters).of_target("quorate-collector", &gatherer.host_instance));
         let Ok(place) = places.clone().try_acquire_owned() else {
             counters.dropped.fetch_add(1, Ordering::Relaxed);
             continue;
@@ -138,7 +138,7 @@ async fn run(
     let _all_in_time = tokio::time::timeout(LAST_PUSHES_TIMEOUT, last).await;
 }
 
-fn own_figures(counters: &Counters) -> Points {
+fn own_metrics(counters: &Counters) -> Points {
     let mut points = Points::default();
     for (metric, counter) in [
         ("quorate_collector_pushes_total", &counters.pushed),

@@ -24,13 +24,8 @@ impl Scrape for ScrapeService {
         let ApplyScrapeConfigRequest { tenant, yaml } = request.into_inner();
         check_tenant(&tenant)?;
         let verb = if yaml.is_empty() { "delete" } else { "replace" };
-        apis.access
-            .record(
-                &grant,
-                format!("{verb} the scrape configuration of tenant {tenant}"),
-            )
-            .await?;
-        let jobs = apis.scrape.apply(tenant, yaml).await?;
+        let record = grant.asks(format!("{verb} the scrape configuration of tenant {tenant}"));
+        let jobs = apis.scrape.apply(tenant, yaml, record).await?;
         Ok(Response::new(ApplyScrapeConfigResponse { jobs }))
     }
 

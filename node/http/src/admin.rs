@@ -45,7 +45,7 @@ pub(super) async fn metrics(State(app): State<App>, headers: HeaderMap) -> Respo
     let Ok(text) = rendered else {
         return query::failure(&ApiError::new(
             ErrorCode::Internal,
-            "the figures can't be written",
+            "the metrics can't be written",
         ));
     };
     let (body, compressed) = body::write(std::iter::once(text), body::takes_gzip(&headers));

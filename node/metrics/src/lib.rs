@@ -3,8 +3,8 @@
 //! What changes with each request is counted here as it happens. What already stands somewhere else,
 //! such as a group's term or the memory of the process, is collected at the scrape.
 
-mod figures;
 mod process;
+mod source;
 mod text;
 
 use std::fmt;
@@ -22,7 +22,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use quorate_api::{BytesInFlight, WriteObserver, WriteReport, limit_behind};
 
-pub use figures::{FigureSource, Figures, GroupFigures, HistogramFigures, Reasons};
+pub use source::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons};
 
 use quorate_config::Config;
 
@@ -146,8 +146,8 @@ impl Metrics {
     }
 
     /// Adds the metrics that `source` gives at each scrape: those of the node and of its groups.
-    pub fn collect_from(&self, source: Arc<dyn FigureSource>) {
-        self.register(|registry| registry.register_collector(Box::new(figures::FigureCollector(source))));
+    pub fn collect_from(&self, source: Arc<dyn MetricSource>) {
+        self.register(|registry| registry.register_collector(Box::new(source::MetricCollector(source))));
     }
 
     /// The budget of bytes in flight that all receivers of writes share.
@@ -302,7 +302,7 @@ mod tests {
     use quorate_api::Refused;
 
     #[test]
-    fn figures_are_rendered() {
+    fn metrics_are_rendered() {
         let metrics = Metrics::new(&Config::default());
         let refused = Refused {
             reason: "too_old",

@@ -9,7 +9,7 @@ use quorate_proto::{ErrorCode, code_of};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::session::{Promise, Session};
+use super::session::{Level, Session};
 
 /// What every question says.
 pub(super) struct Head {
@@ -24,7 +24,7 @@ pub(super) struct Head {
 pub(super) struct Asked<'a> {
     peers: &'a Peers,
     session: &'a Session,
-    promise: Promise,
+    level: Level,
     shard: u32,
     node: u64,
 }
@@ -38,15 +38,15 @@ pub(super) async fn ask_replica<'a, Q, A, F: Future<Output = Result<Response<A>,
     call: impl FnOnce(PeerClient<Channel>, Request<Q>) -> F,
 ) -> Result<(Asked<'a>, A), ApiError> {
     let remaining = session.remaining()?;
-    let promise = session.promise_of(shard);
+    let level = session.level_of(shard);
     let question = question(Head {
         shard,
         tenant: session.tenant.to_string(),
         min_applied: session.min_applied(shard),
         timeout_ms: u32::try_from(remaining.as_millis()).unwrap_or(u32::MAX),
-        max_staleness_ms: match promise {
-            Promise::Bounded(bound) => Some(u64::try_from(bound.as_millis()).unwrap_or(u64::MAX)),
-            Promise::Linearizable | Promise::Local => None,
+        max_staleness_ms: match level {
+            Level::Bounded(bound) => Some(u64::try_from(bound.as_millis()).unwrap_or(u64::MAX)),
+            Level::Linearizable | Level::Local => None,
         },
     });
     let failed = |e: Status| failed(node, &e);
@@ -56,7 +56,7 @@ pub(super) async fn ask_replica<'a, Q, A, F: Future<Output = Result<Response<A>,
     let asked = Asked {
         peers,
         session,
-        promise,
+        level,
         shard,
         node,
     };
@@ -81,20 +81,20 @@ impl Asked<'_> {
             node: self.node,
             applied_before,
             applied_after,
-            staleness_ms: match self.promise {
-                Promise::Linearizable => Some(0),
-                Promise::Bounded(_) | Promise::Local => staleness_ms,
+            staleness_ms: match self.level {
+                Level::Linearizable => Some(0),
+                Level::Bounded(_) | Level::Local => staleness_ms,
             },
         });
     }
 }
 
 /// The read level that a question asks for.
-pub(super) fn promise_asked(max_staleness_ms: Option<u64>, min_applied: u64) -> Promise {
+pub(super) fn level_asked(max_staleness_ms: Option<u64>, min_applied: u64) -> Level {
     match (max_staleness_ms, min_applied) {
-        (Some(ms), _) => Promise::Bounded(Duration::from_millis(ms)),
-        (None, 0) => Promise::Local,
-        (None, _) => Promise::Linearizable,
+        (Some(ms), _) => Level::Bounded(Duration::from_millis(ms)),
+        (None, 0) => Level::Local,
+        (None, _) => Level::Linearizable,
     }
 }
 

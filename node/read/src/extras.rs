@@ -130,11 +130,11 @@ async fn read(
 ) -> Result<Answer<FoundExtras>, ApiError> {
     let deadline = queries.deadline(&caller);
     let mut turn = queries.turn(deadline).await?;
-    let promise = queries.promise(options);
+    let level = queries.level(options);
     let session = Session::begin(
         queries.reader(),
         caller.tenant,
-        promise,
+        level,
         options.partial_response,
         shards,
         deadline,

@@ -31,5 +31,5 @@ pub use reader::{Reader, ReaderOptions, ReplicaPolicy, ShardQuery};
 pub use remote::serve_shard;
 pub use remote_changes::serve_changes;
 pub use remote_extras::serve_extras;
-pub use session::{Promise, Session};
+pub use session::{Level, Session};
 pub use source::LocalCursor;

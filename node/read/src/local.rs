@@ -10,7 +10,7 @@ use quorate_series::{Matcher, Needs};
 use quorate_storage::{SelectLimits, SelectedSeries, Shard, StorageError};
 
 use super::freshness::Freshness;
-use super::session::Promise;
+use super::session::Level;
 
 /// What to read of a shard.
 #[derive(Debug, Clone, Copy)]
@@ -37,12 +37,12 @@ const CATCH_UP: Duration = Duration::from_secs(1);
 pub(super) async fn fresh_enough(
     replica: &ShardReplica,
     freshness: &Freshness,
-    promise: Promise,
+    level: Level,
     min_applied: u64,
     remaining: Duration,
 ) -> Result<(), ApiError> {
-    match promise {
-        Promise::Linearizable
+    match level {
+        Level::Linearizable
             if replica
                 .group()
                 .applied()
@@ -50,12 +50,12 @@ pub(super) async fn fresh_enough(
         {
             Ok(())
         }
-        Promise::Linearizable => {
+        Level::Linearizable => {
             let wait = remaining.min(CATCH_UP);
             let waited = replica.group().wait_applied(min_applied, wait).await;
             waited.map_err(|e| ApiError::new(ErrorCode::TooStale, format!("shard {}: {e}", replica.id())))
         }
-        Promise::Bounded(bound) => match age(replica, freshness) {
+        Level::Bounded(bound) => match age(replica, freshness) {
             Some(age) if age <= bound => Ok(()),
             age => Err(ApiError::new(
                 ErrorCode::TooStale,
@@ -65,7 +65,7 @@ pub(super) async fn fresh_enough(
                 ),
             )),
         },
-        Promise::Local => Ok(()),
+        Level::Local => Ok(()),
     }
 }
 
@@ -78,7 +78,7 @@ pub(super) fn age(replica: &ShardReplica, freshness: &Freshness) -> Option<Durat
 pub(super) fn select(
     replica: &Arc<ShardReplica>,
     freshness: &Freshness,
-    promise: Promise,
+    level: Level,
     node: u64,
     selection: Selection<'_>,
 ) -> Result<(Vec<SelectedSeries>, ShardRead), ApiError> {
@@ -90,7 +90,7 @@ pub(super) fn select(
         needs,
         limits,
     } = selection;
-    reported(replica, freshness, promise, node, |shard| {
+    reported(replica, freshness, level, node, |shard| {
         shard.select_needed(tenant, matchers, (start_ms, end_ms), needs, limits)
     })
 }
@@ -99,15 +99,15 @@ pub(super) fn select(
 pub(super) fn reported<T>(
     replica: &ShardReplica,
     freshness: &Freshness,
-    promise: Promise,
+    level: Level,
     node: u64,
     read: impl FnOnce(&Shard) -> Result<T, StorageError>,
 ) -> Result<(T, ShardRead), ApiError> {
     let shard = replica.storage();
     let applied = || shard.applied().map_or(0, |p| p.index);
-    let staleness_ms = match promise {
-        Promise::Linearizable => Some(0),
-        Promise::Bounded(_) | Promise::Local => {
+    let staleness_ms = match level {
+        Level::Linearizable => Some(0),
+        Level::Bounded(_) | Level::Local => {
             age(replica, freshness).map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX))
         }
     };

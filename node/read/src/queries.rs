@@ -27,7 +27,7 @@ use super::extras;
 use super::pinning::shards_of;
 use super::raw;
 use super::reader::{Reader, ShardQuery};
-use super::session::{Promise, Session};
+use super::session::{Level, Session};
 use super::source::ClusterSource;
 
 /// Settings of queries on this node.
@@ -125,14 +125,14 @@ impl Queries {
     }
 
     /// The read level that a request asks for, with its bound.
-    pub(super) fn promise(&self, read: ReadOptions) -> Promise {
+    pub(super) fn level(&self, read: ReadOptions) -> Level {
         match read.level.unwrap_or(self.limits.level) {
-            ReadLevel::Linearizable => Promise::Linearizable,
-            ReadLevel::Bounded => Promise::Bounded(
+            ReadLevel::Linearizable => Level::Linearizable,
+            ReadLevel::Bounded => Level::Bounded(
                 read.max_staleness_ms
                     .map_or(self.limits.max_staleness, Duration::from_millis),
             ),
-            ReadLevel::Local => Promise::Local,
+            ReadLevel::Local => Level::Local,
         }
     }
 
@@ -175,12 +175,12 @@ impl Queries {
                 break;
             }
         }
-        let (tenant, promise) = (caller.tenant.clone(), self.promise(read));
+        let (tenant, level) = (caller.tenant.clone(), self.level(read));
         let shards = touched.into_iter().collect();
         let session = Session::begin(
             &self.reader,
             tenant,
-            promise,
+            level,
             read.partial_response,
             shards,
             deadline,

@@ -24,7 +24,7 @@ use super::parts::{self, Part, ReplicaSource};
 use super::remote;
 use super::remote_changes;
 use super::remote_extras;
-use super::session::{Promise, Session};
+use super::session::{Level, Session};
 use super::source::LocalCursor;
 
 /// How the replica of a read is chosen among those that are there.
@@ -181,9 +181,9 @@ impl Reader {
     ) -> Result<Option<PartAnswer>, ApiError> {
         self.at_a_replica(session, shard, async |node| match node == self.peers.own() {
             true => {
-                let (promise, min_applied) = (session.promise_of(shard), session.min_applied(shard));
+                let (level, min_applied) = (session.level_of(shard), session.min_applied(shard));
                 let tenant = session.tenant.clone();
-                let source = self.replica_source(shard, tenant, promise, min_applied, session.deadline);
+                let source = self.replica_source(shard, tenant, level, min_applied, session.deadline);
                 parts::here(session, source.await?, part).await
             }
             false => parts::at_node(&self.peers, session, shard, part, node).await,
@@ -195,13 +195,13 @@ impl Reader {
     pub(super) async fn fresh_replica(
         &self,
         shard: u32,
-        promise: Promise,
+        level: Level,
         min_applied: u64,
         deadline: Instant,
     ) -> Result<Arc<ShardReplica>, ApiError> {
         let replica = self.open_replica(shard)?;
         let remaining = deadline.saturating_duration_since(Instant::now());
-        local::fresh_enough(&replica, &self.freshness, promise, min_applied, remaining).await?;
+        local::fresh_enough(&replica, &self.freshness, level, min_applied, remaining).await?;
         Ok(replica)
     }
 
@@ -210,15 +210,15 @@ impl Reader {
         &self,
         shard: u32,
         tenant: Arc<str>,
-        promise: Promise,
+        level: Level,
         min_applied: u64,
         deadline: Instant,
     ) -> Result<ReplicaSource, ApiError> {
-        let replica = self.fresh_replica(shard, promise, min_applied, deadline).await?;
+        let replica = self.fresh_replica(shard, level, min_applied, deadline).await?;
         Ok(ReplicaSource {
             replica,
             freshness: self.freshness.clone(),
-            promise,
+            level,
             node: self.peers.own(),
             tenant,
             limits: self.options.select,
@@ -306,11 +306,11 @@ impl Reader {
             }
             session.remaining()?;
             if left.is_empty() && std::mem::take(&mut lagging) {
-                let again = match session.promise_of(shard) {
-                    Promise::Linearizable => true,
+                let again = match session.level_of(shard) {
+                    Level::Linearizable => true,
                     // The leader doesn't answer either, so the replicas' error stands.
-                    Promise::Bounded(_) => session.strengthen(self, shard).await.unwrap_or(false),
-                    Promise::Local => false,
+                    Level::Bounded(_) => session.strengthen(self, shard).await.unwrap_or(false),
+                    Level::Local => false,
                 };
                 if again {
                     left = all();
@@ -330,7 +330,7 @@ impl Reader {
         session: &Session,
         query: ShardQuery<'_>,
     ) -> Result<Vec<Box<dyn SeriesCursor>>, ApiError> {
-        let (replica, promise) = self.own_replica(session, query.shard).await?;
+        let (replica, level) = self.own_replica(session, query.shard).await?;
         let selection = Selection {
             tenant: &session.tenant,
             matchers: query.matchers,
@@ -339,7 +339,7 @@ impl Reader {
             needs: query.needs,
             limits: &self.options.select,
         };
-        let (series, read) = local::select(&replica, &self.freshness, promise, self.peers.own(), selection)?;
+        let (series, read) = local::select(&replica, &self.freshness, level, self.peers.own(), selection)?;
         session.note(read);
         Ok(series
             .into_iter()
@@ -353,9 +353,9 @@ impl Reader {
         shard: u32,
         query: &ExtrasQuery,
     ) -> Result<FoundExtras, ApiError> {
-        let (replica, promise) = self.own_replica(session, shard).await?;
+        let (replica, level) = self.own_replica(session, shard).await?;
         let own = self.peers.own();
-        let (found, read) = local::reported(&replica, &self.freshness, promise, own, |storage| {
+        let (found, read) = local::reported(&replica, &self.freshness, level, own, |storage| {
             query.read(&session.tenant, storage)
         })?;
         session.note(read);
@@ -373,8 +373,8 @@ impl Reader {
             if node != self.peers.own() {
                 return remote_changes::read(&self.peers, session, (shard, entry), window_ms, node).await;
             }
-            let (replica, promise) = self.own_replica(session, shard).await?;
-            let (changed, read) = self.own_changes(&replica, promise, &session.tenant, entry, window_ms)?;
+            let (replica, level) = self.own_replica(session, shard).await?;
+            let (changed, read) = self.own_changes(&replica, level, &session.tenant, entry, window_ms)?;
             session.note(read);
             Ok(changed)
         })
@@ -385,12 +385,12 @@ impl Reader {
     pub(super) fn own_changes(
         &self,
         replica: &ShardReplica,
-        promise: Promise,
+        level: Level,
         tenant: &str,
         entry: u64,
         window_ms: (i64, i64),
     ) -> Result<(Changed, ShardRead), ApiError> {
-        local::reported(replica, &self.freshness, promise, self.peers.own(), |storage| {
+        local::reported(replica, &self.freshness, level, self.peers.own(), |storage| {
             storage.changed_since(tenant, entry, window_ms)
         })
     }
@@ -400,18 +400,18 @@ impl Reader {
         &self,
         session: &Session,
         shard: u32,
-    ) -> Result<(Arc<ShardReplica>, Promise), ApiError> {
+    ) -> Result<(Arc<ShardReplica>, Level), ApiError> {
         let replica = self.open_replica(shard)?;
-        let (promise, min_applied) = (session.promise_of(shard), session.min_applied(shard));
+        let (level, min_applied) = (session.level_of(shard), session.min_applied(shard));
         local::fresh_enough(
             &replica,
             &self.freshness,
-            promise,
+            level,
             min_applied,
             session.remaining()?,
         )
         .await?;
-        Ok((replica, promise))
+        Ok((replica, level))
     }
 
     fn open_replica(&self, shard: u32) -> Result<Arc<ShardReplica>, ApiError> {

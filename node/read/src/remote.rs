@@ -14,7 +14,7 @@ use quorate_series::{Labels, Needs};
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use super::ask::{Head, ask_replica, promise_asked};
+use super::ask::{Head, ask_replica, level_asked};
 use super::columns::{Packer, Unpacker, pack_histogram, unpack_histogram};
 use super::local::{self, Selection, storage_error};
 use super::reader::{Reader, ShardQuery};
@@ -163,9 +163,9 @@ async fn serve(
         .iter()
         .map(matcher_from_proto)
         .collect::<Result<Vec<_>, _>>()?;
-    let promise = promise_asked(request.max_staleness_ms, request.min_applied);
+    let level = level_asked(request.max_staleness_ms, request.min_applied);
     let replica = reader
-        .fresh_replica(request.shard, promise, request.min_applied, deadline)
+        .fresh_replica(request.shard, level, request.min_applied, deadline)
         .await?;
     let out = out.clone();
     let work = tokio::task::spawn_blocking(move || -> Result<(), ApiError> {
@@ -177,7 +177,7 @@ async fn serve(
             needs: Needs::default(),
             limits: reader.limits(),
         };
-        let (selected, read) = local::select(&replica, reader.freshness(), promise, node, selection)?;
+        let (selected, read) = local::select(&replica, reader.freshness(), level, node, selection)?;
         let mut packer = Packer::default();
         let mut message = ReadShardResponse::default();
         let mut samples = 0;

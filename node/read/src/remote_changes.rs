@@ -9,7 +9,7 @@ use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{ReadChangesRequest, ReadChangesResponse};
 use quorate_storage::Changed;
 
-use super::ask::{Head, ask_replica, promise_asked};
+use super::ask::{Head, ask_replica, level_asked};
 use super::reader::Reader;
 use super::session::Session;
 
@@ -51,12 +51,12 @@ pub async fn serve_changes(
     request: ReadChangesRequest,
 ) -> Result<ReadChangesResponse, ApiError> {
     let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
-    let promise = promise_asked(request.max_staleness_ms, request.min_applied);
+    let level = level_asked(request.max_staleness_ms, request.min_applied);
     let replica = reader
-        .fresh_replica(request.shard, promise, request.min_applied, deadline)
+        .fresh_replica(request.shard, level, request.min_applied, deadline)
         .await?;
     let window_ms = (request.start_ms, request.end_ms);
-    let (changed, read) = reader.own_changes(&replica, promise, &request.tenant, request.entry, window_ms)?;
+    let (changed, read) = reader.own_changes(&replica, level, &request.tenant, request.entry, window_ms)?;
     let (first_ms, last_ms) = changed.stretches.into_iter().unzip();
     Ok(ReadChangesResponse {
         applied: changed.applied,

@@ -16,7 +16,7 @@ use quorate_series::{Exemplar, Labels, Metadata, MetricType, SeriesExemplars};
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use super::ask::{Head, ask_replica, promise_asked};
+use super::ask::{Head, ask_replica, level_asked};
 use super::extras::{ExtrasQuery, FoundExtras};
 use super::local;
 use super::reader::Reader;
@@ -219,12 +219,12 @@ async fn serve(
 ) -> Result<Vec<ReadExtrasResponse>, ApiError> {
     let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
     let query = asked(request.wanted)?;
-    let promise = promise_asked(request.max_staleness_ms, request.min_applied);
+    let level = level_asked(request.max_staleness_ms, request.min_applied);
     let replica = reader
-        .fresh_replica(request.shard, promise, request.min_applied, deadline)
+        .fresh_replica(request.shard, level, request.min_applied, deadline)
         .await?;
     let work = tokio::task::spawn_blocking(move || {
-        let (found, read) = local::reported(&replica, reader.freshness(), promise, node, |storage| {
+        let (found, read) = local::reported(&replica, reader.freshness(), level, node, |storage| {
             query.read(&request.tenant, storage)
         })?;
         let mut all = messages(found);

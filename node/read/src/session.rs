@@ -17,7 +17,7 @@ const READ_INDEX_AGAIN: Duration = Duration::from_secs(1);
 
 /// The read level of a query, with its bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Promise {
+pub enum Level {
     /// Sees every write acknowledged, and all that any answer had shown, before it began.
     Linearizable,
     /// Sees every write acknowledged longer ago than this.
@@ -26,13 +26,13 @@ pub enum Promise {
     Local,
 }
 
-impl Promise {
+impl Level {
     /// As reported to the client.
-    pub fn level(self) -> ReadLevel {
+    pub fn reported(self) -> ReadLevel {
         match self {
-            Promise::Linearizable => ReadLevel::Linearizable,
-            Promise::Bounded(_) => ReadLevel::Bounded,
-            Promise::Local => ReadLevel::Local,
+            Level::Linearizable => ReadLevel::Linearizable,
+            Level::Bounded(_) => ReadLevel::Bounded,
+            Level::Local => ReadLevel::Local,
         }
     }
 }
@@ -42,7 +42,7 @@ pub struct Session {
     /// The tenant asked for.
     pub tenant: Arc<str>,
     /// The read level.
-    pub promise: Promise,
+    pub level: Level,
     /// When the query's time is up.
     pub deadline: Instant,
     /// Whether the query does without shards that can't be read.
@@ -62,14 +62,14 @@ impl Session {
     pub async fn begin(
         reader: &Reader,
         tenant: Arc<str>,
-        promise: Promise,
+        level: Level,
         partial: bool,
         shards: Vec<u32>,
         deadline: Instant,
     ) -> Result<Session, ApiError> {
         let mut missing = BTreeMap::new();
-        let min_applied = match promise {
-            Promise::Linearizable => match reader.indexes().get(&shards, deadline).await {
+        let min_applied = match level {
+            Level::Linearizable => match reader.indexes().get(&shards, deadline).await {
                 Err(error) if partial && error.code.retryable() => {
                     let (found, _) = reader.indexes().try_once(&shards, READ_INDEX_AGAIN).await;
                     let unanswered = shards.iter().filter(|shard| !found.contains_key(shard));
@@ -78,11 +78,11 @@ impl Session {
                 }
                 answered => answered?,
             },
-            Promise::Bounded(_) | Promise::Local => BTreeMap::new(),
+            Level::Bounded(_) | Level::Local => BTreeMap::new(),
         };
         Ok(Session {
             tenant,
-            promise,
+            level,
             deadline,
             partial,
             missing: Mutex::new(missing),
@@ -97,7 +97,7 @@ impl Session {
     pub(super) fn another(&self, deadline: Instant) -> Session {
         Session {
             tenant: self.tenant.clone(),
-            promise: self.promise,
+            level: self.level,
             deadline,
             partial: self.partial,
             shards: self.shards.clone(),
@@ -144,10 +144,10 @@ impl Session {
 
     /// The read level that replicas of `shard` must satisfy. It is stricter than the query's after
     /// [`Session::strengthen`].
-    pub fn promise_of(&self, shard: u32) -> Promise {
-        match self.promise {
-            Promise::Bounded(_) if self.min_applied.lock().contains_key(&shard) => Promise::Linearizable,
-            promise => promise,
+    pub fn level_of(&self, shard: u32) -> Level {
+        match self.level {
+            Level::Bounded(_) if self.min_applied.lock().contains_key(&shard) => Level::Linearizable,
+            level => level,
         }
     }
 
@@ -155,7 +155,7 @@ impl Session {
     /// knows its age. This happens after a start, when no replica has heard of a leader yet. False if there is
     /// nothing to strengthen.
     pub async fn strengthen(&self, reader: &Reader, shard: u32) -> Result<bool, ApiError> {
-        if !matches!(self.promise_of(shard), Promise::Bounded(_)) {
+        if !matches!(self.level_of(shard), Level::Bounded(_)) {
             return Ok(false);
         }
         let found = reader.indexes().get(&[shard], self.deadline).await?;
@@ -201,7 +201,7 @@ impl Session {
     /// What was read.
     pub fn report(&self) -> ReadReport {
         ReadReport {
-            level: self.promise.level(),
+            level: self.level.reported(),
             shards: self.done.lock().values().copied().collect(),
         }
     }
@@ -214,7 +214,7 @@ mod tests {
     fn session(deadline: Instant) -> Session {
         Session {
             tenant: "t".into(),
-            promise: Promise::Bounded(Duration::from_secs(1)),
+            level: Level::Bounded(Duration::from_secs(1)),
             deadline,
             partial: false,
             missing: Mutex::default(),
@@ -257,8 +257,8 @@ mod tests {
         session.note(read(1, 2, 3, 3, None));
         assert_eq!(session.applied(), BTreeMap::from([(1, 3), (2, 4)]));
         assert_eq!((session.min_applied(1), session.min_applied(2)), (7, 0));
-        assert_eq!(session.promise_of(1), Promise::Linearizable);
-        assert_eq!(session.promise_of(2), session.promise);
+        assert_eq!(session.level_of(1), Level::Linearizable);
+        assert_eq!(session.level_of(2), session.level);
     }
 
     #[test]

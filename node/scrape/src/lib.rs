@@ -6,11 +6,11 @@
 mod config;
 mod discovery;
 mod fetch;
-mod figures;
 mod ground;
 mod http_client;
 mod keys;
 mod messages;
+mod metrics;
 mod pool;
 mod relabel;
 mod samples;
@@ -21,9 +21,9 @@ mod target;
 mod tests;
 
 pub use config::{ScrapeConfig, hide_secrets};
-pub use figures::Figures;
 pub use ground::{Ground, Place, Refusal, ScrapeOptions, Stored};
 pub use keys::Reading;
 pub use messages::Requests;
+pub use metrics::ScrapeMetrics;
 pub use quorate_yaml::Mistake;
 pub use scraper::{Scraper, add_scrapes};

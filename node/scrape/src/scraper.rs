@@ -9,8 +9,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::ScrapeConfig;
 use crate::discovery::Discovery;
-use crate::figures::Figures;
 use crate::ground::{Ground, ScrapeOptions};
+use crate::metrics::ScrapeMetrics;
 use crate::pool::{Plan, Pool, Starter};
 use crate::slots::Shared;
 
@@ -47,7 +47,7 @@ impl Scraper {
             .collect();
         for job in &config.jobs {
             let discoveries = job.sources.iter().map(|source| {
-                let failures = self.shared.figures.discovery_failures.clone();
+                let failures = self.shared.metrics.discovery_failures.clone();
                 let start = || Discovery::start(source.clone(), self.shared.options.clone(), failures);
                 running.entry(source.text.clone()).or_insert_with(start).clone()
             });
@@ -107,8 +107,8 @@ impl Scraper {
     }
 
     /// What it counts.
-    pub fn figures(&self) -> &Figures {
-        &self.shared.figures
+    pub fn metrics(&self) -> &ScrapeMetrics {
+        &self.shared.metrics
     }
 
     /// Ends all scraping for good, without stale markers: the targets are still there.

@@ -18,17 +18,17 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::config::Job;
 use crate::fetch::fetch;
-use crate::figures::Figures;
 use crate::ground::{Ground, Place, Refusal, ScrapeOptions, Stored};
 use crate::http_client::blocking;
 use crate::keys::duration;
 use crate::messages::Requests;
+use crate::metrics::ScrapeMetrics;
 use crate::samples::{DURATION, KEPT, Sampler, Scrape, UP};
 use crate::target::Target;
 
 const RETRY: Duration = Duration::from_millis(200);
 /// How long a write is tried, and an owner of a removed target is waited for.
-const PATIENCE: Duration = Duration::from_secs(30);
+const STORE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How far back the last slot is looked for, beyond some intervals. Queries look no further for a sample.
 const LOOKBACK_MS: i64 = 300_000;
 /// Reads at a time. They share `read.max_concurrent` with people.
@@ -38,7 +38,7 @@ const MAX_READS: usize = 8;
 pub(crate) struct Shared {
     pub ground: Arc<dyn Ground>,
     pub options: ScrapeOptions,
-    pub figures: Figures,
+    pub metrics: ScrapeMetrics,
     connections: Arc<Semaphore>,
     reads: Semaphore,
     /// One for each core: more would only hold more pages in memory.
@@ -53,7 +53,7 @@ impl Shared {
             connections: Arc::new(Semaphore::new(options.max_connections)),
             ground,
             options,
-            figures: Figures::default(),
+            metrics: ScrapeMetrics::default(),
             reads: Semaphore::new(MAX_READS),
             parsers: Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)),
             namesakes: Mutex::default(),
@@ -120,10 +120,10 @@ impl Slots {
                 () = self.removed() => break,
                 term = self.term_other_than(None) => term,
             };
-            self.shared.figures.owned.inc();
+            self.shared.metrics.owned.inc();
             // Boxed, as most targets only wait here.
             Box::pin(self.scrape_during(term)).await;
-            self.shared.figures.owned.dec();
+            self.shared.metrics.owned.dec();
             self.connection = None;
             if self.term() != term {
                 if mutant!("stale_markers_at_handover") {
@@ -140,8 +140,8 @@ impl Slots {
         self.sampler = None;
         // As in Prometheus, it has two intervals to come back.
         sleep(duration(2 * self.target.interval_ms)).await;
-        if let Ok(term) = timeout(PATIENCE, self.term_other_than(None)).await
-            && self.recall_last_slot(PATIENCE).await.is_ok()
+        if let Ok(term) = timeout(STORE_TIMEOUT, self.term_other_than(None)).await
+            && self.recall_last_slot(STORE_TIMEOUT).await.is_ok()
             && !self.shared.namesakes.lock().contains_key(&name)
         {
             Box::pin(self.end_series(term)).await;
@@ -173,7 +173,7 @@ impl Slots {
             if now_ms >= slot_ms {
                 // A slot that is over stays empty: what the target shows now wasn't true then.
                 let missed = (now_ms - slot_ms) / interval_ms;
-                self.shared.figures.missed.inc_by(missed.unsigned_abs());
+                self.shared.metrics.missed.inc_by(missed.unsigned_abs());
                 slot_ms += missed * interval_ms;
                 self.fill(slot_ms, term).await;
             }
@@ -192,15 +192,15 @@ impl Slots {
         };
         match self.scrape_and_store(&mut outcome, term).await {
             Ok(true) => {
-                shared.figures.scrapes.inc();
-                shared.figures.failures.inc_by(u64::from(!outcome.up));
+                shared.metrics.scrapes.inc();
+                shared.metrics.failures.inc_by(u64::from(!outcome.up));
             }
             Err(why) if self.term() == term => {
-                shared.figures.missed.inc();
+                shared.metrics.missed.inc();
                 outcome.error = format!("the scrape was not stored: {why}");
             }
             Ok(false) | Err(_) => {
-                shared.figures.yielded.inc();
+                shared.metrics.yielded.inc();
                 return;
             }
         }
@@ -309,7 +309,7 @@ impl Slots {
         loop {
             sleep(RETRY).await;
             let is_over = Instant::now() >= given_up;
-            self.recall_last_slot(PATIENCE).await?;
+            self.recall_last_slot(STORE_TIMEOUT).await?;
             if self.last_ms >= Some(slot_ms) || self.term() != term {
                 return Ok(false);
             }
@@ -329,7 +329,7 @@ impl Slots {
     async fn end_series(&self, term: Option<u64>) {
         let Some(last_ms) = self.last_ms else { return };
         let sampler = Sampler::new(self.orders.borrow().job.clone(), self.target.clone());
-        let live = self.live_series(&sampler, last_ms, PATIENCE).await;
+        let live = self.live_series(&sampler, last_ms, STORE_TIMEOUT).await;
         let mut markers = Requests::default();
         for series in live
             .iter()
@@ -411,7 +411,8 @@ impl Slots {
         let all = async {
             let mut first = None;
             for request in requests.all() {
-                let refusal = persist(PATIENCE, || self.shared.ground.store(&self.place, request)).await?;
+                let refusal =
+                    persist(STORE_TIMEOUT, || self.shared.ground.store(&self.place, request)).await?;
                 first = first.or(refusal);
             }
             Ok(first)

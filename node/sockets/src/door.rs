@@ -15,7 +15,7 @@ use quorate_metrics::Metrics;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use crate::figures::{Figures, name};
+use crate::metrics::{SocketMetrics, name};
 
 /// More bytes than these are decoded where nobody waits.
 pub(crate) const LARGE_BYTES: usize = 256 << 10;
@@ -29,7 +29,7 @@ pub(crate) struct Door {
     pub(crate) config: Arc<Config>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: Arc<Metrics>,
-    pub(crate) figures: Figures,
+    pub(crate) socket_metrics: SocketMetrics,
     /// One for each connection.
     pub(crate) places: Arc<Semaphore>,
     pub(crate) statsd: Mutex<Gathered>,
@@ -47,7 +47,7 @@ impl Door {
         stop: CancellationToken,
     ) -> Door {
         Door {
-            figures: Figures::new(&metrics),
+            socket_metrics: SocketMetrics::new(&metrics),
             places: Arc::new(Semaphore::new(config.sockets.max_connections as usize)),
             statsd: Mutex::new(Gathered::new(config.sockets.statsd_max_bytes.bytes())),
             naming: config.naming(),
@@ -67,13 +67,13 @@ impl Door {
     ) -> Option<(T, SocketAddr)> {
         match came {
             Ok((what, from)) if self.config.sockets.allows(from.ip()) => return Some((what, from)),
-            Ok((_, from)) => self.figures.dropped(
+            Ok((_, from)) => self.socket_metrics.dropped(
                 protocol,
                 "forbidden",
                 format_args!("{from} is not in sockets.allow_from"),
             ),
             Err(error) => {
-                self.figures.log(protocol, "socket", error);
+                self.socket_metrics.log(protocol, "socket", error);
                 tokio::time::sleep(FAILURE_PAUSE).await;
             }
         }
@@ -156,10 +156,10 @@ impl Door {
             Ok((report, decoded)) => {
                 self.metrics.count_skipped(name(protocol), decoded.skipped);
                 if let Some(why) = report.refusals() {
-                    self.figures.log(protocol, "rejected", why);
+                    self.socket_metrics.log(protocol, "rejected", why);
                 }
             }
-            Err(error) => self.figures.dropped(protocol, error.code.name(), error),
+            Err(error) => self.socket_metrics.dropped(protocol, error.code.name(), error),
         }
         taken
     }

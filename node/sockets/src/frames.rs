@@ -59,7 +59,8 @@ pub(crate) async fn zabbix(door: &Door, mut stream: TcpStream) -> io::Result<()>
         Ok(Request::ActiveChecks) => Ok(active_checks(door)),
         Ok(Request::Data) => values(door, &message).await,
         Err(error) => {
-            door.figures.dropped(Zabbix, ErrorCode::BadData.name(), &error);
+            door.socket_metrics
+                .dropped(Zabbix, ErrorCode::BadData.name(), &error);
             Err(error.into())
         }
     };

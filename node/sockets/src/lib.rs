@@ -4,9 +4,9 @@
 //! the cluster can't store, their samples are held and their connections aren't read.
 
 mod door;
-mod figures;
 mod frames;
 mod lines;
+mod metrics;
 mod statsd;
 #[cfg(test)]
 mod tests;
@@ -68,7 +68,7 @@ impl Sockets {
         let door = Arc::new(Door::new(self.config, write, clock, metrics, stop.clone()));
         let mut readers = JoinSet::new();
         for port in self.ports {
-            door.figures.listening(port.protocol, port.address);
+            door.socket_metrics.listening(port.protocol, port.address);
             readers.spawn(accept(door.clone(), port.protocol, port.tcp));
             if let Some(udp) = port.udp {
                 readers.spawn(lines::datagrams(door.clone(), port.protocol, udp));
@@ -118,7 +118,7 @@ async fn accept(door: Arc<Door>, protocol: SocketProtocol, listener: TcpListener
             continue;
         };
         let Ok(place) = door.places.clone().try_acquire_owned() else {
-            door.figures.dropped(
+            door.socket_metrics.dropped(
                 protocol,
                 "too_many_connections",
                 format_args!("{from} is beyond sockets.max_connections"),
@@ -127,18 +127,18 @@ async fn accept(door: Arc<Door>, protocol: SocketProtocol, listener: TcpListener
         };
         let door = door.clone();
         connections.spawn(async move {
-            door.figures.connections.inc();
+            door.socket_metrics.connections.inc();
             let ended = match protocol {
                 SocketProtocol::GraphitePickle => frames::pickles(&door, stream).await,
                 SocketProtocol::Zabbix => frames::zabbix(&door, stream).await,
                 _ => lines::connection(&door, protocol, stream).await,
             };
             if let Err(error) = ended {
-                door.figures
+                door.socket_metrics
                     .dropped(protocol, "broken_connection", format_args!("{from}: {error}"));
             }
             drop(place);
-            door.figures.connections.dec();
+            door.socket_metrics.connections.dec();
         });
     }
     drop(listener);

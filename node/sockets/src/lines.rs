@@ -48,7 +48,7 @@ pub(crate) async fn connection(
             }
             buffer.drain(..=end);
         } else if is_full {
-            door.figures
+            door.socket_metrics
                 .dropped(protocol, "too_large", "a line has more than 256 KiB");
             in_long_line = true;
             buffer.clear();
@@ -117,7 +117,7 @@ pub(crate) async fn datagrams(door: Arc<Door>, protocol: SocketProtocol, socket:
                     .try_send((lines.into_boxed_slice(), door.clock.now_ms()))
                     .is_err()
             {
-                door.figures.dropped(
+                door.socket_metrics.dropped(
                     protocol,
                     "overloaded",
                     "datagrams come faster than they are stored",

@@ -28,7 +28,7 @@ impl Audit {
     }
 
     /// For a change of the meta group: the command with its record inside.
-    pub(super) async fn recorded(&self, change: Change, command: Command) -> Result<Command, ApiError> {
+    pub(crate) async fn recorded(&self, change: Change, command: Command) -> Result<Command, ApiError> {
         if self.view.known()?.level < level::RECORDED {
             self.record(change).await?;
             return Ok(command);

@@ -10,7 +10,7 @@ use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{Refusal, RefusalsRequest, RefusalsResponse};
 
 /// How long the others may take to answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) async fn of_all(peers: &Peers, own: &Refusals) -> Vec<RefusedBy> {
     let others = peers.others().into_iter();
@@ -23,8 +23,8 @@ async fn ask(peers: &Peers, node: u64) -> Result<Vec<RefusedRequests>, String> {
     let said = |status: tonic::Status| status.code().description().to_lowercase();
     let mut client = PeerClient::new(peers.channel(node, Purpose::Read).map_err(said)?);
     let call = client.refusals(peers.request(RefusalsRequest {}, None));
-    let answer = tokio::time::timeout(PATIENCE, call).await;
-    let answer = answer.map_err(|_| format!("no answer within {PATIENCE:?}"))?;
+    let answer = tokio::time::timeout(PEER_TIMEOUT, call).await;
+    let answer = answer.map_err(|_| format!("no answer within {PEER_TIMEOUT:?}"))?;
     let refusals = answer.map_err(said)?.into_inner().refusals.into_iter();
     let refusals = refusals.map(|refused| RefusedRequests {
         first_ms: refused.first_ms,

@@ -14,6 +14,7 @@ use quorate_storage::Store;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
+use crate::cluster_api::Audit;
 use crate::server::{Kind, Tasks};
 use crate::{database, grpc, settings};
 
@@ -78,6 +79,15 @@ impl Groups {
             leaders,
         };
         Ok((groups, meta_states))
+    }
+
+    /// Keeps who changed what in the meta group.
+    pub(super) fn audit(&self) -> Audit {
+        Audit {
+            peers: self.peers.clone(),
+            view: self.view.clone(),
+            meta: self.meta.clone(),
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The node itself: everything between the frontends and the disk, put together.
 
-mod figures;
 mod groups;
+mod metrics;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -27,7 +27,7 @@ use quorate_watch::Watch;
 use quorate_write::{Admin, Batchers, Forwarder, Quotas, ShardCommands, WriteFrontend, WritePath};
 
 use crate::bootstrap::bootstrap;
-use crate::cluster_api::{Administration, Audit, Credentials, Reports, follow_tokens};
+use crate::cluster_api::{Administration, Credentials, Reports, follow_tokens};
 use crate::grpc;
 use crate::own_metrics::OwnMetrics;
 use crate::scraping::{ClusterGround, Scraping};
@@ -173,10 +173,10 @@ impl Node {
             node.reader.freshness().clone().run(shards, indexes, stop),
         );
         node.run_in_background(config, identity, tasks)?;
-        metrics.collect_from(Arc::new(figures::NodeFigures::new(&node)));
+        metrics.collect_from(Arc::new(metrics::NodeMetrics::new(&node)));
         metrics.register(|registry| node.queries.register(registry));
-        metrics.register(|registry| node.watch.figures().register(registry));
-        metrics.register(|registry| node.scraping.scraper.figures().register(registry));
+        metrics.register(|registry| node.watch.metrics().register(registry));
+        metrics.register(|registry| node.scraping.scraper.metrics().register(registry));
         if !config.own_metrics_interval.is_zero() {
             let own_metrics = OwnMetrics {
                 metrics: metrics.clone(),
@@ -421,11 +421,7 @@ impl Node {
 
 impl Core for Node {
     fn apis(&self) -> Apis {
-        let audit = Audit {
-            peers: self.groups.peers.clone(),
-            view: self.groups.view.clone(),
-            meta: self.groups.meta.clone(),
-        };
+        let audit = self.groups.audit();
         Apis {
             write: self.write.clone(),
             query: Arc::new(self.queries.clone()),
@@ -535,6 +531,7 @@ fn scraping(
         ground,
         groups.peers.clone(),
         groups.meta.clone(),
+        groups.audit(),
     ))
 }
 

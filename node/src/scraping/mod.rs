@@ -11,7 +11,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use prost::Message as _;
-use quorate_api::{ApiError, ScrapeApi, off_worker};
+use quorate_api::{ApiError, Change, ScrapeApi, off_worker};
 use quorate_cluster::meta::{Command, Reply, ScrapeText, ScrapeTexts};
 use quorate_cluster::{MetaReplica, Peers, Purpose, level};
 use quorate_config::Config;
@@ -22,12 +22,14 @@ use quorate_proto::v1::ListTargetsResponse;
 use quorate_scrape::{Reading, ScrapeConfig, Scraper, add_scrapes, hide_secrets};
 use tonic::Status;
 
+use crate::cluster_api::Audit;
+
 pub(crate) use ground::ClusterGround;
 
 /// How often leaders and configurations are looked at.
 const ROUND: Duration = Duration::from_millis(100);
 /// Longest wait for another node, and for this one to hear of its own change.
-const PATIENCE: Duration = Duration::from_secs(2);
+const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 const MISTAKES_TOLD: usize = 20;
 
 /// Scraping on this node.
@@ -36,6 +38,7 @@ pub(crate) struct Scraping {
     ground: Arc<ClusterGround>,
     peers: Arc<Peers>,
     meta: MetaReplica,
+    audit: Audit,
     reading: Reading,
     /// By tenant, why this node can't use a configuration that another node has accepted.
     unusable: Mutex<BTreeMap<String, String>>,
@@ -47,6 +50,7 @@ impl Scraping {
         ground: ClusterGround,
         peers: Arc<Peers>,
         meta: MetaReplica,
+        audit: Audit,
     ) -> Scraping {
         let (ground, folders) = (Arc::new(ground), config.scrape.folders());
         Scraping {
@@ -54,6 +58,7 @@ impl Scraping {
             ground,
             peers,
             meta,
+            audit,
             reading: Reading {
                 folder: folders.first().cloned().unwrap_or_default(),
                 allowed: Some(folders),
@@ -145,11 +150,11 @@ impl Scraping {
             ScrapedRequest {
                 tenant: tenant.into(),
             },
-            Some(PATIENCE),
+            Some(PEER_TIMEOUT),
         );
         let mut client = PeerClient::new(self.peers.channel(node, Purpose::Read)?)
             .max_decoding_message_size(quorate_cluster::MAX_MESSAGE_BYTES);
-        let answer = tokio::time::timeout(PATIENCE, client.scraped(request)).await;
+        let answer = tokio::time::timeout(PEER_TIMEOUT, client.scraped(request)).await;
         let answer = answer.map_err(|late| Status::deadline_exceeded(late.to_string()))??;
         ListTargetsResponse::decode(answer.into_inner().targets)
             .map_err(|error| Status::internal(error.to_string()))
@@ -157,7 +162,12 @@ impl Scraping {
 }
 
 impl ScrapeApi for Scraping {
-    fn apply(&self, tenant: String, yaml: String) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
+    fn apply(
+        &self,
+        tenant: String,
+        yaml: String,
+        record: Change,
+    ) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
         async move {
             if self.ground.view.known()?.level < level::SCRAPES {
                 let what = "scraping needs the newest formats; run `quorate cluster finalize` first";
@@ -176,13 +186,14 @@ impl ScrapeApi for Scraping {
                 tenant: tenant.clone(),
                 text: text.clone(),
             };
+            let command = self.audit.recorded(record, command).await?;
             if let Reply::Refused(why) = self.meta.command(&self.peers, &command).await? {
                 return Err(ApiError::new(ErrorCode::BadData, why));
             }
             let stored = Some(&text).filter(|text| !text.0.is_empty());
             self.ground
                 .view
-                .learn(PATIENCE, |view| view.scraping.get(&tenant) == stored)
+                .learn(PEER_TIMEOUT, |view| view.scraping.get(&tenant) == stored)
                 .await;
             Ok(config.job_names())
         }

@@ -1,7 +1,7 @@
 //! Which parts of the program a filter of the log means.
 
 /// The crates beside `quorate_node` that make up the server, and their names as modules of it, which filters may have.
-const PARTS: [(&str, &str); 11] = [
+const PARTS: [(&str, &str); 14] = [
     ("quorate_access", "server"),
     ("quorate_api", "api"),
     ("quorate_cli", "cli"),
@@ -12,6 +12,9 @@ const PARTS: [(&str, &str); 11] = [
     ("quorate_http", "http"),
     ("quorate_read", "read"),
     ("quorate_replica", "shards"),
+    ("quorate_scrape", "scrape"),
+    ("quorate_sockets", "sockets"),
+    ("quorate_watch", "watch"),
     ("quorate_write", "write"),
 ];
 

@@ -55,7 +55,7 @@ async fn attempt(watch: &Watch, notice: Notice) -> Option<Notice> {
         .attempt(&notice.integration, &notice.texts, &notice.id)
         .await;
     let kind = notice.integration.kind();
-    watch.figures.attempt(kind, verdict == Verdict::Delivered);
+    watch.metrics.attempt(kind, verdict == Verdict::Delivered);
     tracing::warn!(kind, ?verdict, "tried to tell people that there is no majority");
     (!matches!(verdict, Verdict::Delivered | Verdict::Never(_))).then_some(notice)
 }

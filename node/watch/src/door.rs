@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use crate::{Watch, requests};
 
 /// Longest wait for an answer, elections included.
-const PATIENCE: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longest wait for the newest state before what is there has to do: people look at alerts when much is broken.
 const FRESH_WITHIN: Duration = Duration::from_millis(500);
 const RETRY: Duration = Duration::from_millis(100);
@@ -74,7 +74,7 @@ impl WatchApi for Watch {
 impl Watch {
     /// Has somebody answer, here or elsewhere. Follows changes of the leader.
     pub(crate) async fn call(&self, ask: Ask) -> Result<WatchAnswer, ApiError> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + ANSWER_TIMEOUT;
         loop {
             let mut answered = self.answer(&ask).await;
             if let Err(Failure { error, leader }) = &answered
@@ -156,7 +156,7 @@ impl Watch {
         };
         self.calls.try_send(call).map_err(busy)?;
         let gone = |_| ApiError::new(ErrorCode::NoLeader, "the leader of the watch group has changed");
-        let answered = tokio::time::timeout(PATIENCE, answer).await;
+        let answered = tokio::time::timeout(ANSWER_TIMEOUT, answer).await;
         let late = |_| ApiError::new(ErrorCode::Timeout, "the leader of the watch group is busy");
         Ok(answered.map_err(late)?.map_err(gone)??)
     }

@@ -132,7 +132,7 @@ impl Leader<'_> {
                 schedule.add(self.watch, (name, tenant), (group_name, group), unknown);
             }
         }
-        self.watch.figures.leading.set(1);
+        self.watch.metrics.leading.set(1);
         tracing::info!(
             tenants = self.tenants.len(),
             "this node evaluates rules and sends notifications now"
@@ -187,7 +187,7 @@ impl Leader<'_> {
             };
             if let Err(error) = &result {
                 schedule.postpone(self.watch, &job);
-                self.watch.figures.failed_ticks.inc();
+                self.watch.metrics.failed_ticks.inc();
                 tracing::debug!(%tenant, group = job.version.name.group, %error, "a tick isn't evaluated yet");
             } else if schedule.done(self.watch, &job) {
                 self.count(&tenant, job);
@@ -202,7 +202,7 @@ impl Leader<'_> {
             return;
         };
         let (name, url) = (&job.version.name, &self.watch.options.external_url);
-        self.watch.figures.tick(&job, self.watch.clock.now_ms());
+        self.watch.metrics.tick(&job, self.watch.clock.now_ms());
         let took = job
             .rules
             .iter()
@@ -400,7 +400,7 @@ impl Leader<'_> {
 
 impl Drop for Leader<'_> {
     fn drop(&mut self) {
-        self.watch.figures.leading.set(0);
+        self.watch.metrics.leading.set(0);
     }
 }
 

@@ -4,10 +4,10 @@
 mod alone;
 mod door;
 mod evaluate;
-mod figures;
 mod ground;
 mod leader;
 mod mail;
+mod metrics;
 mod plan;
 mod record;
 mod requests;
@@ -38,8 +38,8 @@ use tokio::time::Instant;
 
 use door::Call;
 use evaluate::Evaluator;
-pub use figures::Figures;
 use ground::{Log, Neighbours, Network, Post, RaftLog, Recorder};
+pub use metrics::WatchMetrics;
 use send::Internet;
 pub use table::Table;
 
@@ -97,7 +97,7 @@ pub struct Watch {
     resting: Mutex<HashMap<(String, String, u32), Instant>>,
     post: Arc<dyn Post>,
     neighbours: Arc<dyn Neighbours>,
-    figures: Figures,
+    metrics: WatchMetrics,
 }
 
 /// The rows and the log of this node's replica.
@@ -151,13 +151,13 @@ impl Watch {
             inbox: Mutex::new(Some(inbox)),
             sending: Mutex::default(),
             resting: Mutex::default(),
-            figures: Figures::default(),
+            metrics: WatchMetrics::default(),
         }
     }
 
     /// What it counts.
-    pub fn figures(&self) -> &Figures {
-        &self.figures
+    pub fn metrics(&self) -> &WatchMetrics {
+        &self.metrics
     }
 
     /// This node's replica, if it holds one.

@@ -127,7 +127,7 @@ impl Schedule {
             }
             // The newest tick is never left out, however long the interval is.
             let oldest_ms = now_ms - MAX_BEHIND_MS.max(group.version.interval_ms);
-            watch.figures.missed_ticks.inc_by(group.skip_to(oldest_ms));
+            watch.metrics.missed_ticks.inc_by(group.skip_to(oldest_ms));
             group.is_busy = true;
             let job = group.job(tenant);
             let last = tenant
@@ -165,7 +165,7 @@ impl Schedule {
         // It would never catch up, and its alerts would come later and later.
         if took >= Duration::from_millis(interval_ms.unsigned_abs()) {
             let missed = group.skip_to(watch.clock.now_ms() - interval_ms);
-            watch.figures.missed_ticks.inc_by(missed);
+            watch.metrics.missed_ticks.inc_by(missed);
         }
         true
     }

@@ -63,7 +63,7 @@ impl Turn {
     /// `None`: the notification is on its way already, even if this node has begun anew since.
     pub(crate) fn take(watch: &Arc<Watch>, key: (String, String)) -> Option<Turn> {
         let is_free = watch.sending.lock().insert(key.clone());
-        watch.figures.sending.inc_by(is_free.into());
+        watch.metrics.sending.inc_by(is_free.into());
         is_free.then(|| Turn {
             watch: watch.clone(),
             key,
@@ -74,7 +74,7 @@ impl Turn {
 impl Drop for Turn {
     fn drop(&mut self) {
         self.watch.sending.lock().remove(&self.key);
-        self.watch.figures.sending.dec();
+        self.watch.metrics.sending.dec();
     }
 }
 
@@ -134,7 +134,7 @@ impl Sending {
             let verdict = tokio::time::timeout_at(latest, attempt).await;
             let verdict =
                 verdict.unwrap_or_else(|_| Verdict::Unknown(format!("no answer within {LONGEST_ATTEMPT:?}")));
-            watch.figures.attempt(kind, verdict == Verdict::Delivered);
+            watch.metrics.attempt(kind, verdict == Verdict::Delivered);
             why = match verdict {
                 Verdict::Delivered => return self.report(attempts, None).await,
                 Verdict::Never(why) => return self.report(attempts, Some((fate, why))).await,

@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use super::writer::Request;
 
 /// How long operations without urgency wait for one that has it, about.
-const PATIENCE: Duration = Duration::from_secs(1);
+const MAX_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Queue {
@@ -87,7 +87,7 @@ impl Queue {
             match state.look(max_bytes, patient) {
                 Look::Batch(batch) => return Some(batch),
                 Look::Closed => return None,
-                Look::Patience => patient = !self.thread.wait_for(&mut state, PATIENCE).timed_out(),
+                Look::Patience => patient = !self.thread.wait_for(&mut state, MAX_DELAY).timed_out(),
             }
         }
     }
@@ -100,7 +100,7 @@ impl Queue {
             match look {
                 Look::Batch(batch) => return Some(batch),
                 Look::Closed => return None,
-                Look::Patience => patient = R::timeout(PATIENCE, self.task.notified()).await.is_ok(),
+                Look::Patience => patient = R::timeout(MAX_DELAY, self.task.notified()).await.is_ok(),
             }
         }
     }

@@ -73,7 +73,7 @@ mod tests {
     #[test]
     fn the_command_keeps_its_bytes_and_its_secrets() {
         let command = command("a", "password");
-        let golden = b"\x0d\x01a\x08password";
+        let golden = b"\x0e\x01a\x08password";
         let bytes = encode_command(&command).unwrap();
         assert!(
             bytes.windows(golden.len()).any(|part| part == golden),

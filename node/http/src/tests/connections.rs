@@ -132,11 +132,11 @@ fn idle_connections_make_room_the_longest_idle_first() {
         newer
     });
     assert!(is_healthy(&used) && newer.iter().all(is_healthy));
-    let figures = server.get("/metrics");
+    let metrics = server.get("/metrics");
     let line = "quorate_http_connections_closed_idle_total ";
-    let closed = figures.text().lines().find_map(|found| found.strip_prefix(line));
+    let closed = metrics.text().lines().find_map(|found| found.strip_prefix(line));
     // The one that asks closes another.
-    assert_eq!(closed, Some("3"), "{}", figures.text());
+    assert_eq!(closed, Some("3"), "{}", metrics.text());
 }
 
 #[test]
@@ -165,13 +165,13 @@ fn while_all_connections_are_busy_others_are_told_so() {
     );
     // Probes and scrapes are for times like this.
     assert_eq!(server.get("/-/healthy").status, 200);
-    let figures = server.get("/metrics");
+    let metrics = server.get("/metrics");
     assert!(
-        figures
+        metrics
             .text()
             .contains("quorate_http_connections_refused_total 2\n"),
         "{}",
-        figures.text()
+        metrics.text()
     );
     hold.cancel();
     assert!(read_all(busy).starts_with("HTTP/1.1 200"));

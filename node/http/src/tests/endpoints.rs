@@ -270,15 +270,15 @@ fn what_grafana_and_browsers_ask_first() {
 }
 
 #[test]
-fn figures_come_as_they_are_asked_for() {
+fn metrics_come_as_they_are_asked_for() {
     let server = server();
-    let figures = |accept: &str| {
+    let metrics = |accept: &str| {
         let request = server.agent.get(server.url("/metrics")).header("accept", accept);
         let reply = Server::read(request.call());
         (reply.header("content-type").to_owned(), reply.text().to_owned())
     };
     server.get("/-/healthy");
-    let (media, text) = figures("*/*");
+    let (media, text) = metrics("*/*");
     assert_eq!(
         media,
         "text/plain; version=0.0.4; charset=utf-8; escaping=underscores"
@@ -289,7 +289,7 @@ fn figures_come_as_they_are_asked_for() {
     );
     assert!(!text.contains("# EOF"), "{text}");
     let (media, text) =
-        figures("application/openmetrics-text;version=1.0.0;escaping=allow-utf-8,text/plain;q=0.5");
+        metrics("application/openmetrics-text;version=1.0.0;escaping=allow-utf-8,text/plain;q=0.5");
     assert_eq!(
         media,
         "application/openmetrics-text; version=1.0.0; charset=utf-8; escaping=allow-utf-8"

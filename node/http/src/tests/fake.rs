@@ -275,7 +275,12 @@ impl QueryApi for Fake {
 }
 
 impl quorate_api::ScrapeApi for Fake {
-    fn apply(&self, _: String, _: String) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
+    fn apply(
+        &self,
+        _: String,
+        _: String,
+        _: quorate_api::Change,
+    ) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 

@@ -134,9 +134,9 @@ fn refused_samples_are_400_and_named() {
         reply.text(),
         "4 of 10 samples were refused, the others are stored; 3 too_old, first: first too_old; 1 series_limit, first: first series_limit; no_samples, first: first no_samples\n"
     );
-    let figures = server.get("/metrics");
+    let metrics = server.get("/metrics");
     assert!(
-        figures
+        metrics
             .text()
             .contains("quorate_http_requests_total{handler=\"write\",code=\"400\"} 1\n")
     );

@@ -19,19 +19,19 @@ use tonic::Status;
 use super::message::{self, Writer};
 use super::{ParsedQuery, Part, VERSION};
 use crate::activity::until;
-use crate::ask::promise_asked;
+use crate::ask::level_asked;
 use crate::freshness::Freshness;
 use crate::local::{self, Selection};
 use crate::queries::eval_error;
 use crate::reader::Reader;
-use crate::session::{Promise, Session};
+use crate::session::{Level, Session};
 use crate::source::LocalCursor;
 
 /// The series of one replica that is fresh enough.
 pub(crate) struct ReplicaSource {
     pub(crate) replica: Arc<ShardReplica>,
     pub(crate) freshness: Arc<Freshness>,
-    pub(crate) promise: Promise,
+    pub(crate) level: Level,
     /// This node.
     pub(crate) node: u64,
     pub(crate) tenant: Arc<str>,
@@ -51,7 +51,7 @@ impl Source for ReplicaSource {
             limits: &self.limits,
         };
         let (mut series, read) =
-            local::select(&self.replica, &self.freshness, self.promise, self.node, selection)
+            local::select(&self.replica, &self.freshness, self.level, self.node, selection)
                 .map_err(SourceError::new)?;
         *self.read.lock() = Some(read);
         if request.hints.needs.labels.is_none() {
@@ -137,10 +137,10 @@ async fn serve(
         ParsedQuery::parse(text, features).map_err(|e| ApiError::new(ErrorCode::BadData, e.to_string()))
     })
     .await?;
-    let promise = promise_asked(request.max_staleness_ms, request.min_applied);
+    let level = level_asked(request.max_staleness_ms, request.min_applied);
     let tenant = request.tenant.as_str().into();
     let source = reader
-        .replica_source(request.shard, tenant, promise, request.min_applied, deadline)
+        .replica_source(request.shard, tenant, level, request.min_applied, deadline)
         .await?;
     let out = out.clone();
     let work = tokio::task::spawn_blocking(move || {

@@ -50,5 +50,5 @@ async fn slow_and_failing_groups_hold_up_no_others() {
     schedule.postpone(&watch, &bundles[1][2]);
     advance(Duration::from_millis(500)).await;
     assert_eq!(shown(&schedule.take_due(&watch, &tenant)), ["b5", "d1", "a2c2"]);
-    assert_eq!(watch.figures.missed_ticks.get(), 3);
+    assert_eq!(watch.metrics.missed_ticks.get(), 3);
 }

@@ -92,6 +92,13 @@ impl<R: AsyncRuntime> Cluster<R> {
         for node in self.ids() {
             self.group(node).initialize(&voters).await.unwrap();
         }
+        // Before its first commit, a leader refuses to change the members.
+        let group = self.group(self.leader().await);
+        let has_committed = |status: &GroupStatus| status.committed.is_some();
+        group
+            .wait_for("a first commit", LIMIT, has_committed)
+            .await
+            .unwrap();
         self.leader().await
     }
 

@@ -10,18 +10,18 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 
 /// Gives the metrics of the moment. Called at every scrape, so it must be quick and must not block.
-pub trait FigureSource: Send + Sync + Debug + 'static {
+pub trait MetricSource: Send + Sync + Debug + 'static {
     /// The metrics of now.
-    fn figures(&self) -> Figures;
+    fn metrics(&self) -> CoreMetrics;
 }
 
 /// Metrics of one node.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Figures {
+pub struct CoreMetrics {
     /// Each group with a replica on this node.
-    pub groups: Vec<GroupFigures>,
+    pub groups: Vec<GroupMetrics>,
     /// How long the log writer's synced writes took, in seconds.
-    pub log_sync: HistogramFigures,
+    pub log_sync: HistogramMetrics,
     /// Gauges of the whole node: full name with unit, help, value.
     pub gauges: Vec<(&'static str, &'static str, f64)>,
     /// Counters of the whole node: full name without `_total`, help, value.
@@ -35,7 +35,7 @@ pub type Reasons = Vec<(&'static str, u64)>;
 
 /// A histogram kept elsewhere.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct HistogramFigures {
+pub struct HistogramMetrics {
     /// Upper bound of each bucket and how many observations fell into it and no lower one. The last
     /// bound is infinite.
     pub buckets: Vec<(f64, u64)>,
@@ -45,7 +45,7 @@ pub struct HistogramFigures {
 
 /// Metrics of one group's replica on this node.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct GroupFigures {
+pub struct GroupMetrics {
     /// 0 is the meta group; shards count from 1.
     pub group: u32,
     /// Raft term.
@@ -80,11 +80,11 @@ pub struct GroupFigures {
     pub queue_depth: u64,
 }
 
-/// Adapts a [`FigureSource`] to the registry.
+/// Adapts a [`MetricSource`] to the registry.
 #[derive(Debug)]
-pub(super) struct FigureCollector(pub(super) Arc<dyn FigureSource>);
+pub(super) struct MetricCollector(pub(super) Arc<dyn MetricSource>);
 
-type GroupGauge = (&'static str, &'static str, fn(&GroupFigures) -> Option<u64>);
+type GroupGauge = (&'static str, &'static str, fn(&GroupMetrics) -> Option<u64>);
 
 const GROUP_GAUGES: [GroupGauge; 15] = [
     ("quorate_group_term", "Raft term", |group| Some(group.term)),
@@ -154,33 +154,33 @@ const GROUP_GAUGES: [GroupGauge; 15] = [
     ),
 ];
 
-impl Collector for FigureCollector {
+impl Collector for MetricCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        let figures = self.0.figures();
+        let metrics = self.0.metrics();
         for (name, help, read) in GROUP_GAUGES {
             let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
-            for group in &figures.groups {
+            for group in &metrics.groups {
                 let Some(value) = read(group) else { continue };
                 let labels = [("group", group.group)];
                 ConstGauge::<u64>::new(value).encode(family.encode_family(&labels)?)?;
             }
         }
-        for (name, help, value) in &figures.gauges {
+        for (name, help, value) in &metrics.gauges {
             let gauge = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
             ConstGauge::<f64>::new(*value).encode(gauge)?;
         }
-        for (name, help, value) in &figures.counters {
+        for (name, help, value) in &metrics.counters {
             let counter = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
             ConstCounter::<u64>::new(*value).encode(counter)?;
         }
-        for (name, help, reasons) in &figures.by_reason {
+        for (name, help, reasons) in &metrics.by_reason {
             let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
             for (reason, value) in reasons {
                 let labels = [("reason", *reason)];
                 ConstCounter::<u64>::new(*value).encode(family.encode_family(&labels)?)?;
             }
         }
-        let sync = &figures.log_sync;
+        let sync = &metrics.log_sync;
         if sync.buckets.is_empty() {
             return Ok(());
         }
@@ -201,18 +201,18 @@ mod tests {
     #[derive(Debug)]
     struct Source;
 
-    impl FigureSource for Source {
-        fn figures(&self) -> Figures {
-            let led = GroupFigures {
+    impl MetricSource for Source {
+        fn metrics(&self) -> CoreMetrics {
+            let led = GroupMetrics {
                 group: 3,
                 term: 7,
                 leader_node: Some(2),
                 applied_index: 40,
                 ..Default::default()
             };
-            Figures {
-                groups: vec![GroupFigures::default(), led],
-                log_sync: HistogramFigures {
+            CoreMetrics {
+                groups: vec![GroupMetrics::default(), led],
+                log_sync: HistogramMetrics {
                     buckets: vec![(0.001, 2), (f64::INFINITY, 1)],
                     sum: 0.5,
                 },

@@ -6,7 +6,7 @@ use prometheus_client::registry::Registry;
 
 /// Counters of a scraper.
 #[derive(Debug, Default)]
-pub struct Figures {
+pub struct ScrapeMetrics {
     pub(crate) owned: Gauge,
     pub(crate) scrapes: Counter,
     pub(crate) failures: Counter,
@@ -15,7 +15,7 @@ pub struct Figures {
     pub(crate) discovery_failures: Counter,
 }
 
-impl Figures {
+impl ScrapeMetrics {
     /// Adds them to the metrics of the process.
     pub fn register(&self, registry: &mut Registry) {
         registry.register(

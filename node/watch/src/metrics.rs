@@ -19,7 +19,7 @@ struct Attempt {
 
 /// Counters of this node.
 #[derive(Debug, Default)]
-pub struct Figures {
+pub struct WatchMetrics {
     pub(crate) leading: Gauge,
     ticks: Counter,
     pub(crate) failed_ticks: Counter,
@@ -31,7 +31,7 @@ pub struct Figures {
     attempts: Family<Attempt, Counter>,
 }
 
-impl Figures {
+impl WatchMetrics {
     pub(crate) fn tick(&self, job: &Job, now_ms: i64) {
         let failed = job.rules.iter().filter(|rule| !rule.error.is_empty());
         self.ticks.inc();

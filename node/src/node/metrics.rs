@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::{Arc, Weak};
 
-use quorate_metrics::{FigureSource, Figures, GroupFigures, HistogramFigures, Reasons};
+use quorate_metrics::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons};
 use quorate_raft_log::WriterStats;
 use quorate_replica::Group;
 use quorate_storage::{ExtraCounts, ShardStats};
@@ -12,45 +12,45 @@ use quorate_write::InvalidExtras;
 use super::Node;
 
 /// Reads metrics of a node while it lives.
-pub(super) struct NodeFigures(Weak<Node>);
+pub(super) struct NodeMetrics(Weak<Node>);
 
-impl NodeFigures {
+impl NodeMetrics {
     /// Does not keep the node alive.
-    pub(super) fn new(node: &Arc<Node>) -> NodeFigures {
-        NodeFigures(Arc::downgrade(node))
+    pub(super) fn new(node: &Arc<Node>) -> NodeMetrics {
+        NodeMetrics(Arc::downgrade(node))
     }
 }
 
-impl fmt::Debug for NodeFigures {
+impl fmt::Debug for NodeMetrics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("NodeFigures")
+        f.write_str("NodeMetrics")
     }
 }
 
-impl FigureSource for NodeFigures {
-    fn figures(&self) -> Figures {
+impl MetricSource for NodeMetrics {
+    fn metrics(&self) -> CoreMetrics {
         let Some(node) = self.0.upgrade() else {
-            return Figures::default();
+            return CoreMetrics::default();
         };
         let (mut reads, mut retired_series) = (0, 0);
-        let mut extras = ExtraFigures::default();
-        let mut groups = vec![group_figures(&node, &node.groups.meta.group)];
+        let mut extras = ExtraMetrics::default();
+        let mut groups = vec![group_metrics(&node, &node.groups.meta.group)];
         for replica in node.groups.shards.all() {
             let stats = replica.storage().stats();
-            let mut figures = group_figures(&node, replica.group());
-            figures.flushed_index = replica.storage().durable().position.map_or(0, |p| p.index);
-            figures.series = stats.series;
-            figures.head_bytes = stats.head_bytes;
-            figures.generations = stats.generations;
-            figures.stored_samples = stats.flushed_samples;
-            figures.stored_bytes = stats.flushed_bytes;
-            figures.queue_depth = node.batchers.depth(replica.id()) as u64;
+            let mut metrics = group_metrics(&node, replica.group());
+            metrics.flushed_index = replica.storage().durable().position.map_or(0, |p| p.index);
+            metrics.series = stats.series;
+            metrics.head_bytes = stats.head_bytes;
+            metrics.generations = stats.generations;
+            metrics.stored_samples = stats.flushed_samples;
+            metrics.stored_bytes = stats.flushed_bytes;
+            metrics.queue_depth = node.batchers.depth(replica.id()) as u64;
             reads += replica.reads();
             retired_series += stats.retired_series;
             extras.add(&stats);
-            groups.push(figures);
+            groups.push(metrics);
         }
-        groups.extend(node.watch.group().map(|group| group_figures(&node, group)));
+        groups.extend(node.watch.group().map(|group| group_metrics(&node, group)));
         let log = node.groups.log.stats();
         let buckets = log.sync.buckets.iter().map(|&(bound_us, count)| {
             let bound = if bound_us == u64::MAX {
@@ -60,9 +60,9 @@ impl FigureSource for NodeFigures {
             };
             (bound, count)
         });
-        Figures {
+        CoreMetrics {
             groups,
-            log_sync: HistogramFigures {
+            log_sync: HistogramMetrics {
                 buckets: buckets.collect(),
                 sum: log.sync.sum_us as f64 / 1e6,
             },
@@ -168,13 +168,13 @@ fn log_counters(log: &WriterStats) -> [(&'static str, &'static str, u64); 4] {
 
 /// Exemplars and metadata of all replicas of this node.
 #[derive(Default)]
-struct ExtraFigures {
+struct ExtraMetrics {
     exemplars: u64,
     metadata: u64,
     counts: ExtraCounts,
 }
 
-impl ExtraFigures {
+impl ExtraMetrics {
     fn add(&mut self, stats: &ShardStats) {
         self.exemplars += stats.exemplars;
         self.metadata += stats.metadata;
@@ -235,13 +235,13 @@ impl ExtraFigures {
     }
 }
 
-fn group_figures(node: &Node, group: &Group) -> GroupFigures {
+fn group_metrics(node: &Node, group: &Group) -> GroupMetrics {
     let status = group.status();
     let leader_node = status.leader.and_then(|leader| {
         let known = node.groups.view.get()?.node_of(group.group(), leader);
         known.or((leader == group.replica()).then(|| node.groups.peers.own()))
     });
-    GroupFigures {
+    GroupMetrics {
         group: group.group(),
         term: status.term,
         leader_node,
@@ -252,6 +252,6 @@ fn group_figures(node: &Node, group: &Group) -> GroupFigures {
         applied_index: status.applied.map_or(0, |p| p.index),
         purged_index: status.purged.map_or(0, |p| p.index),
         flushed_index: status.snapshot.map_or(0, |p| p.index),
-        ..GroupFigures::default()
+        ..GroupMetrics::default()
     }
 }

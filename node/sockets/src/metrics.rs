@@ -16,31 +16,31 @@ use quorate_metrics::Metrics;
 const LOG_PAUSE: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
-pub(crate) struct Figures {
+pub(crate) struct SocketMetrics {
     pub(crate) connections: Gauge,
     listeners: Family<[(&'static str, String); 2], Gauge>,
     drops: Family<[(&'static str, &'static str); 2], Counter>,
     logged: Mutex<HashMap<[&'static str; 2], Instant>>,
 }
 
-impl Figures {
-    pub(crate) fn new(metrics: &Metrics) -> Figures {
-        let figures = Figures::default();
+impl SocketMetrics {
+    pub(crate) fn new(metrics: &Metrics) -> SocketMetrics {
+        let metrics = SocketMetrics::default();
         metrics.register(|registry| {
             let registry = registry.sub_registry_with_prefix("quorate_socket");
             registry.register(
                 "connections",
                 "Open connections of protocols with ports of their own",
-                figures.connections.clone(),
+                metrics.connections.clone(),
             );
-            registry.register("listeners", "1 for each such port", figures.listeners.clone());
+            registry.register("listeners", "1 for each such port", metrics.listeners.clone());
             registry.register(
                 "drops",
                 "Connections, datagrams and batches of lines that were dropped, by reason",
-                figures.drops.clone(),
+                metrics.drops.clone(),
             );
         });
-        figures
+        metrics
     }
 
     pub(crate) fn listening(&self, protocol: SocketProtocol, address: SocketAddr) {
