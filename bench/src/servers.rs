@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Deserialize;
 
-use crate::load::LoadOptions;
+use crate::load::{LoadOptions, Sent};
 use crate::measure;
 
 /// How long a server may take to show what it acknowledged.
@@ -26,7 +26,7 @@ const POLL: Duration = Duration::from_millis(50);
 pub enum Product {
     /// Three nodes, three copies.
     Quorate,
-    /// Three nodes that encrypt what they say to each other.
+    /// Three nodes with certificates.
     #[value(name = "quorate-tls")]
     QuorateEncrypted,
     /// Five nodes, three copies: no node has every series.
@@ -141,6 +141,11 @@ impl Product {
 
     /// Starts it over what an earlier one left below `directory`, and waits until it takes writes.
     pub fn start_again(self, directory: &Path) -> Result<Running> {
+        self.start_with(directory, |_| {})
+    }
+
+    /// The same with more flags or variables.
+    pub fn start_with(self, directory: &Path, more: impl FnOnce(&mut Command)) -> Result<Running> {
         let data = directory.join(self.name());
         // The kernel kills it when the benchmark dies, however that happens.
         let mut command = Command::new("setpriv");
@@ -176,6 +181,7 @@ impl Product {
                 command.arg(format!("-httpListenAddr={address}"));
             }
         }
+        more(&mut command);
         let log = |name: &str| directory.join(format!("{}.{name}", self.name()));
         let (out, errors) = (log("out"), log("err"));
         command
@@ -205,6 +211,13 @@ impl Product {
 }
 
 impl Running {
+    /// Sends it a load, encrypted if it has certificates.
+    pub fn send(&self, load: &LoadOptions) -> Result<Sent> {
+        let file = self.directory.join("certificates/authority/ca.crt");
+        let authority = file.exists().then(|| std::fs::read(file)).transpose()?;
+        load.send_trusting(&self.targets, authority.as_deref())
+    }
+
     /// Waits until it shows what it took: a figure is worth nothing if the samples aren't there.
     pub fn await_samples(&self, load: &LoadOptions) -> Result<()> {
         let window_s = i64::from(load.scrapes) * load.interval_ms / 1_000 + 1;

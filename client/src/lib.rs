@@ -30,6 +30,7 @@ mod query;
 mod scrape;
 mod series;
 mod series_stream;
+mod token;
 mod write;
 mod write_stream;
 
@@ -40,6 +41,7 @@ pub use options::ClientBuilder;
 pub use query::{
     Answer, LabelOptions, QueryOptions, RangeWindow, ReadLevel, ReadReport, ShardRead, Strings, Value,
 };
+pub use quorate_outgoing::TlsConfig;
 pub use quorate_proto::ErrorCode;
 pub use quorate_proto::v1::{
     AlertEvent, BucketSpan, CardinalityResponse, Change, ChecksumResponse, ChunkStats, Churn, CodecStats,
@@ -48,6 +50,7 @@ pub use quorate_proto::v1::{
     StatusResponse, Token, ToldAlert, User, histogram,
 };
 pub use quorate_proto::v1::{LastScrape, ListTargetsResponse, ScrapeJob, ScrapeTarget};
+pub use quorate_proto::v1::{NodeRefusals, Refusal};
 pub use quorate_ring::balance;
 pub use series::{LabelSet, Sample, Series, SeriesData};
 pub use series_stream::{SeriesAnswer, SeriesStream};

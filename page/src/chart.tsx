@@ -1,8 +1,8 @@
 // A chart that can be read and used with a mouse, a finger, a keyboard or a screen reader.
 
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type uPlot from 'uplot';
-import { colourOf, isDark } from './colours';
+import { isDark, styleColourOf } from './colours';
 import { boundText, rowAt } from './heat';
 import type { Matrix } from './matrix';
 import { draw } from './plot';
@@ -13,6 +13,8 @@ import { show, type Unit } from './units';
 
 /** Values beside the cursor. More can't be read at once. */
 const MOST_NAMED = 12;
+/** These are drawn in a task of their own, so that the page takes keys and clicks in between. */
+const MANY_LINES = 50;
 
 export interface ChartProps {
   matrix: Matrix;
@@ -44,7 +46,8 @@ export function useWidth<E extends HTMLElement>() {
     const element = ref.current;
     if (!element) return;
     setWidth(element.clientWidth);
-    const observer = new ResizeObserver(() => setWidth(element.clientWidth));
+    // What is hidden for a while keeps its chart.
+    const observer = new ResizeObserver(() => setWidth((before) => element.clientWidth || before));
     observer.observe(element);
     return () => observer.disconnect();
   }, []);
@@ -53,7 +56,7 @@ export function useWidth<E extends HTMLElement>() {
 
 function Values({ matrix, cursor, unit, utc }: { matrix: Matrix; cursor: Cursor; unit: Unit; utc: boolean }) {
   const { grid, lines } = matrix;
-  const by = differing(lines.map((line) => line.labels));
+  const by = useMemo(() => differing(lines.map((line) => line.labels)), [lines]);
   const here = lines.flatMap((line, place) => {
     const value = line.values[cursor.step] ?? null;
     const odd = line.odd.find(({ at }) => at === cursor.step);
@@ -72,7 +75,7 @@ function Values({ matrix, cursor, unit, utc }: { matrix: Matrix; cursor: Cursor;
       </div>
       {here.slice(0, MOST_NAMED).map(({ place, name, text }) => (
         <div key={place} class="value">
-          <i class="swatch" style={{ background: colourOf(place) }} />
+          <i class="swatch" style={{ background: styleColourOf(place) }} />
           <bdi>{shortened(name, 42)}</bdi>
           <b>{text}</b>
         </div>
@@ -118,6 +121,8 @@ function steer(
   mark: { from: number | null },
   zoom: (span: Span) => void,
 ) {
+  // Alt and an arrow is the browser's Back.
+  if (event.altKey || event.metaKey) return;
   const current = plot.cursor.idx ?? null;
   const time = (step: number) => grid.start + step * grid.step;
   if (event.key === 'ArrowLeft' || event.key === 'ArrowRight') {
@@ -165,20 +170,25 @@ export function Chart(props: ChartProps) {
   const dark = useStore(isDark);
   const select = useRef(onSelect);
   select.current = onSelect;
-  useEffect(() => {
+  useLayoutEffect(() => {
     const into = box.current;
     if (!into || width === 0) return;
     const onCursor = (step: number | null, yShare: number) => {
       setCursor(step === null || step >= matrix.grid.count ? undefined : { step, yShare });
     };
-    const drawn = draw(into, {
-      ...{ matrix, span, unit, utc, width, height, threshold, markMs, heat, onCursor },
-      onSelect: (selected) => select.current(selected),
-    });
-    plot.current = drawn;
-    mark.current.from = null;
-    return () => drawn.destroy();
+    const redraw = () => {
+      plot.current?.destroy();
+      plot.current = draw(into, {
+        ...{ matrix, span, unit, utc, width, height, threshold, markMs, heat, onCursor },
+        onSelect: (selected) => select.current(selected),
+      });
+      mark.current.from = null;
+    };
+    if (matrix.lines.length < MANY_LINES) return redraw();
+    const timer = setTimeout(redraw);
+    return () => clearTimeout(timer);
   }, [matrix, width, height, unit, utc, threshold, markMs, heat, dark]);
+  useLayoutEffect(() => () => plot.current?.destroy(), []);
   const Read = heat && matrix.heat ? HeatValue : Values;
   return (
     <div
@@ -215,6 +225,7 @@ export function Sparkline({
   const numbers = values.filter((value): value is number => value !== null);
   const top = Math.max(max ?? 0, ...numbers) || 1;
   let path = '';
+  let area = '';
   let open = false;
   for (const [at, value] of values.entries()) {
     if (value === null) {
@@ -225,6 +236,7 @@ export function Sparkline({
     const y = height - 2 - (Math.max(0, value) / top) * (height - 4);
     // A step that stands alone is a dot.
     path += `${open ? 'L' : 'M'}${x.toFixed(1)} ${y.toFixed(1)}${open ? '' : 'h.01'}`;
+    area += `${open ? 'L' : `V${height}M${x.toFixed(1)} ${height}L`}${x.toFixed(1)} ${y.toFixed(1)}`;
     open = true;
   }
   return (
@@ -235,6 +247,7 @@ export function Sparkline({
       role="img"
       aria-label={label}
     >
+      <path d={`M0 ${height}${area}V${height}`} fill="currentColor" opacity="0.14" />
       <path
         d={path}
         fill="none"

@@ -57,15 +57,18 @@ function shown(value: number, unit: Unit): string {
     case '/s':
       return value === 0 ? '0/s' : `${scaled(value, 1000, LARGE, '')}/s`;
     case 'time':
-      return new Date(value * 1e3).toISOString().slice(0, 16).replace('T', ' ');
+      // Null beyond the dates that there are.
+      return new Date(value * 1e3).toJSON()?.slice(0, 16).replace('T', ' ') ?? shown(value, 'plain');
     default:
       return value === 0 ? '0' : scaled(value, 1000, LARGE, '');
   }
 }
 
 /** What an expression's values are measured in, as far as the names in it tell. */
-export function unitOf(expression: string): Unit {
+export function unitOf(expression: string, answer: { heat?: unknown } = {}): Unit {
   const isRate = /\b(i?rate|deriv)\s*\(/.test(expression);
+  // A histogram's name tells the unit of its bounds; its values are counts.
+  if (answer.heat) return isRate ? '/s' : 'plain';
   const isCount = /^\s*(count|group|absent|changes|resets)\b/.test(expression);
   if (isCount || /[*/]/.test(expression.replace(/"[^"]*"|\[[^\]]*\]/g, ''))) return 'plain';
   if (/histogram_quantile/.test(expression)) return /_seconds/.test(expression) ? 'seconds' : 'plain';
@@ -84,7 +87,7 @@ export function boundUnitOf(expression: string): Unit {
 
 /** With a thousands separator that can't be taken for a decimal point. */
 export function count(value: number): string {
-  return value.toLocaleString('en').replaceAll(',', ' ');
+  return String(Math.round(value)).replace(/\B(?=(\d{3})+$)/g, ' ');
 }
 
 /** `1 node`, `2 nodes`. */

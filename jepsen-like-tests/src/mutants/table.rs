@@ -212,7 +212,7 @@ impl Scenario {
 
 /// Planted bugs that no scenario shows, each with the test that fails by it and its file.
 #[cfg(test)]
-const TESTED: [(&str, &str, &str); 6] = [
+const TESTED: [(&str, &str, &str); 7] = [
     (
         "stale_markers_at_handover",
         "jepsen-like-tests/tests/takeover.rs",
@@ -230,13 +230,18 @@ const TESTED: [(&str, &str, &str); 6] = [
     ),
     (
         "any_node_certificate",
-        "node/src/grpc/guard_tests.rs",
-        "with_certificates_only_the_node_itself_gets_in",
+        "jepsen-like-tests/tests/certificates.rs",
+        "planted_holes_are_found",
     ),
     (
         "any_role",
-        "node/http/src/tests/access.rs",
-        "each_route_lets_in_who_has_its_role_and_nobody_else",
+        "jepsen-like-tests/tests/certificates.rs",
+        "planted_holes_are_found",
+    ),
+    (
+        "delta_added_twice",
+        "storage/tests/deltas.rs",
+        "every_delta_is_added_once",
     ),
     (
         "left_before_commit",

@@ -24,7 +24,9 @@ mod watching;
 mod worker;
 mod write;
 
-pub use access::{AccessApi, Change, Grant, Need, NewToken, NewUser, Role, Scope, Token, User};
+pub use access::{
+    AccessApi, Change, Grant, Need, NewToken, NewUser, RefusedBy, RefusedRequests, Role, Scope, Token, User,
+};
 pub use admin::{AdminApi, DeleteParams};
 pub use apis::Apis;
 pub use batches::{BatchPool, LentBatch};
@@ -53,4 +55,4 @@ pub use watching::{
     NotifySource, Tested, ToldAlert, WatchAnswer, WatchApi, WatchRequest, WatchedGroup, WatchedRule,
 };
 pub use worker::off_worker;
-pub use write::{Receipt, Refused, WriteApi, WriteObserver, WriteOutcome, WriteReport, limit_behind};
+pub use write::{Receipt, Refused, WriteApi, WriteObserver, WriteOutcome, WriteReport, hold, limit_behind};

@@ -10,7 +10,7 @@
 //! | 1 | the formats of 0.1.0 |
 //! | 2 | version 3 of the meta state, which holds the level |
 //! | 3 | the watch group, which holds rules and alerts |
-//! | 4 | version 4 of the meta state, which holds what is scraped |
+//! | 4 | parts with deltas; version 4 of the meta state, which holds what is scraped |
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,12 +25,16 @@ use super::{CurrentView, MetaReplica, Peers};
 
 /// The formats of the first release.
 pub const FIRST: u32 = 1;
+/// From here on, a meta command can carry the record of who asked for it.
+pub const RECORDED: u32 = 4;
 /// The oldest level at which this version can take part in a cluster.
 pub const LOWEST: u32 = FIRST;
 /// The newest formats that this version knows.
 pub const HIGHEST: u32 = 4;
 /// From here on, every node can hold a replica of [`WATCH_GROUP`](crate::meta::WATCH_GROUP).
 pub const WATCHES: u32 = 3;
+/// From here on, parts may hold deltas.
+pub const DELTAS: u32 = 4;
 /// From here on, the meta state holds what is scraped.
 pub const SCRAPES: u32 = 4;
 

@@ -18,14 +18,14 @@ const WRITE_STREAM: &str = "/quorate.v1.Write/WriteStream";
 fn need(path: &str) -> Option<Need> {
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;
     Some(match (service, method) {
-        ("quorate.v1.Write", _) => Need::Tenant(Role::Write),
+        ("quorate.v1.Write", _) | (crate::otlp::SERVICE, "Export") => Need::Tenant(Role::Write),
         ("quorate.v1.Query", _) | ("quorate.v1.Cluster", "Cardinality") => Need::Tenant(Role::Read),
         ("quorate.v1.Cluster", "DeleteSeries") => Need::Tenant(Role::Admin),
         ("quorate.v1.Cluster", "Status" | "Checksum" | "GetLimits") => Need::Cluster(Role::Read),
         (
             "quorate.v1.Cluster",
             "SetLimits" | "TransferLeader" | "Finalize" | "CreateToken" | "ListTokens" | "RevokeToken"
-            | "ListChanges" | "AddUser" | "ListUsers" | "RemoveUser",
+            | "ListChanges" | "ListRefusals" | "AddUser" | "ListUsers" | "RemoveUser",
         ) => Need::Cluster(Role::Admin),
         ("quorate.v1.Alerts", "ListRules" | "ListAlerts" | "ListSilences" | "ListAlertEvents") => {
             Need::Tenant(Role::Read)
@@ -84,7 +84,7 @@ where
             return Either::Right(ready(Ok(unknown.into_http())));
         };
         let is_stream = path == WRITE_STREAM;
-        let presented = Presented::of(request.headers(), request.extensions());
+        let presented = Presented::of(request.headers(), request.extensions()).asking("gRPC", path);
         match self.access.admit(need, &presented) {
             Ok(grant) => {
                 if is_stream {

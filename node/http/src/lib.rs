@@ -1,4 +1,4 @@
-//! The HTTP frontend: remote write, Prometheus's query API, health and metrics.
+//! The HTTP frontend: remote write and other pushes, Prometheus's query API, health and metrics.
 //!
 //! The node behind it is reached through the traits in [`quorate_api`] alone, see [`Backend`].
 
@@ -16,6 +16,7 @@ mod extras;
 mod features;
 mod federate;
 mod formats;
+mod guarded;
 mod heads;
 mod json;
 mod origins;
@@ -23,6 +24,7 @@ mod overview;
 mod page;
 mod params;
 mod paths;
+mod push;
 mod query;
 mod remote_read;
 mod remote_write;
@@ -43,6 +45,7 @@ use axum::middleware::{self, Next};
 use axum::response::Response;
 use axum::routing::{MethodRouter, any, get, post};
 use http::Extensions;
+use quorate_ingest::push::Naming;
 use quorate_proto::ErrorCode;
 use quorate_query::Features;
 use tower::Layer;
@@ -51,6 +54,7 @@ pub use backend::{Backend, Running};
 pub use server::serve;
 
 use body::BodyLimits;
+use guarded::{Guarded, Routes};
 use heads::HeadLimits;
 use origins::Origins;
 use quorate_access::{AccessControl, Descriptors, WebConfig};
@@ -65,6 +69,7 @@ pub struct HttpLimits {
     max_header_bytes: usize,
     write_body: BodyLimits,
     write_timeout: Duration,
+    naming: Arc<Naming>,
     query_body: BodyLimits,
     query_timeout: Duration,
     lookback_ms: i64,
@@ -87,6 +92,7 @@ impl HttpLimits {
                 timeout,
             },
             write_timeout: config.write.request_timeout,
+            naming: Arc::new(config.naming()),
             query_body: BodyLimits {
                 max_bytes: config.read.max_request_bytes.0,
                 timeout,
@@ -156,7 +162,7 @@ impl App {
         let write = || post(remote_write::remote_write);
         let query = || get(query::instant).post(query::instant);
         let range = || get(query::range).post(query::range);
-        Router::new()
+        Routes::new()
             .route("/api/v1/write", self.observed("write", WRITE, write()))
             .route("/api/v1/push", self.observed("write", WRITE, write()))
             .route("/api/v1/receive", self.observed("write", WRITE, write()))
@@ -210,6 +216,7 @@ impl App {
                 "/federate",
                 self.observed("federate", READ, get(federate::federate)),
             )
+            .merge(self.push_routes())
             .merge(self.about_the_node())
             .merge(self.about_alerts())
             .merge(self.about_stored_series())
@@ -233,6 +240,7 @@ impl App {
                 heads::NO_ROOM,
                 self.observed("refused", Need::Nothing, any(admin::no_room_for_head)),
             )
+            .finish()
             .fallback(admin::nothing_here)
             .method_not_allowed_fallback(admin::wrong_method)
             .layer(middleware::from_fn_with_state(self.clone(), origins::allow))
@@ -240,8 +248,8 @@ impl App {
     }
 
     /// Deleting series, and counting them.
-    fn about_stored_series(&self) -> Router<App> {
-        Router::new()
+    fn about_stored_series(&self) -> Routes {
+        Routes::new()
             .route(
                 "/api/v1/admin/tsdb/delete_series",
                 self.observed(
@@ -269,7 +277,7 @@ impl App {
     }
 
     /// What pages and clients ask about a Prometheus before they trust it.
-    fn about_the_node(&self) -> Router<App> {
+    fn about_the_node(&self) -> Routes {
         let free = page::routes(admin::FRONT_PAGE);
         let about_the_program = Router::new()
             .route("/api/v1/status/buildinfo", get(admin::build_info))
@@ -292,19 +300,19 @@ impl App {
     }
 
     /// Lets those in who have what a route needs, counts its requests under `handler`, and lets shutdown wait for them.
-    fn observed(&self, handler: &'static str, need: Need, route: MethodRouter<App>) -> MethodRouter<App> {
+    fn observed(&self, handler: &'static str, need: Need, route: MethodRouter<App>) -> Guarded {
         let observe = move |State(app): State<App>, request: Request, next: Next| {
             observe(app, handler, need, request, next)
         };
-        route.layer(middleware::from_fn_with_state(self.clone(), observe))
+        Guarded(route.layer(middleware::from_fn_with_state(self.clone(), observe)))
     }
 
     /// The same for several routes that aren't told apart.
-    fn observe(&self, routes: Router<App>, handler: &'static str, need: Need) -> Router<App> {
+    fn observe(&self, routes: Router<App>, handler: &'static str, need: Need) -> Routes {
         let observe = move |State(app): State<App>, request: Request, next: Next| {
             observe(app, handler, need, request, next)
         };
-        routes.route_layer(middleware::from_fn_with_state(self.clone(), observe))
+        Routes(routes.route_layer(middleware::from_fn_with_state(self.clone(), observe)))
     }
 }
 

@@ -3,8 +3,8 @@
 //! What changes with each request is counted here as it happens. What already stands somewhere else,
 //! such as a group's term or the memory of the process, is collected at the scrape.
 
-mod figures;
 mod process;
+mod source;
 mod text;
 
 use std::fmt;
@@ -22,7 +22,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use quorate_api::{BytesInFlight, WriteObserver, WriteReport, limit_behind};
 
-pub use figures::{FigureSource, Figures, GroupFigures, HistogramFigures, Reasons};
+pub use source::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons};
 
 use quorate_config::Config;
 
@@ -60,6 +60,7 @@ pub struct Metrics {
     registry: RwLock<Registry>,
     rejected: Family<ReasonLabels, Counter>,
     received: Family<ProtocolLabels, Counter>,
+    skipped: Family<ProtocolLabels, Counter>,
     duplicates: Counter,
     limited: Family<LimitLabels, Counter>,
     shed: Counter,
@@ -77,6 +78,7 @@ impl Metrics {
         let metrics = Metrics {
             rejected: Family::default(),
             received: Family::default(),
+            skipped: Family::default(),
             duplicates: Counter::default(),
             limited: Family::default(),
             shed: Counter::default(),
@@ -96,6 +98,11 @@ impl Metrics {
             "quorate_received_samples",
             "Samples received in writes that were resolved: stored, there already or refused",
             metrics.received.clone(),
+        );
+        registry.register(
+            "quorate_skipped_values",
+            "Values that were sent and are no numbers, such as texts",
+            metrics.skipped.clone(),
         );
         registry.register(
             "quorate_duplicate_samples",
@@ -139,8 +146,8 @@ impl Metrics {
     }
 
     /// Adds the metrics that `source` gives at each scrape: those of the node and of its groups.
-    pub fn collect_from(&self, source: Arc<dyn FigureSource>) {
-        self.register(|registry| registry.register_collector(Box::new(figures::FigureCollector(source))));
+    pub fn collect_from(&self, source: Arc<dyn MetricSource>) {
+        self.register(|registry| registry.register_collector(Box::new(source::MetricCollector(source))));
     }
 
     /// The budget of bytes in flight that all receivers of writes share.
@@ -151,6 +158,13 @@ impl Metrics {
     /// The budget of bytes that requests which read hold until they are answered: forms and long addresses.
     pub fn read_bytes_in_flight(&self) -> &BytesInFlight {
         &self.read_inflight
+    }
+
+    /// Counts values that a protocol allows and that are no samples.
+    pub fn count_skipped(&self, protocol: &'static str, values: u64) {
+        self.skipped
+            .get_or_create(&ProtocolLabels { protocol })
+            .inc_by(values);
     }
 
     /// Counts an answered HTTP request.
@@ -183,11 +197,10 @@ impl Metrics {
 
 impl WriteObserver for Metrics {
     fn count_write(&self, protocol: &'static str, report: &WriteReport) {
-        let refused: u64 = report.rejections.iter().map(|refused| refused.samples).sum();
         let received = report
             .stored
             .saturating_add(report.duplicates)
-            .saturating_add(refused);
+            .saturating_add(report.refused_samples());
         self.received
             .get_or_create(&ProtocolLabels { protocol })
             .inc_by(received);
@@ -289,7 +302,7 @@ mod tests {
     use quorate_api::Refused;
 
     #[test]
-    fn figures_are_rendered() {
+    fn metrics_are_rendered() {
         let metrics = Metrics::new(&Config::default());
         let refused = Refused {
             reason: "too_old",

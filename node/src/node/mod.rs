@@ -1,7 +1,7 @@
 //! The node itself: everything between the frontends and the disk, put together.
 
-mod figures;
 mod groups;
+mod metrics;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -57,6 +57,7 @@ struct Node {
     write_timeout: Duration,
     public: PublicGate,
     has_certificates: bool,
+    refusals: Arc<quorate_access::Refusals>,
 }
 
 /// Brings a node up: data directory, gRPC for peers, membership of the cluster, log, storage, shards.
@@ -97,6 +98,7 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
             apis: Arc::new(OnceLock::new()),
             bytes_in_flight: metrics.bytes_in_flight().clone(),
             write_timeout: config.write.request_timeout,
+            naming: Arc::new(config.naming()),
             features: config.query_features(),
             clock: clock.clone(),
         },
@@ -156,7 +158,11 @@ impl Node {
         essential(
             tasks,
             "tokens",
-            follow_tokens(meta_states.clone(), cells.access.clone()),
+            follow_tokens(
+                meta_states.clone(),
+                cells.access.clone(),
+                node.groups.meta.clone(),
+            ),
         );
         let supervisor = node.supervisor(settings::group_config(config));
         essential(tasks, "supervisor", supervisor.run(meta_states, stop.clone()));
@@ -167,10 +173,10 @@ impl Node {
             node.reader.freshness().clone().run(shards, indexes, stop),
         );
         node.run_in_background(config, identity, tasks)?;
-        metrics.collect_from(Arc::new(figures::NodeFigures::new(&node)));
+        metrics.collect_from(Arc::new(metrics::NodeMetrics::new(&node)));
         metrics.register(|registry| node.queries.register(registry));
-        metrics.register(|registry| node.watch.figures().register(registry));
-        metrics.register(|registry| node.scraping.scraper.figures().register(registry));
+        metrics.register(|registry| node.watch.metrics().register(registry));
+        metrics.register(|registry| node.scraping.scraper.metrics().register(registry));
         if !config.own_metrics_interval.is_zero() {
             let own_metrics = OwnMetrics {
                 metrics: metrics.clone(),
@@ -277,6 +283,7 @@ impl Node {
             readiness,
             write_timeout: config.write.request_timeout,
             has_certificates: config.certificates_dir.is_some(),
+            refusals: cells.access.refusals().clone(),
             groups,
         }
     }
@@ -414,12 +421,14 @@ impl Node {
 
 impl Core for Node {
     fn apis(&self) -> Apis {
+        let audit = self.groups.audit();
         Apis {
             write: self.write.clone(),
             query: Arc::new(self.queries.clone()),
             admin: self.admin.clone(),
             pending: self.pending.clone(),
             cluster: Arc::new(Administration {
+                audit: audit.clone(),
                 peers: self.groups.peers.clone(),
                 view: self.groups.view.clone(),
                 shards: self.groups.shards.clone(),
@@ -431,10 +440,12 @@ impl Core for Node {
                 timeout: self.write_timeout,
             }),
             access: Arc::new(Credentials {
+                audit,
                 peers: self.groups.peers.clone(),
                 view: self.groups.view.clone(),
                 meta: self.groups.meta.clone(),
                 has_certificates: self.has_certificates,
+                refusals: self.refusals.clone(),
             }),
             watch: self.watch.clone(),
             scrape: self.scraping.clone(),
@@ -520,6 +531,7 @@ fn scraping(
         ground,
         groups.peers.clone(),
         groups.meta.clone(),
+        groups.audit(),
     ))
 }
 

@@ -21,6 +21,7 @@ use Needs::{Login, Nothing, Scope};
 const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Write/Write", Scope("write@a")),
     ("/quorate.v1.Write/WriteStream", Scope("write@a")),
+    (super::otlp::EXPORT, Scope("write@a")),
     ("/quorate.v1.Query/Instant", Scope("read@a")),
     ("/quorate.v1.Query/Range", Scope("read@a")),
     ("/quorate.v1.Query/Series", Scope("read@a")),
@@ -41,6 +42,7 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Cluster/ListTokens", Scope("admin@*")),
     ("/quorate.v1.Cluster/RevokeToken", Scope("admin@*")),
     ("/quorate.v1.Cluster/ListChanges", Scope("admin@*")),
+    ("/quorate.v1.Cluster/ListRefusals", Scope("admin@*")),
     ("/quorate.v1.Cluster/AddUser", Scope("admin@*")),
     ("/quorate.v1.Cluster/ListUsers", Scope("admin@*")),
     ("/quorate.v1.Cluster/RemoveUser", Scope("admin@*")),
