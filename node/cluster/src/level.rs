@@ -10,7 +10,7 @@
 //! | 1 | the formats of 0.1.0 |
 //! | 2 | version 3 of the meta state, which holds the level |
 //! | 3 | the watch group, which holds rules and alerts |
-//! | 4 | parts with deltas; version 4 of the meta state, which holds what is scraped |
+//! | 4 | parts with deltas; meta commands with their audit record; version 4 of the meta state, which holds what is scraped |
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -24,9 +24,9 @@ pub(crate) struct SocketMetrics {
 }
 
 impl SocketMetrics {
-    pub(crate) fn new(metrics: &Metrics) -> SocketMetrics {
+    pub(crate) fn new(of_node: &Metrics) -> SocketMetrics {
         let metrics = SocketMetrics::default();
-        metrics.register(|registry| {
+        of_node.register(|registry| {
             let registry = registry.sub_registry_with_prefix("quorate_socket");
             registry.register(
                 "connections",

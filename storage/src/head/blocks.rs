@@ -210,7 +210,7 @@ mod tests {
                     }
                 }
                 for (block, fill) in &held {
-                    prop_assert!(blocks.get(*block).iter().all(|byte| byte == fill));
+                    prop_assert!(blocks.get(*block) == vec![*fill; block.size()]);
                 }
                 let total: usize = held.iter().map(|(block, _)| block.size()).sum();
                 prop_assert_eq!(blocks.bytes(), total as u64);

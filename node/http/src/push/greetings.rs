@@ -9,9 +9,9 @@ use quorate_api::Need;
 use serde_json::json;
 
 use super::replies::INFLUX_VERSION;
-use crate::{App, WRITE, body, write};
+use crate::{App, Routes, WRITE, body, write};
 
-pub(super) fn routes(app: &App) -> Router<App> {
+pub(super) fn routes(app: &App) -> Routes {
     let mut probes = Router::new();
     let mut of_senders = Router::new().route("/datadog/api/v1/validate", get(Json(json!({"valid": true}))));
     for prefix in ["", "/influx"] {

@@ -4,7 +4,6 @@ mod greetings;
 mod replies;
 mod unpack;
 
-use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::map_request;
 use axum::response::Response;
@@ -19,7 +18,7 @@ use quorate_proto::ErrorCode;
 use self::replies::{Dialect, Reply};
 use self::unpack::Encoding;
 use super::write::{self, Decoder, LARGE_BODY_BYTES};
-use super::{App, WRITE};
+use super::{App, Routes, WRITE};
 
 /// What is sent to a path, and how its senders are answered.
 pub(super) const ROUTES: &[(&str, Format, Dialect)] = &[
@@ -42,7 +41,7 @@ pub(super) const ROUTES: &[(&str, Format, Dialect)] = &[
 ];
 
 impl App {
-    pub(super) fn push_routes(&self) -> Router<App> {
+    pub(super) fn push_routes(&self) -> Routes {
         let mut routes = greetings::routes(self);
         for &(path, format, dialect) in ROUTES {
             let handler = move |State(app): State<App>, request| push(app, format, dialect, request);
@@ -51,7 +50,7 @@ impl App {
                 self.observed(format.protocol(), WRITE, post(handler).put(handler)),
             );
         }
-        routes.route_layer(map_request(find_token))
+        Routes(routes.finish().route_layer(map_request(find_token)))
     }
 }
 

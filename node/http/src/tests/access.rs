@@ -20,6 +20,10 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("GET", "/app.js", Nothing),
     ("GET", "/-/healthy", Nothing),
     ("GET", "/-/ready", Nothing),
+    ("GET", "/ping", Nothing),
+    ("GET", "/health", Nothing),
+    ("GET", "/influx/ping", Nothing),
+    ("GET", "/influx/health", Nothing),
     ("GET", "/api/v1/status/buildinfo", Login),
     ("GET", "/api/v1/features", Login),
     ("GET", "/api/v1/format_query?query=up", Login),
@@ -110,7 +114,11 @@ fn each_route_lets_in_who_has_its_role_and_nobody_else() {
     for &route in ROUTES {
         let needs = route.2;
         let is_write = matches!(needs, Scope(scope) if scope.starts_with("write"));
-        let missing = if needs == Nothing { 200 } else { 401 };
+        let missing = match needs {
+            Nothing if route.1.ends_with("/ping") => 204,
+            Nothing => 200,
+            _ => 401,
+        };
         assert_eq!(
             server.status(route, None),
             missing,
