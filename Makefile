@@ -60,7 +60,7 @@ sim: ## Simulate clusters under faults, seed by seed: make sim ARGS="--seed 482"
 # The tests of the watch group, which have its simulation, with planted bugs.
 .PHONY: watch-mutant
 watch-mutant:
-	@program=$$($(CARGO) test $(LOCKED) --package quorate-watch --package quorate-proto --lib --no-run \
+	@program=$$($(CARGO) test $(LOCKED) --package quorate-watch --package quorate-node --package quorate-proto --lib --no-run \
 		--features quorate-watch/mutants --message-format json-render-diagnostics | \
 		sed -n 's/.*"executable":"\([^"]*quorate_watch-[^"]*\)".*/\1/p') && \
 		ln -f "$$program" "$(dir $(QUORATE))watch-mutant"
