@@ -20,7 +20,7 @@ use rustls::pki_types::ServerName;
 use rustls::{CertificateError, ServerConfig};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
-use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
+use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 pub use holder::Holder;
 pub use issue::{Authority, Issued};
@@ -155,13 +155,9 @@ impl Tls {
         Ok(Socket::encrypted(stream, own, &current))
     }
 
-    async fn handshake(
-        &self,
-        config: Arc<ServerConfig>,
-        stream: TcpStream,
-    ) -> io::Result<TlsStream<TcpStream>> {
+    async fn handshake(&self, config: Arc<ServerConfig>, stream: TcpStream) -> io::Result<socket::Encrypted> {
         let from = socket::address(&stream);
-        let accepted = TlsAcceptor::from(config).accept(stream).await;
+        let accepted = TlsAcceptor::from(config).accept(socket::buffered(stream)).await;
         accepted.map(Into::into).inspect_err(|error| {
             let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
             if let Some(rustls::Error::InvalidCertificate(flaw)) = cause {
@@ -190,7 +186,7 @@ impl Tls {
         let name = ServerName::try_from(name.name()).map_err(io::Error::other)?;
         let current = own.current.load_full();
         match TlsConnector::from(current.client.clone())
-            .connect(name, stream)
+            .connect(name, socket::buffered(stream))
             .await
         {
             Ok(stream) => Ok(Socket::encrypted(stream.into(), own, &current)),

@@ -8,13 +8,22 @@ use std::task::{Context, Poll};
 
 use quorate_api::{Clock as _, Scope, SystemClock};
 use rustls::pki_types::{CertificateDer, UnixTime};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
 use tokio_util::sync::WaitForCancellationFutureOwned;
 
 use super::folder::Loaded;
 use super::{Certificates, Holder, expiry, holder};
+
+/// rustls asks for 4 KiB at a time. Without a buffer below it, each would be a system call.
+const READ_BUFFER_BYTES: usize = 32 << 10;
+
+pub(super) type Encrypted = TlsStream<BufReader<TcpStream>>;
+
+pub(super) fn buffered(stream: TcpStream) -> BufReader<TcpStream> {
+    BufReader::with_capacity(READ_BUFFER_BYTES, stream)
+}
 
 /// A connection of a port, or to another node.
 pub struct Socket {
@@ -65,7 +74,7 @@ pub struct Remote {
 
 enum Stream {
     Plain(TcpStream),
-    Encrypted(Box<TlsStream<TcpStream>>),
+    Encrypted(Box<Encrypted>),
 }
 
 impl Socket {
@@ -90,10 +99,10 @@ impl From<TcpStream> for Socket {
 
 impl Socket {
     /// A connection by the web configuration file. Its certificates are no login.
-    pub(super) fn of_web(stream: TlsStream<TcpStream>) -> Socket {
+    pub(super) fn of_web(stream: Encrypted) -> Socket {
         Socket {
             remote: Arc::new(Remote {
-                address: address(stream.get_ref().0),
+                address: address(stream.get_ref().0.get_ref()),
                 ..Remote::default()
             }),
             stream: Stream::Encrypted(Box::new(stream)),
@@ -102,14 +111,10 @@ impl Socket {
     }
 
     /// An encrypted connection, which was begun by the files `judged_by`.
-    pub(super) fn encrypted(
-        stream: TlsStream<TcpStream>,
-        own: &Arc<Certificates>,
-        judged_by: &Loaded,
-    ) -> Socket {
+    pub(super) fn encrypted(stream: Encrypted, own: &Arc<Certificates>, judged_by: &Loaded) -> Socket {
         let (connection, session) = stream.get_ref();
         let mut remote = Remote {
-            address: address(connection),
+            address: address(connection.get_ref()),
             ..Remote::default()
         };
         let chain = session.peer_certificates().and_then(|chain| chain.split_first());
