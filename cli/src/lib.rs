@@ -10,6 +10,7 @@ pub mod cert;
 mod chart;
 pub mod check;
 pub mod cluster;
+mod command;
 mod connect;
 pub mod dev;
 pub mod export;
@@ -29,3 +30,5 @@ mod table;
 mod time;
 pub mod tsdb;
 pub mod write;
+
+pub use command::Command;

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
-use quorate_cli::{self as cli, dev, print};
+use quorate_cli::print;
 use quorate_config::ServerArgs;
 
 use crate::{node, offline, server};
@@ -20,42 +20,8 @@ struct Cli {
 enum Command {
     /// Run a node.
     Server(ServerArgs),
-    /// Check a configuration file, or print an example of one.
-    Check(cli::check::CheckArgs),
-    /// Run a cluster on this machine, to try things out.
-    Dev(dev::DevArgs),
-    /// Evaluate a PromQL expression.
-    Query(cli::query::QueryArgs),
-    /// List the series that match selectors.
-    Series(cli::series::SeriesArgs),
-    /// List label names, or the values of one.
-    Labels(cli::labels::LabelsArgs),
-    /// Look into what is stored.
-    Tsdb(cli::tsdb::TsdbArgs),
-    /// Send samples in the text exposition format.
-    Write(cli::write::WriteArgs),
-    /// Take over what a Prometheus has stored, or OpenMetrics text.
-    Import(cli::import::ImportArgs),
-    /// Write samples out as OpenMetrics text, or send them on by remote write.
-    Export(cli::export::ExportArgs),
-    /// Have the cluster scrape targets, and see how they are.
-    Scrape(cli::scrape::ScrapeArgs),
-    /// Send this machine's metrics and scraped ones to a cluster, through a buffer on disk.
-    Agent(cli::agent::AgentArgs),
-    /// Check and test rule files, and have the cluster evaluate them.
-    Rules(cli::rules::RulesArgs),
-    /// Show what fires and who is told.
-    Alerts(cli::alerts::AlertsArgs),
-    /// Keep alerts quiet for a while.
-    Silence(cli::alerts::SilenceArgs),
-    /// Make, list and revoke the tokens by which clients log in.
-    Access(cli::access::AccessArgs),
-    /// Show who changed what.
-    Audit(cli::audit::AuditArgs),
-    /// Make the certificates by which nodes and clients know each other.
-    Cert(cli::cert::CertArgs),
-    /// Show the cluster, compare replicas, move leaders.
-    Cluster(cli::cluster::ClusterArgs),
+    #[command(flatten)]
+    Client(quorate_cli::Command),
     /// Print what a shell needs to complete these commands.
     Completions {
         /// The shell.
@@ -97,30 +63,15 @@ pub fn run() -> ExitCode {
     let outcome = runtime.block_on(async {
         match command {
             Command::Server(args) => server::run(args.load()?, node::start).await,
-            Command::Check(args) => cli::check::run(args).await,
-            Command::Dev(args) => dev::run(args).await,
-            Command::Query(args) => cli::query::run(args).await,
-            Command::Series(args) => cli::series::run(args).await,
-            Command::Labels(args) => cli::labels::run(args).await,
-            Command::Tsdb(args) => cli::tsdb::run(args).await,
-            Command::Write(args) => cli::write::run(args).await,
-            Command::Import(args) => cli::import::run(args).await,
-            Command::Export(args) => cli::export::run(args).await,
-            Command::Scrape(args) => cli::scrape::run(args).await,
-            Command::Agent(args) => {
-                tracing_subscriber::fmt()
-                    .with_ansi(false)
-                    .with_writer(std::io::stderr)
-                    .init();
-                cli::agent::run(args).await
+            Command::Client(command) => {
+                if matches!(command, quorate_cli::Command::Agent(_)) {
+                    tracing_subscriber::fmt()
+                        .with_ansi(false)
+                        .with_writer(std::io::stderr)
+                        .init();
+                }
+                command.run().await
             }
-            Command::Rules(args) => cli::rules::run(args).await,
-            Command::Alerts(args) => cli::alerts::run(args).await,
-            Command::Silence(args) => cli::alerts::run_silence(args).await,
-            Command::Access(args) => cli::access::run(args).await,
-            Command::Audit(args) => cli::audit::run(args).await,
-            Command::Cert(args) => cli::cert::run(args),
-            Command::Cluster(args) => cli::cluster::run(args).await,
             Command::Completions { shell } => {
                 let mut script = Vec::new();
                 clap_complete::generate(shell, &mut self::command(), "quorate", &mut script);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http::header::{
     AUTHORIZATION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, LOCATION, USER_AGENT,
 };
@@ -94,37 +95,39 @@ impl Client {
     ///
     /// # Errors
     /// If there is no answer, or none that may be read to its end.
-    pub async fn send(&self, mut request: Request) -> Result<Response, Error> {
-        let deadline = Deadline::after(request.timeout);
-        let first = Target::parse(&request.url)?;
-        let (mut to, mut is_trusted) = (first.clone(), true);
-        for _ in 0..=MAX_REDIRECTS {
-            let answer = self.ask(&to, &request, is_trusted, deadline).await?;
-            let Some(location) = self.leads_on(&answer) else {
-                let (head, body) = answer.into_parts();
-                return Ok(Response {
-                    status: head.status,
-                    headers: head.headers,
-                    body: read(&to, body, request.max_answer_bytes, deadline).await?,
-                });
-            };
-            let nowhere = |_| Error::Redirect {
-                server: to.server(),
-                why: "to something that is no URL".into(),
-            };
-            let next = to.join(&location).map_err(nowhere)?;
-            // Who was led away once isn't trusted again: the other place chose where to go on.
-            is_trusted = is_trusted && first.trusts(&next);
-            if !is_trusted {
-                request.headers.remove(AUTHORIZATION);
-                request.headers.remove(COOKIE);
+    pub fn send(&self, mut request: Request) -> BoxFuture<'_, Result<Response, Error>> {
+        Box::pin(async move {
+            let deadline = Deadline::after(request.timeout);
+            let first = Target::parse(&request.url)?;
+            let (mut to, mut is_trusted) = (first.clone(), true);
+            for _ in 0..=MAX_REDIRECTS {
+                let answer = self.ask(&to, &request, is_trusted, deadline).await?;
+                let Some(location) = self.leads_on(&answer) else {
+                    let (head, body) = answer.into_parts();
+                    return Ok(Response {
+                        status: head.status,
+                        headers: head.headers,
+                        body: read(&to, body, request.max_answer_bytes, deadline).await?,
+                    });
+                };
+                let nowhere = |_| Error::Redirect {
+                    server: to.server(),
+                    why: "to something that is no URL".into(),
+                };
+                let next = to.join(&location).map_err(nowhere)?;
+                // Who was led away once isn't trusted again: the other place chose where to go on.
+                is_trusted = is_trusted && first.trusts(&next);
+                if !is_trusted {
+                    request.headers.remove(AUTHORIZATION);
+                    request.headers.remove(COOKIE);
+                }
+                redirect(&mut request, answer.status());
+                to = next;
             }
-            redirect(&mut request, answer.status());
-            to = next;
-        }
-        Err(Error::Redirect {
-            server: first.server(),
-            why: format!("more than {MAX_REDIRECTS} times"),
+            Err(Error::Redirect {
+                server: first.server(),
+                why: format!("more than {MAX_REDIRECTS} times"),
+            })
         })
     }
 

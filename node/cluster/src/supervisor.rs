@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures_util::future::BoxFuture;
 use quorate_api::Readiness;
 use quorate_raft_log::{GroupConfig, GroupId, GroupStatus, LogKey, ReplicaId, StateMachine};
 use quorate_replica::{Group, RaftLog, ShardMachine, ShardReplica, Shards, Unflushed};
@@ -72,16 +73,22 @@ impl Supervisor {
     }
 
     /// Follows the meta state until cancelled.
-    pub async fn run(mut self, mut states: watch::Receiver<Arc<MetaState>>, stop: CancellationToken) {
-        loop {
-            let state = states.borrow_and_update().clone();
-            let complete = self.follow(&state, &stop).await;
-            tokio::select! {
-                () = stop.cancelled() => return,
-                changed = states.changed() => if changed.is_err() { return },
-                () = tokio::time::sleep(RETRY), if !complete => {}
+    pub fn run(
+        mut self,
+        mut states: watch::Receiver<Arc<MetaState>>,
+        stop: CancellationToken,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            loop {
+                let state = states.borrow_and_update().clone();
+                let complete = self.follow(&state, &stop).await;
+                tokio::select! {
+                    () = stop.cancelled() => return,
+                    changed = states.changed() => if changed.is_err() { return },
+                    () = tokio::time::sleep(RETRY), if !complete => {}
+                }
             }
-        }
+        })
     }
 
     /// Opens what the state wants, and gives up what it wants no more. `false`: some of it is still to be done.
@@ -283,29 +290,31 @@ pub async fn report_leader(group: GroupId, mut status: watch::Receiver<GroupStat
 }
 
 /// Opens this node's replica of the meta group and, as a founder, founds it.
-pub async fn open_meta(
-    log: &RaftLog,
+pub fn open_meta<'a>(
+    log: &'a RaftLog,
     db: Arc<crate::Db>,
     replica: ReplicaId,
-    founders: &[(u64, ReplicaId)],
+    founders: &'a [(u64, ReplicaId)],
     own: u64,
     changed: watch::Sender<Arc<MetaState>>,
     config: GroupConfig,
-) -> anyhow::Result<MetaReplica> {
-    let machine = MetaMachine::open(db, replica, changed)?;
-    let group = log
-        .open_group(META_GROUP, replica, Arc::new(machine.clone()), config)
-        .await?;
-    let voters: Vec<ReplicaId> = founders.iter().map(|(_, replica)| *replica).collect();
-    let founded = voters.iter().all(|r| *r < super::meta::FIRST_ALLOTTED_REPLICA);
-    if founded && voters.contains(&replica) {
-        let first = founders.iter().all(|(node, _)| own <= *node);
-        tokio::spawn(found(group.clone(), voters, first));
-    }
-    Ok(MetaReplica {
-        replica,
-        group,
-        machine,
+) -> BoxFuture<'a, anyhow::Result<MetaReplica>> {
+    Box::pin(async move {
+        let machine = MetaMachine::open(db, replica, changed)?;
+        let group = log
+            .open_group(META_GROUP, replica, Arc::new(machine.clone()), config)
+            .await?;
+        let voters: Vec<ReplicaId> = founders.iter().map(|(_, replica)| *replica).collect();
+        let founded = voters.iter().all(|r| *r < super::meta::FIRST_ALLOTTED_REPLICA);
+        if founded && voters.contains(&replica) {
+            let first = founders.iter().all(|(node, _)| own <= *node);
+            tokio::spawn(found(group.clone(), voters, first));
+        }
+        Ok(MetaReplica {
+            replica,
+            group,
+            machine,
+        })
     })
 }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::RwLock;
 use quorate_replica::Shards;
 use rustix::time::{ClockId, clock_gettime};
@@ -89,43 +90,46 @@ impl Freshness {
     }
 
     /// Polls for all local replicas until cancelled.
-    pub async fn run(
+    pub fn run(
         self: Arc<Self>,
         shards: Arc<Shards>,
         indexes: Arc<ReadIndexes>,
         stop: CancellationToken,
-    ) {
-        let mut ticks = tokio::time::interval(POLL_INTERVAL);
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let mut last: Option<Duration> = None;
-        loop {
-            tokio::select! {
-                () = stop.cancelled() => return,
-                _ = ticks.tick() => {}
-            }
-            let sent = since_start();
-            let is_idle = |asked: Duration| sent.saturating_sub(asked) >= IDLE_AFTER;
-            let idle = self.asked.read().is_none_or(is_idle);
-            // A tick may come a little early.
-            let soon = |last: Duration| sent.saturating_sub(last) < IDLE_POLL_INTERVAL - POLL_INTERVAL / 2;
-            if idle && last.is_some_and(soon) {
-                continue;
-            }
-            last = Some(sent);
-            let wanted: Vec<u32> = shards.all().iter().map(|r| r.id()).collect();
-            let (found, _) = indexes.try_once(&wanted, POLL_INTERVAL * 2).await;
-            let mut polls = self.polls.write();
-            polls.retain(|shard, _| wanted.contains(shard));
-            for (shard, index) in found {
-                let Some(applied) = shards.get(shard).and_then(|r| r.storage().applied()) else {
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut ticks = tokio::time::interval(POLL_INTERVAL);
+            ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+            let mut last: Option<Duration> = None;
+            loop {
+                tokio::select! {
+                    () = stop.cancelled() => return,
+                    _ = ticks.tick() => {}
+                }
+                let sent = since_start();
+                let is_idle = |asked: Duration| sent.saturating_sub(asked) >= IDLE_AFTER;
+                let idle = self.asked.read().is_none_or(is_idle);
+                // A tick may come a little early.
+                let soon =
+                    |last: Duration| sent.saturating_sub(last) < IDLE_POLL_INTERVAL - POLL_INTERVAL / 2;
+                if idle && last.is_some_and(soon) {
                     continue;
-                };
-                polls
-                    .entry(shard)
-                    .or_default()
-                    .polled(Poll { sent, index }, applied.index);
+                }
+                last = Some(sent);
+                let wanted: Vec<u32> = shards.all().iter().map(|r| r.id()).collect();
+                let (found, _) = indexes.try_once(&wanted, POLL_INTERVAL * 2).await;
+                let mut polls = self.polls.write();
+                polls.retain(|shard, _| wanted.contains(shard));
+                for (shard, index) in found {
+                    let Some(applied) = shards.get(shard).and_then(|r| r.storage().applied()) else {
+                        continue;
+                    };
+                    polls
+                        .entry(shard)
+                        .or_default()
+                        .polled(Poll { sent, index }, applied.index);
+                }
             }
-        }
+        })
     }
 }
 

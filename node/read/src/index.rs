@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use quorate_api::ApiError;
 use quorate_cluster::{Leaders, Peers, Purpose};
 use quorate_proto::ErrorCode;
@@ -218,17 +219,19 @@ impl ReadIndexes {
     }
 
     /// The leader's side, and the follower's.
-    pub async fn answer(&self, request: ReadIndexRequest) -> ReadIndexResponse {
-        let timeout = Duration::from_millis(request.timeout_ms.into());
-        let others = &request.allegiances;
-        let groups = request
-            .groups
-            .into_iter()
-            .map(|group| self.answer_one(group, others, timeout));
-        ReadIndexResponse {
-            allegiances: self.allegiances(&request.followed),
-            groups: futures_util::future::join_all(groups).await,
-        }
+    pub fn answer(&self, request: ReadIndexRequest) -> BoxFuture<'_, ReadIndexResponse> {
+        Box::pin(async move {
+            let timeout = Duration::from_millis(request.timeout_ms.into());
+            let others = &request.allegiances;
+            let groups = request
+                .groups
+                .into_iter()
+                .map(|group| self.answer_one(group, others, timeout));
+            ReadIndexResponse {
+                allegiances: self.allegiances(&request.followed),
+                groups: futures_util::future::join_all(groups).await,
+            }
+        })
     }
 
     async fn answer_one(&self, group: u32, others: &[GroupAllegiance], timeout: Duration) -> GroupReadIndex {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use prost::Message as _;
 use quorate_api::{ApiError, matcher_from_proto, matcher_to_proto};
 use quorate_cluster::Peers;
@@ -139,16 +140,18 @@ pub(super) fn shard_series(packer: &mut Packer, labels: &Labels, columns: &Sampl
 }
 
 /// Answers a peer's read, in messages of bounded size.
-pub async fn serve_shard(
+pub fn serve_shard(
     reader: Arc<Reader>,
     node: u64,
     request: ReadShardRequest,
     out: mpsc::Sender<Result<ReadShardResponse, Status>>,
-) {
-    if let Err(e) = serve(reader, node, request, &out).await {
-        // The asker may have gone.
-        let _ = out.send(Err(status(e.code, e.message))).await;
-    }
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        if let Err(e) = serve(reader, node, request, &out).await {
+            // The asker may have gone.
+            let _ = out.send(Err(status(e.code, e.message))).await;
+        }
+    })
 }
 
 async fn serve(

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use quorate_api::ApiError;
 use quorate_cluster::Peers;
 use quorate_proto::ErrorCode;
@@ -46,23 +47,26 @@ pub(super) async fn read(
 }
 
 /// Answers a peer.
-pub async fn serve_changes(
+pub fn serve_changes(
     reader: &Reader,
     request: ReadChangesRequest,
-) -> Result<ReadChangesResponse, ApiError> {
-    let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
-    let level = level_asked(request.max_staleness_ms, request.min_applied);
-    let replica = reader
-        .fresh_replica(request.shard, level, request.min_applied, deadline)
-        .await?;
-    let window_ms = (request.start_ms, request.end_ms);
-    let (changed, read) = reader.own_changes(&replica, level, &request.tenant, request.entry, window_ms)?;
-    let (first_ms, last_ms) = changed.stretches.into_iter().unzip();
-    Ok(ReadChangesResponse {
-        applied: changed.applied,
-        cut_ms: changed.cut_ms,
-        first_ms,
-        last_ms,
-        staleness_ms: read.staleness_ms,
+) -> BoxFuture<'_, Result<ReadChangesResponse, ApiError>> {
+    Box::pin(async move {
+        let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
+        let level = level_asked(request.max_staleness_ms, request.min_applied);
+        let replica = reader
+            .fresh_replica(request.shard, level, request.min_applied, deadline)
+            .await?;
+        let window_ms = (request.start_ms, request.end_ms);
+        let (changed, read) =
+            reader.own_changes(&replica, level, &request.tenant, request.entry, window_ms)?;
+        let (first_ms, last_ms) = changed.stretches.into_iter().unzip();
+        Ok(ReadChangesResponse {
+            applied: changed.applied,
+            cut_ms: changed.cut_ms,
+            first_ms,
+            last_ms,
+            staleness_ms: read.staleness_ms,
+        })
     })
 }

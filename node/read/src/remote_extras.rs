@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, matcher_from_proto, matcher_to_proto};
 use quorate_cluster::Peers;
 use quorate_proto::internal::peer_client::PeerClient;
@@ -190,26 +191,28 @@ fn messages(found: FoundExtras) -> Vec<ReadExtrasResponse> {
 }
 
 /// Answers a peer's question for exemplars or metadata.
-pub async fn serve_extras(
+pub fn serve_extras(
     reader: Arc<Reader>,
     node: u64,
     request: ReadExtrasRequest,
     out: mpsc::Sender<Result<ReadExtrasResponse, Status>>,
-) {
-    match serve(reader, node, request).await {
-        Ok(messages) => {
-            for message in messages {
-                if out.send(Ok(message)).await.is_err() {
-                    // The asker has gone.
-                    return;
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        match serve(reader, node, request).await {
+            Ok(messages) => {
+                for message in messages {
+                    if out.send(Ok(message)).await.is_err() {
+                        // The asker has gone.
+                        return;
+                    }
                 }
             }
+            Err(e) => {
+                // The asker may have gone.
+                let _ = out.send(Err(status(e.code, e.message))).await;
+            }
         }
-        Err(e) => {
-            // The asker may have gone.
-            let _ = out.send(Err(status(e.code, e.message))).await;
-        }
-    }
+    })
 }
 
 async fn serve(

@@ -202,25 +202,27 @@ impl Watch {
     }
 
     /// Answers another node.
-    pub async fn serve(&self, request: WatchCallRequest) -> WatchCallResponse {
-        let answered = match postcard::from_bytes::<Ask>(&request.call) {
-            Ok(ask) => self.answer(&ask).await,
-            Err(error) => {
-                Err(ApiError::new(ErrorCode::BadData, format!("an unreadable call: {error}")).into())
+    pub fn serve(&self, request: WatchCallRequest) -> BoxFuture<'_, WatchCallResponse> {
+        Box::pin(async move {
+            let answered = match postcard::from_bytes::<Ask>(&request.call) {
+                Ok(ask) => self.answer(&ask).await,
+                Err(error) => {
+                    Err(ApiError::new(ErrorCode::BadData, format!("an unreadable call: {error}")).into())
+                }
+            };
+            match answered {
+                Ok(answer) => WatchCallResponse {
+                    answer: postcard::to_allocvec(&answer).unwrap_or_default().into(),
+                    ..WatchCallResponse::default()
+                },
+                Err(Failure { error, leader }) => WatchCallResponse {
+                    code: error.code.name().into(),
+                    message: error.message,
+                    leader_node: leader,
+                    ..WatchCallResponse::default()
+                },
             }
-        };
-        match answered {
-            Ok(answer) => WatchCallResponse {
-                answer: postcard::to_allocvec(&answer).unwrap_or_default().into(),
-                ..WatchCallResponse::default()
-            },
-            Err(Failure { error, leader }) => WatchCallResponse {
-                code: error.code.name().into(),
-                message: error.message,
-                leader_node: leader,
-                ..WatchCallResponse::default()
-            },
-        }
+        })
     }
 }
 

@@ -24,6 +24,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_alerting::notify::{Context, NotifyConfig};
 use quorate_alerting::rules::RuleGroup;
@@ -212,8 +213,14 @@ impl Watch {
     }
 
     /// Leads whenever this replica is elected.
-    pub async fn run(self: Arc<Self>, queries: Arc<dyn RuleQueries>, write: Arc<dyn WriteApi>) {
-        self.run_over(queries, Arc::new(record::Shards(write))).await;
+    pub fn run(
+        self: Arc<Self>,
+        queries: Arc<dyn RuleQueries>,
+        write: Arc<dyn WriteApi>,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            self.run_over(queries, Arc::new(record::Shards(write))).await;
+        })
     }
 
     async fn run_over(self: Arc<Self>, queries: Arc<dyn RuleQueries>, recorder: Arc<dyn Recorder>) {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use quorate_api::ApiError;
 use quorate_proto::internal::MetaRequest;
 use quorate_proto::internal::peer_client::PeerClient;
@@ -20,15 +21,22 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
 impl MetaReplica {
     /// Has the meta group carry out a command: here if this replica leads, else through `peers`. Commands are
     /// idempotent, so the caller may repeat them after any error.
-    pub async fn command(&self, peers: &Peers, command: &Command) -> Result<Reply, ApiError> {
-        if self.group.status().role != Role::Leader {
-            let proposed = propose_remote(peers, command, COMMAND_TIMEOUT).await;
-            return proposed.map_err(|e| ApiError::new(code_of(&e), format!("meta group: {}", e.message())));
-        }
-        let internal = |what: String| ApiError::new(ErrorCode::Internal, what);
-        let bytes = encode_command(command).map_err(internal)?;
-        let proposed = self.group.propose_within(bytes, COMMAND_TIMEOUT).await;
-        decode_reply(&proposed.map_err(|e| propose_error(&e))?.reply).map_err(internal)
+    pub fn command<'a>(
+        &'a self,
+        peers: &'a Peers,
+        command: &'a Command,
+    ) -> BoxFuture<'a, Result<Reply, ApiError>> {
+        Box::pin(async move {
+            if self.group.status().role != Role::Leader {
+                let proposed = propose_remote(peers, command, COMMAND_TIMEOUT).await;
+                return proposed
+                    .map_err(|e| ApiError::new(code_of(&e), format!("meta group: {}", e.message())));
+            }
+            let internal = |what: String| ApiError::new(ErrorCode::Internal, what);
+            let bytes = encode_command(command).map_err(internal)?;
+            let proposed = self.group.propose_within(bytes, COMMAND_TIMEOUT).await;
+            decode_reply(&proposed.map_err(|e| propose_error(&e))?.reply).map_err(internal)
+        })
     }
 }
 

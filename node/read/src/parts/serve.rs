@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_api::{ApiError, ShardRead, parsing};
 use quorate_proto::internal::{EvaluatePartRequest, EvaluatePartResponse};
@@ -108,15 +109,17 @@ pub(crate) async fn here(
 }
 
 /// Answers a peer that asks for a part, in messages of bounded size.
-pub async fn serve_part(
+pub fn serve_part(
     reader: Arc<Reader>,
     request: EvaluatePartRequest,
     out: mpsc::Sender<Result<EvaluatePartResponse, Status>>,
-) {
-    if let Err(e) = serve(reader, request, &out).await {
-        // The asker may have gone.
-        let _ = out.send(Err(status(e.code, e.message))).await;
-    }
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        if let Err(e) = serve(reader, request, &out).await {
+            // The asker may have gone.
+            let _ = out.send(Err(status(e.code, e.message))).await;
+        }
+    })
 }
 
 async fn serve(
