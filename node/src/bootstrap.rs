@@ -121,6 +121,7 @@ fn describe(config: &Config, identity: &Identity) -> anyhow::Result<Cluster> {
         level: level::FIRST,
         access: Arc::default(),
         scraping: Arc::default(),
+        documents: Arc::default(),
     })
 }
 

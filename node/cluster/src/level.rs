@@ -11,6 +11,7 @@
 //! | 2 | version 3 of the meta state, which holds the level |
 //! | 3 | the watch group, which holds rules and alerts |
 //! | 4 | parts with deltas; meta commands with their audit record; version 4 of the meta state, which holds what is scraped |
+//! | 5 | version 5 of the meta state, which holds documents |
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,13 +31,15 @@ pub const RECORDED: u32 = 4;
 /// The oldest level at which this version can take part in a cluster.
 pub const LOWEST: u32 = FIRST;
 /// The newest formats that this version knows.
-pub const HIGHEST: u32 = 4;
+pub const HIGHEST: u32 = 5;
 /// From here on, every node can hold a replica of [`WATCH_GROUP`](crate::meta::WATCH_GROUP).
 pub const WATCHES: u32 = 3;
 /// From here on, parts may hold deltas.
 pub const DELTAS: u32 = 4;
 /// From here on, the meta state holds what is scraped.
 pub const SCRAPES: u32 = 4;
+/// From here on, the meta state holds [`Documents`](crate::meta::Documents).
+pub const DOCUMENTS: u32 = 5;
 
 const ROUND: Duration = Duration::from_secs(1);
 /// How long this node may take to hear of the new level.

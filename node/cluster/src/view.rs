@@ -10,10 +10,11 @@ use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, ReplicaId};
 use quorate_ring::{Ring, RingError};
 use quorate_storage::TenantRetentions;
-use tokio::time::Instant;
+use tokio::sync::watch;
 
 use super::meta::{
-    Access, Cluster, ClusterLimits, GroupInfo, NodeInfo, ScrapeTexts, TenantLimits, Tenants, is_shard,
+    Access, Cluster, ClusterLimits, Documents, GroupInfo, NodeInfo, ScrapeTexts, TenantLimits, Tenants,
+    is_shard,
 };
 
 /// Ring, placement and limits of one meta state.
@@ -39,6 +40,8 @@ pub struct View {
     pub access: Arc<Access>,
     /// What is scraped.
     pub scraping: Arc<ScrapeTexts>,
+    /// Small documents of tenants.
+    pub documents: Arc<Documents>,
 }
 
 impl View {
@@ -55,6 +58,7 @@ impl View {
             level: cluster.level,
             access: cluster.access.clone(),
             scraping: cluster.scraping.clone(),
+            documents: cluster.documents.clone(),
         })
     }
 
@@ -87,12 +91,15 @@ impl View {
 
 /// The current [`View`]; empty until the cluster is bootstrapped.
 #[derive(Debug, Default)]
-pub struct CurrentView(ArcSwapOption<View>);
+pub struct CurrentView {
+    view: ArcSwapOption<View>,
+    changes: watch::Sender<()>,
+}
 
 impl CurrentView {
     /// The view, if there is one yet.
     pub fn get(&self) -> Option<Arc<View>> {
-        self.0.load_full()
+        self.view.load_full()
     }
 
     /// The view, or what clients are told until there is one.
@@ -104,14 +111,24 @@ impl CurrentView {
     /// Waits until the view is as `wanted`, for `limit` at most: this node hears of a change of the meta group a moment
     /// after it is made.
     pub async fn learn(&self, limit: Duration, wanted: impl Fn(&View) -> bool) {
-        let until = Instant::now() + limit;
-        while !self.get().is_some_and(|view| wanted(&view)) && Instant::now() < until {
-            tokio::time::sleep(Duration::from_millis(10)).await;
+        let _ = tokio::time::timeout(limit, self.until(wanted)).await;
+    }
+
+    /// Sleeps until the view is as `wanted`, and returns it.
+    pub async fn until(&self, wanted: impl Fn(&View) -> bool) -> Arc<View> {
+        let mut changes = self.changes.subscribe();
+        loop {
+            if let Some(view) = self.get().filter(|view| wanted(view)) {
+                return view;
+            }
+            // The sender lives as long as `self`.
+            let _ = changes.changed().await;
         }
     }
 
     /// Replaces the view.
     pub fn set(&self, view: Arc<View>) {
-        self.0.store(Some(view));
+        self.view.store(Some(view));
+        self.changes.send_replace(());
     }
 }

@@ -78,6 +78,7 @@ fn cluster(own: &NodeInfo, meta: ReplicaId, founder: ReplicaId) -> Cluster {
         level: quorate_cluster::level::FIRST,
         access: Arc::default(),
         scraping: Arc::default(),
+        documents: Arc::default(),
     }
 }
 

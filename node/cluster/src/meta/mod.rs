@@ -1,6 +1,7 @@
 //! The meta group: nodes, ring, placement and limits, replicated like any shard.
 
 mod access;
+mod documents;
 pub mod flush;
 mod limits;
 mod machine;
@@ -10,6 +11,9 @@ mod scraping;
 mod state;
 
 pub use access::{Access, StoredChange, StoredToken, StoredUser};
+pub use documents::{
+    Document, DocumentBody, DocumentChange, DocumentKind, DocumentOutcome, Documents, DocumentsByName,
+};
 pub use limits::{LeaseRequest, TenantLimits, Tenants};
 pub(crate) use machine::key as row_key;
 pub use machine::{META_CF, MetaMachine, column_family, decode_command, decode_reply, encode_command};

@@ -9,10 +9,11 @@ use quorate_proto::{ErrorCode, code_of, status};
 use quorate_raft_log::Role;
 use tonic::Status;
 
-use super::state::{Command, Reply};
+use super::documents::{DocumentChange, DocumentOutcome};
+use super::state::{Command, Reply, UNFINISHED};
 use super::{decode_reply, encode_command};
 use crate::peers::{Peers, Purpose};
-use crate::{MetaReplica, propose_error};
+use crate::{MetaReplica, View, level, propose_error};
 
 /// Longest wait for one command, at each node that is asked.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
@@ -29,6 +30,25 @@ impl MetaReplica {
         let bytes = encode_command(command).map_err(internal)?;
         let proposed = self.group.propose_within(bytes, COMMAND_TIMEOUT).await;
         decode_reply(&proposed.map_err(|e| propose_error(&e))?.reply).map_err(internal)
+    }
+
+    /// Puts or removes a document, if the level of `view` allows it. It may be repeated like any command.
+    pub async fn set_document(
+        &self,
+        peers: &Peers,
+        view: &View,
+        change: DocumentChange,
+    ) -> Result<DocumentOutcome, ApiError> {
+        if view.level < level::DOCUMENTS {
+            return Err(ApiError::new(ErrorCode::Starting, UNFINISHED));
+        }
+        match self.command(peers, &Command::SetDocument(change)).await? {
+            Reply::Document(outcome) => Ok(outcome),
+            other => Err(ApiError::new(
+                ErrorCode::Internal,
+                format!("the meta group answered {other:?} to a document"),
+            )),
+        }
     }
 }
 

@@ -16,6 +16,8 @@ const VERSION_2: u8 = 2;
 const VERSION_3: u8 = 3;
 /// As before, and behind it what is scraped.
 const VERSION_4: u8 = 4;
+/// As before, and behind it the documents.
+const VERSION_5: u8 = 5;
 
 /// A state, and how far in the log it is.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -58,9 +60,14 @@ impl Row {
                     level: cluster.level,
                     access: cluster.access.clone(),
                 };
-                match cluster.level >= level::SCRAPES {
-                    true => framed::encode(MAGIC, VERSION_4, &(self, since_3, &cluster.scraping)),
-                    false => framed::encode(MAGIC, VERSION_3, &(self, since_3)),
+                match cluster.level {
+                    level::DOCUMENTS.. => framed::encode(
+                        MAGIC,
+                        VERSION_5,
+                        &(self, since_3, &cluster.scraping, &cluster.documents),
+                    ),
+                    level::SCRAPES => framed::encode(MAGIC, VERSION_4, &(self, since_3, &cluster.scraping)),
+                    _ => framed::encode(MAGIC, VERSION_3, &(self, since_3)),
                 }
             }
             _ => framed::encode(MAGIC, VERSION_2, self),
@@ -72,7 +79,7 @@ impl Row {
         let (version, body) = framed::open(MAGIC, bytes).map_err(RowError::Damaged)?;
         match version {
             VERSION_2 => postcard::from_bytes(body).map_err(damaged),
-            VERSION_3 | VERSION_4 => {
+            VERSION_3..=VERSION_5 => {
                 let ((mut row, since_3), rest): ((Row, Since3), _) =
                     postcard::take_from_bytes(body).map_err(damaged)?;
                 level::check(since_3.level).map_err(RowError::OtherVersion)?;
@@ -81,12 +88,15 @@ impl Row {
                     cluster.access = since_3.access;
                     if version == VERSION_4 {
                         cluster.scraping = postcard::from_bytes(rest).map_err(damaged)?;
+                    } else if version == VERSION_5 {
+                        (cluster.scraping, cluster.documents) =
+                            postcard::from_bytes(rest).map_err(damaged)?;
                     }
                 }
                 Ok(row)
             }
             _ => Err(RowError::OtherVersion(format!(
-                "it has format version {version}, and this version reads {VERSION_2} to {VERSION_4}; start the node with \
+                "it has format version {version}, and this version reads {VERSION_2} to {VERSION_5}; start the node with \
                  the version that ran here before"
             ))),
         }
@@ -96,6 +106,8 @@ impl Row {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::meta::DocumentKind::{ElectedReplica, KafkaOffset, PushGroup, WriteRules};
+    use crate::meta::documents::tests::put;
     use crate::meta::{ScrapeText, StoredChange, StoredToken, StoredUser, test_cluster};
 
     fn row(level: u32) -> Row {
@@ -127,6 +139,11 @@ mod tests {
         if level >= level::SCRAPES {
             cluster.scraping = Arc::new([("a".into(), ScrapeText("scrape_configs: []".into()))].into());
         }
+        if level >= level::DOCUMENTS {
+            for kind in [WriteRules, ElectedReplica, KafkaOffset, PushGroup] {
+                Arc::make_mut(&mut cluster.documents).change(put(kind, "a", "name", b"body"));
+            }
+        }
         // The ring has golden files of its own.
         cluster.ring = vec![7; 3];
         Row {
@@ -147,6 +164,7 @@ mod tests {
             ("meta_row_v2.bin", row(1)),
             ("meta_row_v3.bin", row(2)),
             ("meta_row_v4.bin", row(4)),
+            ("meta_row_v5.bin", row(5)),
         ] {
             let path = golden.join(name);
             let written = row.encode().unwrap();

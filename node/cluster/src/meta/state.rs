@@ -8,6 +8,7 @@ use quorate_ring::Ring;
 use serde::{Deserialize, Serialize};
 
 use super::access::{Access, StoredChange, StoredToken, StoredUser};
+use super::documents::{DocumentChange, DocumentOutcome, Documents};
 use super::limits::{LeaseRequest, Tenants, lease, set_limits};
 use super::scraping::{self, ScrapeText, ScrapeTexts};
 use crate::level;
@@ -28,7 +29,7 @@ pub fn is_shard(group: GroupId) -> bool {
 /// Replica ids below this are given out at founding, by the position of the node.
 pub const FIRST_ALLOTTED_REPLICA: ReplicaId = 1_000;
 
-const UNFINISHED: &str = "an upgrade isn't finished; run `quorate cluster finalize` first";
+pub(super) const UNFINISHED: &str = "an upgrade isn't finished; run `quorate cluster finalize` first";
 
 /// A node as its peers know it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -135,6 +136,9 @@ pub struct Cluster {
     /// What is scraped. Stored behind the rest too.
     #[serde(skip)]
     pub scraping: Arc<ScrapeTexts>,
+    /// Small documents of tenants. Stored last.
+    #[serde(skip)]
+    pub documents: Arc<Documents>,
 }
 
 fn first_level() -> u32 {
@@ -209,6 +213,8 @@ pub enum Command {
         /// Empty: nothing.
         text: ScrapeText,
     },
+    /// Puts or removes a document. Not to be proposed below [`level::DOCUMENTS`]: it would stop older nodes.
+    SetDocument(DocumentChange),
 }
 
 /// The answer to a [`Command`].
@@ -229,6 +235,8 @@ pub enum Reply {
     Leased(u64),
     /// Nothing can be given out before these shards have said what they hold.
     LeaseAwaits(Vec<GroupId>),
+    /// The answer to [`Command::SetDocument`].
+    Document(DocumentOutcome),
 }
 
 /// The replicated state: empty until the bootstrap command is applied.
@@ -270,6 +278,10 @@ impl MetaState {
             }),
             (Command::Recorded(change, command), Some(_)) => match self.apply(*command) {
                 Reply::Done => self.apply(Command::Record(change)),
+                stored @ Reply::Document(DocumentOutcome::Stored(_)) => {
+                    self.apply(Command::Record(change));
+                    stored
+                }
                 other => other,
             },
             (Command::AddUser { name, user }, Some(cluster)) => {
@@ -280,6 +292,10 @@ impl MetaState {
                 Ok(())
             }),
             (Command::SetScraping { tenant, text }, Some(cluster)) => cluster.set_scraping(tenant, text),
+            (Command::SetDocument(change), Some(cluster)) => match cluster.level >= level::DOCUMENTS {
+                true => Reply::Document(Arc::make_mut(&mut cluster.documents).change(change)),
+                false => Reply::Refused(UNFINISHED.into()),
+            },
         }
     }
 
@@ -439,6 +455,7 @@ pub(crate) mod tests {
             level: level::FIRST,
             access: Arc::default(),
             scraping: Arc::default(),
+            documents: Arc::default(),
         }
     }
 

@@ -1,0 +1,271 @@
+//! Small documents by kind, tenant and name. Applying them never parses them, so all versions decide alike.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+/// What a document counts for beside its tenant, name and body. It bounds the number of tiny ones.
+const OVERHEAD_BYTES: usize = 128;
+
+/// What a document is for. Discriminants are the order of this list: append only, with a new format level.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum DocumentKind {
+    /// How a tenant's samples are changed before they are stored.
+    WriteRules,
+    /// The server of a Prometheus pair whose samples are stored.
+    ElectedReplica,
+    /// How far a partition is read.
+    KafkaOffset,
+    /// What was pushed to one group of the Pushgateway API.
+    PushGroup,
+}
+
+impl DocumentKind {
+    /// What users call them, and their bytes at most: of one, of a tenant's, of all. The meta state is one row, and one
+    /// message as a snapshot. Apply depends on these numbers, so only a new format level may change them.
+    fn bounds(self) -> (&'static str, [usize; 3]) {
+        match self {
+            DocumentKind::WriteRules => ("rules for writes", [256 << 10, 512 << 10, 4 << 20]),
+            DocumentKind::ElectedReplica => ("elected replicas", [8 << 10, 256 << 10, 2 << 20]),
+            DocumentKind::KafkaOffset => ("offsets of partitions", [4 << 10, 512 << 10, 2 << 20]),
+            DocumentKind::PushGroup => ("pushed groups", [512 << 10, 4 << 20, 16 << 20]),
+        }
+    }
+}
+
+/// The content of a document. It is a tenant's, so `Debug` doesn't show it.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DocumentBody(pub Arc<[u8]>);
+
+impl fmt::Debug for DocumentBody {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "<{} bytes>", self.0.len())
+    }
+}
+
+/// A stored document.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Document {
+    /// Higher with each change. Never 0, and never used again, not even after a removal.
+    pub revision: u64,
+    /// Its content.
+    pub body: DocumentBody,
+}
+
+/// Puts or removes a document. If the document is as wanted already, the change succeeds whatever it expects: so it
+/// can be sent again.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DocumentChange {
+    /// What it is for.
+    pub kind: DocumentKind,
+    /// Whose it is.
+    pub tenant: String,
+    /// Unique within kind and tenant.
+    pub name: String,
+    /// `None` removes it.
+    pub body: Option<DocumentBody>,
+    /// The revision that it must have, 0 for none at all. `None`: any.
+    pub expected: Option<u64>,
+}
+
+/// What became of a [`DocumentChange`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DocumentOutcome {
+    /// The document has this revision now. After a removal, it is that of [`Documents::revision`].
+    Stored(u64),
+    /// Nothing changed, because this is there instead of the expected revision.
+    Conflict(Option<Document>),
+    /// Nothing changed, because of the bound that is named.
+    Full(String),
+}
+
+/// The documents of one kind and tenant, by name.
+pub type DocumentsByName = BTreeMap<Arc<str>, Document>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct OfTenant {
+    bytes: usize,
+    by_name: Arc<DocumentsByName>,
+}
+
+/// All documents. A change copies no body, and only the names of one kind and tenant.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Documents {
+    revision: u64,
+    kinds: BTreeMap<DocumentKind, Arc<BTreeMap<Arc<str>, OfTenant>>>,
+}
+
+impl Documents {
+    /// The revision of the last change.
+    pub fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    /// One document.
+    pub fn get(&self, kind: DocumentKind, tenant: &str, name: &str) -> Option<&Document> {
+        self.of_tenant(kind, tenant)?.get(name)
+    }
+
+    /// A tenant's documents, if it has any. While the `Arc` is the same, none of them has changed.
+    pub fn of_tenant(&self, kind: DocumentKind, tenant: &str) -> Option<&Arc<DocumentsByName>> {
+        Some(&self.kinds.get(&kind)?.get(tenant)?.by_name)
+    }
+
+    /// The tenants that have documents of a kind, with them.
+    pub fn of_kind(&self, kind: DocumentKind) -> impl Iterator<Item = (&Arc<str>, &Arc<DocumentsByName>)> {
+        let tenants = self
+            .kinds
+            .get(&kind)
+            .into_iter()
+            .flat_map(|tenants| tenants.iter());
+        tenants.map(|(tenant, held)| (tenant, &held.by_name))
+    }
+
+    /// Applies a change.
+    pub fn change(&mut self, change: DocumentChange) -> DocumentOutcome {
+        let (kind, tenant, name) = (change.kind, change.tenant.as_str(), change.name.as_str());
+        let old = self.get(kind, tenant, name);
+        if old.map(|old| &old.body) == change.body.as_ref() {
+            return DocumentOutcome::Stored(old.map_or(self.revision, |old| old.revision));
+        }
+        if change
+            .expected
+            .is_some_and(|expected| expected != old.map_or(0, |old| old.revision))
+        {
+            return DocumentOutcome::Conflict(old.cloned());
+        }
+        let size = |body: &DocumentBody| OVERHEAD_BYTES + tenant.len() + name.len() + body.0.len();
+        let (freed, taken) = (
+            old.map_or(0, |old| size(&old.body)),
+            change.body.as_ref().map_or(0, size),
+        );
+        if let Err(why) = self.check_room(kind, tenant, freed, taken) {
+            return DocumentOutcome::Full(why);
+        }
+        self.revision += 1;
+        let revision = self.revision;
+        let tenants = Arc::make_mut(self.kinds.entry(kind).or_default());
+        let held = tenants.entry(tenant.into()).or_default();
+        held.bytes = held.bytes + taken - freed;
+        let by_name = Arc::make_mut(&mut held.by_name);
+        match change.body {
+            Some(body) => by_name.insert(name.into(), Document { revision, body }),
+            None => by_name.remove(name),
+        };
+        if by_name.is_empty() {
+            tenants.remove(tenant);
+        }
+        DocumentOutcome::Stored(revision)
+    }
+
+    fn check_room(&self, kind: DocumentKind, tenant: &str, freed: usize, taken: usize) -> Result<(), String> {
+        let tenants = self.kinds.get(&kind);
+        let own = tenants
+            .and_then(|tenants| tenants.get(tenant))
+            .map_or(0, |held| held.bytes);
+        let all: usize = tenants.map_or(0, |tenants| tenants.values().map(|held| held.bytes).sum());
+        let (what, bounds) = kind.bounds();
+        let after = [
+            ("one of the", taken),
+            ("the tenant's", own + taken - freed),
+            ("all tenants'", all + taken - freed),
+        ];
+        match after
+            .into_iter()
+            .zip(bounds)
+            .find(|((_, bytes), bound)| bytes > bound)
+        {
+            Some(((whose, bytes), bound)) => Err(format!(
+                "{whose} {what} would have {bytes} bytes, more than {bound}"
+            )),
+            None => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::DocumentKind::{KafkaOffset, WriteRules};
+    use super::DocumentOutcome::{Conflict, Full, Stored};
+    use super::*;
+    use crate::level;
+    use crate::meta::{Command, MetaState, Reply, StoredChange, encode_command, test_cluster};
+
+    /// An empty body stands for a removal.
+    pub(in crate::meta) fn put(kind: DocumentKind, tenant: &str, name: &str, body: &[u8]) -> DocumentChange {
+        DocumentChange {
+            kind,
+            tenant: tenant.into(),
+            name: name.into(),
+            body: (!body.is_empty()).then(|| DocumentBody(body.into())),
+            expected: None,
+        }
+    }
+
+    fn swap(expected: u64, body: &[u8]) -> DocumentChange {
+        DocumentChange {
+            expected: Some(expected),
+            ..put(KafkaOffset, "a", "n", body)
+        }
+    }
+
+    #[test]
+    fn only_the_expected_revision_is_replaced() {
+        let mut all = Documents::default();
+        assert_eq!(all.change(swap(1, b"x")), Conflict(None));
+        assert_eq!(all.change(swap(0, b"x")), Stored(1));
+        assert_eq!(all.change(swap(0, b"x")), Stored(1), "sent again");
+        assert!(matches!(all.change(swap(0, b"y")), Conflict(Some(found)) if *found.body.0 == *b"x"));
+        assert_eq!(all.change(swap(1, b"")), Stored(2));
+        assert_eq!(all.of_kind(KafkaOffset).count(), 0);
+        assert_eq!(all.change(swap(0, b"x")), Stored(3));
+        assert!(matches!(all.change(swap(1, b"")), Conflict(Some(_))));
+    }
+
+    #[test]
+    fn a_full_tenant_or_kind_leaves_room_for_others() {
+        let mut all = Documents::default();
+        let mut refusal = |kind, tenant: &str, name, kib: usize| match all.change(put(
+            kind,
+            tenant,
+            name,
+            &vec![0; kib << 10],
+        )) {
+            Full(why) => why,
+            _ => String::new(),
+        };
+        assert!(refusal(WriteRules, "0", "x", 256).starts_with("one of"));
+        for tenant in (0..8).map(|tenant| tenant.to_string()) {
+            assert_eq!(refusal(WriteRules, &tenant, "x", 254), "");
+            assert_eq!(refusal(WriteRules, &tenant, "y", 255), "");
+            assert_eq!(refusal(WriteRules, &tenant, "x", 255), "");
+            assert!(refusal(WriteRules, &tenant, "z", 2).starts_with("the tenant's"));
+        }
+        assert!(refusal(WriteRules, "8", "x", 255).starts_with("all tenants'"));
+        assert_eq!(refusal(KafkaOffset, "0", "x", 3), "");
+        assert_eq!(refusal(WriteRules, "0", "x", 0), "");
+        assert_eq!(refusal(WriteRules, "8", "x", 255), "");
+    }
+
+    #[test]
+    fn the_command_needs_its_level_and_keeps_its_bytes_and_secrets() {
+        let command = Command::SetDocument(swap(0, b"secret"));
+        assert!(
+            encode_command(&command)
+                .unwrap()
+                .ends_with(b"\x0f\x02\x01a\x01n\x01\x06secret\x01\x00")
+        );
+        assert!(format!("{command:?}").contains("Some(<6 bytes>)"));
+        let command = Command::Recorded(StoredChange::default(), Box::new(command));
+        let mut state = MetaState {
+            cluster: Some(test_cluster()),
+        };
+        state.apply(Command::RaiseLevel(level::DOCUMENTS - 1));
+        assert!(matches!(state.apply(command.clone()), Reply::Refused(_)));
+        state.apply(Command::RaiseLevel(level::DOCUMENTS));
+        assert_eq!(state.apply(command), Reply::Document(Stored(1)));
+        assert_eq!(state.cluster.unwrap().access.changes().len(), 1);
+    }
+}
