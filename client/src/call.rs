@@ -1,9 +1,9 @@
 //! The client and its one retry loop.
 
-use crate::balance::Pick;
+use crate::balance::{BackoffOptions, Pick};
 use crate::endpoints::Endpoints;
 use crate::error::ClientError;
-use crate::options::{CallOptions, ClientBuilder, tenant_value};
+use crate::token::Bearer;
 use quorate_proto::TENANT_HEADER;
 use quorate_proto::v1::alerts_client::AlertsClient;
 use quorate_proto::v1::cluster_client::ClusterClient;
@@ -14,7 +14,34 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Request;
+use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::Channel;
+
+/// Most bytes of a tenant's name.
+const MAX_TENANT_BYTES: usize = 128;
+
+/// What holds for every call of a client.
+#[derive(Debug, Clone)]
+pub(crate) struct CallOptions {
+    pub(crate) tenant: MetadataValue<Ascii>,
+    pub(crate) credential: Option<Arc<Bearer>>,
+    /// For a call with all its attempts.
+    pub(crate) timeout: Duration,
+    /// For one attempt of a write or of a status call. Queries may take the whole `timeout`.
+    pub(crate) attempt_timeout: Duration,
+    pub(crate) max_attempts: u32,
+    pub(crate) backoff: BackoffOptions,
+}
+
+/// The tenant as a metadata value.
+pub(crate) fn tenant_value(tenant: &str) -> Result<MetadataValue<Ascii>, ClientError> {
+    let fits = (1..=MAX_TENANT_BYTES).contains(&tenant.len());
+    tenant
+        .parse()
+        .ok()
+        .filter(|_| fits && tenant.bytes().all(|byte| byte.is_ascii_graphic()))
+        .ok_or_else(|| ClientError::InvalidTenant(tenant.to_owned()))
+}
 
 /// A client of one cluster. Clones are cheap and share connections.
 #[derive(Debug, Clone)]
@@ -72,11 +99,6 @@ impl Client {
             options,
             max_response_bytes,
         }
-    }
-
-    /// Configures a client.
-    pub fn builder() -> ClientBuilder {
-        ClientBuilder::default()
     }
 
     /// The same client for another tenant.

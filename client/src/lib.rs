@@ -27,6 +27,7 @@ mod error;
 mod extras;
 mod options;
 mod query;
+mod report;
 mod scrape;
 mod series;
 mod series_stream;
@@ -38,9 +39,7 @@ pub use call::Client;
 pub use error::ClientError;
 pub use extras::SeriesExemplars;
 pub use options::ClientBuilder;
-pub use query::{
-    Answer, LabelOptions, QueryOptions, RangeWindow, ReadLevel, ReadReport, ShardRead, Strings, Value,
-};
+pub use query::{Answer, LabelOptions, QueryOptions, RangeWindow, ReadLevel, Strings, Value};
 pub use quorate_outgoing::TlsConfig;
 pub use quorate_proto::ErrorCode;
 pub use quorate_proto::v1::{
@@ -52,6 +51,7 @@ pub use quorate_proto::v1::{
 pub use quorate_proto::v1::{LastScrape, ListTargetsResponse, ScrapeJob, ScrapeTarget};
 pub use quorate_proto::v1::{NodeRefusals, Refusal};
 pub use quorate_ring::balance;
+pub use report::{ReadReport, ShardRead};
 pub use series::{LabelSet, Sample, Series, SeriesData};
 pub use series_stream::{SeriesAnswer, SeriesStream};
 pub use write::{Receipt, Rejection, WriteResult};

@@ -1,7 +1,7 @@
 //! How a client is configured.
 
 use crate::balance::{BackoffOptions, Policy};
-use crate::call::Client;
+use crate::call::{CallOptions, Client, tenant_value};
 use crate::endpoints::Endpoints;
 use crate::error::ClientError;
 use crate::token::Bearer;
@@ -10,23 +10,6 @@ use quorate_proto::DEFAULT_TENANT;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tonic::metadata::{Ascii, MetadataValue};
-
-/// Most bytes of a tenant's name.
-const MAX_TENANT_BYTES: usize = 128;
-
-/// What holds for every call of a client.
-#[derive(Debug, Clone)]
-pub(crate) struct CallOptions {
-    pub(crate) tenant: MetadataValue<Ascii>,
-    pub(crate) credential: Option<Arc<Bearer>>,
-    /// For a call with all its attempts.
-    pub(crate) timeout: Duration,
-    /// For one attempt of a write or of a status call. Queries may take the whole `timeout`.
-    pub(crate) attempt_timeout: Duration,
-    pub(crate) max_attempts: u32,
-    pub(crate) backoff: BackoffOptions,
-}
 
 /// Configures and makes a [`Client`].
 #[derive(Debug, Clone)]
@@ -63,6 +46,13 @@ impl Default for ClientBuilder {
             tls: None,
             token: None,
         }
+    }
+}
+
+impl Client {
+    /// Configures a client.
+    pub fn builder() -> ClientBuilder {
+        ClientBuilder::default()
     }
 }
 
@@ -206,16 +196,6 @@ impl ClientBuilder {
         };
         Ok(Client::new(Arc::new(endpoints), options, self.max_response_bytes))
     }
-}
-
-/// The tenant as a metadata value.
-pub(crate) fn tenant_value(tenant: &str) -> Result<MetadataValue<Ascii>, ClientError> {
-    let fits = (1..=MAX_TENANT_BYTES).contains(&tenant.len());
-    tenant
-        .parse()
-        .ok()
-        .filter(|_| fits && tenant.bytes().all(|byte| byte.is_ascii_graphic()))
-        .ok_or_else(|| ClientError::InvalidTenant(tenant.to_owned()))
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use crate::call::Attempt;
 use crate::error::ClientError;
-use crate::query::ReadReport;
+use crate::report::ReadReport;
 use crate::series::SeriesData;
 use futures_util::stream::{BoxStream, StreamExt as _};
 use quorate_proto::v1;

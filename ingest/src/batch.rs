@@ -2,12 +2,13 @@
 
 use std::ops::Range;
 
+use crate::error::too_many_samples;
 use crate::extras::{ExemplarEntry, ExemplarRef, MetadataEntry, MetadataRef};
 use crate::histogram::{HistogramRef, Histograms};
+use crate::raw_labels::{LABEL_NAME, LABEL_VALUE, LABELS};
 use crate::refused::RefusedSeries;
-use crate::remote_write::{LABEL_NAME, LABEL_VALUE, LABELS, too_many_samples};
-use crate::remote_write_2::Request2;
 use crate::starts::Start;
+use crate::symbols::Request2;
 use crate::wire::{put_varint, varint_len};
 use crate::{CanonicalLabels, DecodeError, DecodeLimits, SeriesError, canonicalize};
 

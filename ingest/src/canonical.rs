@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use smallvec::SmallVec;
 
-use crate::remote_write::{LabelSpan, for_each_label};
+use crate::raw_labels::{LabelSpan, for_each_label};
 use crate::wire::{end_of_field, put_varint};
 use crate::{DecodeError, DecodeLimits};
 

@@ -54,3 +54,8 @@ impl DecodeError {
         }
     }
 }
+
+#[cold]
+pub(crate) fn too_many_samples(max: usize) -> DecodeError {
+    DecodeError::too_large("max_samples_per_request", max + 1, max)
+}

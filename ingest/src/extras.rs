@@ -11,7 +11,7 @@
 use std::ops::Range;
 
 use crate::DecodeError;
-use crate::remote_write::{LABELS, read_label};
+use crate::raw_labels::{LABELS, read_label};
 use crate::wire::{self, end_of_field, fixed64_key, len_key, varint_key};
 
 const EXEMPLAR_VALUE: u32 = fixed64_key(2);

@@ -20,11 +20,12 @@
 use std::ops::Range;
 
 use crate::batch::{Batch, Entry};
+use crate::error::too_many_samples;
 use crate::extras::{ExemplarEntry, MetadataEntry, MetadataRef, family_of};
 use crate::refused::refuse;
-use crate::remote_write::{plain_sample, too_many_samples};
+use crate::remote_write::plain_sample;
 use crate::starts::Start;
-use crate::symbols::{Flaw, Symbols, Trouble, check_room, read_references};
+use crate::symbols::{Flaw, Request2, Symbols, Trouble, check_room, read_references};
 use crate::wire::{self, end_of_field, fixed64_key, len_key, varint_key};
 use crate::{DecodeError, DecodeLimits, METRIC_NAME_LABEL, decompress_snappy};
 
@@ -76,26 +77,7 @@ pub fn decode_snappy_write_request_2(
     result
 }
 
-/// A request while it is read, in memory that is reused.
-#[derive(Debug, Default)]
-pub(crate) struct Request2 {
-    raw: Vec<u8>,
-    symbols: Symbols,
-    /// References to names and values: of a series, of an exemplar.
-    labels: Vec<u32>,
-    exemplar_labels: Vec<u32>,
-    /// Whether a metric was described, by the symbol of its name. As long as it has to be.
-    described: Vec<bool>,
-}
-
 impl Request2 {
-    pub(crate) fn retained_bytes(&self) -> usize {
-        self.raw.capacity()
-            + self.symbols.retained_bytes()
-            + (self.labels.capacity() + self.exemplar_labels.capacity()) * size_of::<u32>()
-            + self.described.capacity()
-    }
-
     fn walk(&mut self, limits: &DecodeLimits, batch: &mut Batch) -> Result<(), DecodeError> {
         find_symbols(&self.raw, &mut self.symbols)?;
         self.described.clear();

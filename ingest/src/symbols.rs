@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use crate::canonical::push_series_text;
-use crate::remote_write::{LABEL_NAME, LABEL_VALUE, LABELS};
+use crate::raw_labels::{LABEL_NAME, LABEL_VALUE, LABELS};
 use crate::wire::{self, end_of_field, put_varint, repeated, varint_key, varint_len};
 use crate::{DecodeError, DecodeLimits, InvalidReason};
 
@@ -18,6 +18,27 @@ const SHOWN_BYTES: usize = 1_024;
 pub(crate) struct Symbols {
     /// Where in the request the length of each stands; the text follows.
     lengths_at: Vec<u32>,
+}
+
+/// A request while it is read, in memory that is reused.
+#[derive(Debug, Default)]
+pub(crate) struct Request2 {
+    pub(crate) raw: Vec<u8>,
+    pub(crate) symbols: Symbols,
+    /// References to names and values: of a series, of an exemplar.
+    pub(crate) labels: Vec<u32>,
+    pub(crate) exemplar_labels: Vec<u32>,
+    /// Whether a metric was described, by the symbol of its name. As long as it has to be.
+    pub(crate) described: Vec<bool>,
+}
+
+impl Request2 {
+    pub(crate) fn retained_bytes(&self) -> usize {
+        self.raw.capacity()
+            + self.symbols.retained_bytes()
+            + (self.labels.capacity() + self.exemplar_labels.capacity()) * size_of::<u32>()
+            + self.described.capacity()
+    }
 }
 
 /// Where a symbol is in the request.

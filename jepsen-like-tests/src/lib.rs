@@ -21,7 +21,6 @@ pub mod mutants;
 pub mod nemesis;
 pub mod peers;
 pub mod ports;
-pub mod probes;
 pub mod process;
 pub mod prometheus;
 pub mod readback;
@@ -35,3 +34,5 @@ pub mod upgrade;
 pub mod values;
 pub mod wait;
 pub mod workload;
+
+pub use workload::probes;

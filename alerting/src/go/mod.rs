@@ -1,9 +1,7 @@
-//! How Go writes numbers, times and formatted text: people's templates count on it.
+//! How Go writes numbers and times: people's templates count on it.
 
 mod number;
-mod printf;
 mod time;
 
-pub(crate) use number::{format_float, format_significant};
-pub(crate) use printf::printf;
+pub(crate) use number::{format_exponent, format_float, format_significant, special};
 pub(crate) use time::{format_duration_ns, format_time, show_time};

@@ -6,7 +6,7 @@ pub(crate) fn format_float(value: f64) -> String {
 }
 
 /// Text for what has no digits.
-pub(super) fn special(value: f64) -> Option<&'static str> {
+pub(crate) fn special(value: f64) -> Option<&'static str> {
     match value {
         _ if value.is_nan() => Some("NaN"),
         f64::INFINITY => Some("+Inf"),
@@ -36,7 +36,7 @@ pub(crate) fn format_significant(value: f64, digits: usize) -> String {
 }
 
 /// A float as Go's `%.Ne`.
-pub(super) fn format_exponent(value: f64, decimals: usize) -> String {
+pub(crate) fn format_exponent(value: f64, decimals: usize) -> String {
     if let Some(text) = special(value) {
         return text.to_owned();
     }

@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 
 use super::html::escape;
+use super::printf::printf;
 use super::value::{MapKind, Value};
-use crate::go::printf;
 
 const NAMES: &[&str] = &[
     "and", "call", "eq", "ge", "gt", "html", "index", "js", "le", "len", "lt", "ne", "not", "or", "print",

@@ -8,6 +8,7 @@ mod html;
 mod lexer;
 mod methods;
 mod parser;
+mod printf;
 mod run;
 mod tree;
 mod value;

@@ -10,10 +10,10 @@
 
 use super::json::{Json, of_request};
 use super::labels::{LabelSet, MAX_LABELS};
-use super::message::{Field, Message};
 use super::scan::{ms_of_seconds, split_once};
 use super::sink::{Flaw, Sink, TOO_MANY_LABELS};
 use crate::DecodeError;
+use crate::message::{Field, Message};
 
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
     let (mut payload, mut position) = (Message::new(body), 0);

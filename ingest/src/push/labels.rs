@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::remote_write::{LABEL_NAME, LABEL_VALUE, LABELS};
+use crate::raw_labels::{LABEL_NAME, LABEL_VALUE, LABELS};
 use crate::wire::{put_varint, varint_len};
 
 /// A series with more labels is refused, whatever the tenant may have.

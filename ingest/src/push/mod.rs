@@ -10,7 +10,6 @@ mod import;
 mod influx;
 mod json;
 mod labels;
-mod message;
 mod opentsdb;
 pub mod otlp;
 mod pickle;

@@ -6,8 +6,8 @@ use super::labels::{LabelSet, MAX_LABELS, put_escaped, put_label};
 use super::{Context, Decoded};
 use crate::batch::Entry;
 use crate::canonical::shown;
+use crate::error::too_many_samples;
 use crate::refused::refuse;
-use crate::remote_write::too_many_samples;
 use crate::{Batch, DecodeError, HistogramRef, InvalidReason, METRIC_NAME_LABEL, MetadataRef, Start};
 
 /// Why a line, a data point or an element isn't taken.

@@ -11,12 +11,12 @@ use crate::batches::Batches;
 use crate::content::Order;
 use crate::model::Expected;
 use crate::network::{CLIENTS, Place};
-use crate::node::{self, Query, Running, WriteAnswer};
 use crate::operator;
 use crate::plan::{Client, Duty};
 use crate::random::Random;
 use crate::runtime::NodeRuntime as R;
 use crate::world::World;
+use crate::world::node::{self, Query, Running, WriteAnswer};
 
 /// How long a node may take over a request.
 const NODE_LIMIT: Duration = Duration::from_millis(1_000);

@@ -15,11 +15,9 @@ pub mod command;
 pub mod content;
 pub mod disk;
 pub mod extras;
-pub mod machine;
 pub mod model;
 pub mod nemesis;
 pub mod network;
-pub mod node;
 pub mod observer;
 pub mod operator;
 pub mod plan;
@@ -33,3 +31,5 @@ pub mod trace;
 pub mod value;
 mod votes;
 pub mod world;
+
+pub use world::{machine, node};

@@ -8,10 +8,10 @@ use quorate_raft_log::{AsyncRuntime, ReplicaId, Role};
 
 use crate::clients::Worker;
 use crate::network::{CLIENTS, Place};
-use crate::node::Running;
 use crate::plan::{Client, Crash, Duty, Fault, Victim};
 use crate::runtime::{Death, NodeRuntime as R};
 use crate::world::World;
+use crate::world::node::Running;
 
 const LOOK: Duration = Duration::from_millis(50);
 /// How long a node may take to stop or to come up before the next is restarted.

@@ -21,7 +21,6 @@ use tokio::sync::{OwnedMutexGuard, oneshot};
 
 use crate::random::Random;
 use crate::runtime::{Life, NodeRuntime as R};
-use crate::world::World;
 
 /// A place in the network: a node, or [`CLIENTS`].
 pub type Place = u64;
@@ -65,9 +64,19 @@ pub struct Attached {
     pub gate: Arc<tokio::sync::Mutex<()>>,
 }
 
+/// What the network needs of the world around it.
+pub trait Surroundings: Send + Sync {
+    /// Runs the delivery of a message. No crash ends it.
+    fn carry(&self, delivery: BoxFuture<'static, ()>);
+    /// A replica answered a request for its vote.
+    fn vote_answered(&self, voter: ReplicaId, request: &[u8], answer: &[u8]);
+    /// A frame of a snapshot reached a node.
+    fn snapshot_frame(&self, node: Place);
+}
+
 /// The links of a cluster.
 pub struct Hub {
-    world: Weak<World>,
+    world: Weak<dyn Surroundings>,
     state: Mutex<HubState>,
 }
 
@@ -89,7 +98,7 @@ enum Fate {
 
 impl Hub {
     /// A network without nodes.
-    pub fn new(world: Weak<World>, conditions: Conditions, random: Random) -> Arc<Self> {
+    pub fn new(world: Weak<dyn Surroundings>, conditions: Conditions, random: Random) -> Arc<Self> {
         let state = HubState {
             attached: BTreeMap::new(),
             homes: BTreeMap::new(),
@@ -197,7 +206,7 @@ impl Hub {
         found.ok_or_else(|| NetworkError::Unreachable("connection refused".into()))
     }
 
-    fn world(&self) -> Option<Arc<World>> {
+    fn world(&self) -> Option<Arc<dyn Surroundings>> {
         self.world.upgrade()
     }
 }
@@ -392,7 +401,7 @@ impl Network for Link {
             if kind == VOTE
                 && let (Ok(answer), Some(world)) = (&answer, hub.world())
             {
-                world.observer().vote_answered(target.replica, &asked, answer);
+                world.vote_answered(target.replica, &asked, answer);
             }
             if !hub.carry(to, from).await {
                 return std::future::pending().await;
@@ -466,7 +475,7 @@ impl Network for Link {
 fn gated(
     inlet: Inlet<Option<Bytes>>,
     gate: Arc<tokio::sync::Mutex<()>>,
-    world: Option<Arc<World>>,
+    world: Option<Arc<dyn Surroundings>>,
     node: Place,
 ) -> Answers {
     struct Ahead {
@@ -522,7 +531,7 @@ fn late_duplicate(hub: &Arc<Hub>, target: Target, request: Bytes) {
     let Some(world) = hub.world() else { return };
     let hub = hub.clone();
     let delay = hub.delay() * 20;
-    world.spawn(async move {
+    world.carry(Box::pin(async move {
         R::sleep(delay).await;
         let Ok((_, peer)) = hub.find(target) else { return };
         let log = peer.log.clone();
@@ -533,7 +542,7 @@ fn late_duplicate(hub: &Arc<Hub>, target: Target, request: Bytes) {
                 while answers.next().await.is_some() {}
             }
         }));
-    });
+    }));
 }
 
 /// Delivers a control message a second time.
@@ -541,7 +550,7 @@ fn late_control(hub: &Arc<Hub>, target: Target, kind: u32, payload: Bytes) {
     let Some(world) = hub.world() else { return };
     let hub = hub.clone();
     let delay = hub.delay() * 10;
-    world.spawn(async move {
+    world.carry(Box::pin(async move {
         R::sleep(delay).await;
         let Ok((_, peer)) = hub.find(target) else { return };
         let log = peer.log.clone();
@@ -553,8 +562,8 @@ fn late_control(hub: &Arc<Hub>, target: Target, kind: u32, payload: Bytes) {
             if kind == VOTE
                 && let (Ok(answer), Some(world)) = (&answer, hub.world())
             {
-                world.observer().vote_answered(target.replica, &asked, answer);
+                world.vote_answered(target.replica, &asked, answer);
             }
         }));
-    });
+    }));
 }

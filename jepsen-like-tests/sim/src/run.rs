@@ -12,11 +12,11 @@ use crate::extras::Extras;
 use crate::model::Samples;
 use crate::nemesis;
 use crate::network::Conditions;
-use crate::node::{self, WriteAnswer};
 use crate::observer::Violation;
 use crate::plan::{Client, Duty, Plan};
 use crate::runtime::{Death, Life, NodeRuntime as R};
 use crate::series::Catalogue;
+use crate::world::node::{self, WriteAnswer};
 use crate::world::{Counts, World};
 
 /// How long the healed cluster may take to agree again.

@@ -13,10 +13,10 @@ use crate::cluster::{client_of, client_of_all};
 use crate::history::{Action, Level, Stage as Outcome};
 use crate::http::Http;
 use crate::keeping::LIMITED;
-use crate::probes;
 use crate::remote_write::{self, TimeSeries};
 use crate::values::{Batch, Entry, FIRST_PROBE, Kind};
 use crate::wait;
+use crate::workload::probes;
 use crate::workload::{conclude, now_ms, series_of};
 
 /// How long something may take that happens only to some clusters.

@@ -11,8 +11,8 @@ use super::Scenario;
 use crate::bed::{Bed, BedOptions, Peer};
 use crate::cluster::{self, Node, client_of};
 use crate::history::{Recorder, Stage as Outcome};
-use crate::probes::Probes;
 use crate::wait;
+use crate::workload::probes::Probes;
 use crate::workload::{Load, LoadOptions};
 
 /// How long a cluster may take to form, and to come back.

@@ -6,6 +6,7 @@ mod ask;
 mod keeping;
 mod overwrite;
 mod pace;
+pub mod probes;
 mod questions;
 mod readers;
 mod send;
@@ -21,9 +22,9 @@ use tokio::task::JoinSet;
 
 use crate::cluster::Node;
 use crate::history::Recorder;
-use crate::probes::Probes;
 use crate::values::Kind;
 use pace::Batches;
+use probes::Probes;
 use questions::Catalogue;
 use send::Target;
 

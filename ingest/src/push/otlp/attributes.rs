@@ -7,9 +7,9 @@ use base64::Engine as _;
 
 use super::Translation;
 use super::names::label_name;
+use crate::message::{Field, Message};
 use crate::push::json::MAX_DEPTH;
 use crate::push::labels::{LabelSet, MAX_LABELS};
-use crate::push::message::{Field, Message};
 use crate::push::sink::{Flaw, TOO_MANY_LABELS};
 use crate::{DecodeError, METRIC_NAME_LABEL};
 

@@ -1,6 +1,6 @@
 //! The buckets of histograms.
 
-use crate::push::message::Message;
+use crate::message::Message;
 use crate::push::sink::Flaw;
 use crate::{BucketSpan, HistogramRef, WireCount, wire};
 

@@ -10,8 +10,8 @@ mod reply;
 use self::attributes::{Resource, Shared};
 use self::points::{Kind, Metric, Points};
 pub use self::reply::{response, status};
-use super::message::{Field, Message};
 use super::sink::{Flaw, Sink};
+use crate::message::{Field, Message};
 use crate::{DecodeError, MetadataRef};
 
 /// `target_info` has a sample this often: half of what queries look back.

@@ -3,8 +3,8 @@
 use super::attributes::{PointLabels, Shared, sorted};
 use super::histograms::{Explicit, Native};
 use crate::DecodeError;
+use crate::message::Message;
 use crate::push::labels::LabelSet;
-use crate::push::message::Message;
 use crate::push::sink::{Flaw, Sink};
 
 /// The value that ends a series.

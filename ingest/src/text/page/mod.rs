@@ -3,7 +3,6 @@
 //! A target shows mostly the same series each time. So a sample names its series by a text that a scraper can look up,
 //! and its labels are read only on demand.
 
-mod message;
 mod protobuf;
 #[cfg(test)]
 mod tests;

@@ -15,8 +15,8 @@
 
 use std::borrow::Cow;
 
-use super::message::Message;
 use super::{PageError, PageReader, PageSample, PageValue, show_bound};
+use crate::message::Checked;
 use crate::text::line::{NORMAL_NAN_BITS, TextLabel};
 use crate::text::{MAX_TEXT_LABELS, Says, TextDescription, TextExemplar, metric_type};
 use crate::{BucketSpan, DecodeError, HistogramRef, WireCount};
@@ -43,7 +43,7 @@ pub(super) fn read(
 ) -> Result<(), PageError> {
     let (mut pos, mut series) = (0, String::new());
     while pos < page.len() {
-        let family = Message::delimited(page, &mut pos)?;
+        let family = Checked::delimited(page, &mut pos)?;
         let name = family.text(1)?;
         if name.is_empty() {
             return Err(family.wrong("a metric without a name").into());
@@ -100,7 +100,7 @@ struct Metric<'a> {
 type Bound = Option<(&'static str, f64)>;
 
 impl Metric<'_> {
-    fn summary(&mut self, summary: Message<'_>) -> Result<(), PageError> {
+    fn summary(&mut self, summary: Checked<'_>) -> Result<(), PageError> {
         self.float("_count", None, summary.integer(1) as f64, None)?;
         self.float("_sum", None, summary.double(2), None)?;
         for quantile in summary.messages(3) {
@@ -115,8 +115,8 @@ impl Metric<'_> {
         Ok(())
     }
 
-    fn classic(&mut self, histogram: Message<'_>) -> Result<(), PageError> {
-        let count = |of: Message<'_>| {
+    fn classic(&mut self, histogram: Checked<'_>) -> Result<(), PageError> {
+        let count = |of: Checked<'_>| {
             if of.double(4) > 0.0 {
                 of.double(4)
             } else {
@@ -137,7 +137,7 @@ impl Metric<'_> {
     }
 
     /// `false` if the histogram has no native part.
-    fn native(&mut self, histogram: Message<'_>, is_gauge: bool) -> Result<bool, PageError> {
+    fn native(&mut self, histogram: Checked<'_>, is_gauge: bool) -> Result<bool, PageError> {
         let (negative_spans, positive_spans) = (spans(histogram, 9)?, spans(histogram, 12)?);
         let has_zero_bucket =
             histogram.double(6) > 0.0 || histogram.integer(7) > 0 || histogram.double(8) > 0.0;
@@ -179,7 +179,7 @@ impl Metric<'_> {
         suffix: &str,
         bound: Bound,
         value: f64,
-        observed: Option<Message<'_>>,
+        observed: Option<Checked<'_>>,
     ) -> Result<(), PageError> {
         let observed = observed.map(exemplar).transpose()?;
         self.sample(
@@ -236,7 +236,7 @@ fn push_escaped(out: &mut String, before: &str, text: &str) {
     }
 }
 
-fn labels(of: Message<'_>) -> Result<Vec<TextLabel<'_>>, DecodeError> {
+fn labels(of: Checked<'_>) -> Result<Vec<TextLabel<'_>>, DecodeError> {
     let mut labels = Vec::new();
     for pair in of.messages(1) {
         let pair = pair?;
@@ -248,8 +248,8 @@ fn labels(of: Message<'_>) -> Result<Vec<TextLabel<'_>>, DecodeError> {
     Ok(labels)
 }
 
-fn spans(histogram: Message<'_>, field: u32) -> Result<Vec<BucketSpan>, DecodeError> {
-    let span = |span: Message<'_>| BucketSpan {
+fn spans(histogram: Checked<'_>, field: u32) -> Result<Vec<BucketSpan>, DecodeError> {
+    let span = |span: Checked<'_>| BucketSpan {
         offset: span.sint32(1),
         length: span.integer(2) as u32,
     };
@@ -259,8 +259,8 @@ fn spans(histogram: Message<'_>, field: u32) -> Result<Vec<BucketSpan>, DecodeEr
         .collect()
 }
 
-fn exemplar(message: Message<'_>) -> Result<TextExemplar<'_>, DecodeError> {
-    let millis = |time: Message<'_>| {
+fn exemplar(message: Checked<'_>) -> Result<TextExemplar<'_>, DecodeError> {
+    let millis = |time: Checked<'_>| {
         let whole = time.integer(1).cast_signed().saturating_mul(1_000);
         whole.saturating_add(time.integer(2).cast_signed() / 1_000_000)
     };
@@ -272,7 +272,7 @@ fn exemplar(message: Message<'_>) -> Result<TextExemplar<'_>, DecodeError> {
 }
 
 /// Its own, else those of its classic buckets. They share a series, so only their times tell them apart.
-fn native_exemplars(histogram: Message<'_>) -> Result<Vec<TextExemplar<'_>>, DecodeError> {
+fn native_exemplars(histogram: Checked<'_>) -> Result<Vec<TextExemplar<'_>>, DecodeError> {
     let mut messages: Vec<_> = histogram
         .messages(16)
         .take(MAX_EXEMPLARS)

@@ -16,10 +16,11 @@ use quorate_storage::{
     LogPosition as StoragePosition, Merge, PendingFlush, SelectLimits, Shard, StorageError,
 };
 
+use super::World;
+use super::machine::Watched;
 use crate::content::{Content, Order};
 use crate::disk::{Disk, FaultyDevice, Watcher};
 use crate::extras::Extras;
-use crate::machine::Watched;
 use crate::model::Samples;
 use crate::network::{Attached, GROUP, Link, Place};
 use crate::plan::Point;
@@ -27,7 +28,6 @@ use crate::random::Random;
 use crate::runtime::{Life, NodeRuntime as R, abort};
 use crate::series::{Selector, TENANTS};
 use crate::value::Value;
-use crate::world::World;
 
 /// What runs on a node.
 #[derive(Clone)]

@@ -1,7 +1,7 @@
 //! `fmt.Sprintf` for the values of templates.
 
-use super::number::{format_exponent, format_float, format_significant, special};
-use crate::template::Value;
+use super::Value;
+use crate::go::{format_exponent, format_float, format_significant, special};
 
 /// Widest field and longest precision: a template of a user must not ask for gigabytes.
 const WIDEST: usize = 1_000;
@@ -19,7 +19,7 @@ struct Flags {
 }
 
 /// Formats as Go does, down to its notes on wrong arguments, such as `%!d(string=hi)`.
-pub(crate) fn printf(format: &str, arguments: &[Value]) -> String {
+pub(super) fn printf(format: &str, arguments: &[Value]) -> String {
     let mut out = String::new();
     let mut next = 0;
     let mut rest = format;

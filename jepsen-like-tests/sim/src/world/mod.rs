@@ -1,26 +1,30 @@
 //! The world of a run: its nodes with their disks, the network, the observer. It outlives every process.
 
+pub mod machine;
+pub mod node;
+
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
 use quorate_raft_log::{AsyncRuntime, ReplicaId, Role};
 use quorate_storage::Shard;
 use tokio::sync::Notify;
 
 use crate::disk::{Db, Disk, Survival};
-use crate::network::{Hub, Place};
-use crate::node::{self, Running};
+use crate::network::{Hub, Place, Surroundings};
 use crate::observer::Observer;
 use crate::plan::{Plan, Point};
 use crate::random::Random;
 use crate::runtime::{Death, Life, NodeRuntime as R};
 use crate::series::Catalogue;
 use crate::trace::Trace;
+use node::Running;
 
 /// Unix milliseconds at which a run begins.
 pub const BASE_MS: i64 = 1_700_000_000_000;
@@ -122,7 +126,7 @@ impl World {
             slots.insert(node, Slot::new(disk, 100 + node));
         }
         let nodes = plan.nodes;
-        let world = Arc::new_cyclic(|world| Self {
+        let world = Arc::new_cyclic(|world: &Weak<Self>| Self {
             hub: Hub::new(world.clone(), plan.conditions, random.fork("network", 0)),
             plan,
             catalogue,
@@ -367,8 +371,25 @@ impl World {
         Box::new((process, attached, db))
     }
 
-    /// Counts a frame of a snapshot that reached a node.
-    pub fn snapshot_frame(&self, node: Place) {
+    /// A node replaced its state by a snapshot's.
+    pub fn snapshot_installed(&self, node: Place, index: u64, shard: &Shard) {
+        self.counts().snapshots += 1;
+        self.at_point(node, Point::Install);
+        self.observer.lock().stands(node, Some(index));
+        node::check_recovered(self, node, shard, "an installed snapshot");
+    }
+}
+
+impl Surroundings for World {
+    fn carry(&self, delivery: BoxFuture<'static, ()>) {
+        self.spawn(delivery);
+    }
+
+    fn vote_answered(&self, voter: ReplicaId, request: &[u8], answer: &[u8]) {
+        self.observer().vote_answered(voter, request, answer);
+    }
+
+    fn snapshot_frame(&self, node: Place) {
         let crash = self.with_slot(node, |slot| match &mut slot.crash_in_snapshot {
             Some((0, polls)) => Some(*polls),
             Some((frames, _)) => {
@@ -382,14 +403,6 @@ impl World {
             self.counts().snapshot_crashes += 1;
             life.kill_after(polls, Death::PowerCut);
         }
-    }
-
-    /// A node replaced its state by a snapshot's.
-    pub fn snapshot_installed(&self, node: Place, index: u64, shard: &Shard) {
-        self.counts().snapshots += 1;
-        self.at_point(node, Point::Install);
-        self.observer.lock().stands(node, Some(index));
-        node::check_recovered(self, node, shard, "an installed snapshot");
     }
 }
 

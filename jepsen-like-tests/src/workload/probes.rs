@@ -11,10 +11,10 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 
+use super::{conclude, now_ms, read_level, series_of};
 use crate::cluster::{Node, client_of_all};
 use crate::history::{Action, Level, Recorder, Stage};
 use crate::values::{Batch, FIRST_PROBE, PROBE_METRIC, SeriesId};
-use crate::workload::{conclude, now_ms, read_level, series_of};
 
 /// How exactly outages are measured.
 const WRITE_INTERVAL: Duration = Duration::from_millis(25);

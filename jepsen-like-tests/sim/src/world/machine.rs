@@ -8,11 +8,11 @@ use quorate_replica::Observer;
 use quorate_storage::{ApplyOutcome, Shard};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::World;
 use crate::disk::Disk;
 use crate::network::Place;
 use crate::observer::Kind;
 use crate::series::TENANTS;
-use crate::world::World;
 
 /// Checksums are compared at every index that is a multiple of this.
 const CHECKSUM_EVERY: u64 = 32;

@@ -1,0 +1,53 @@
+//! What was read for an answer.
+
+use quorate_proto::v1;
+use std::time::Duration;
+
+/// The replicas that were read for the answer, and the read level.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ReadReport {
+    /// The level that held: `linearizable`, `bounded`, `local`; empty if the server did not say.
+    pub level: &'static str,
+    /// Every replica read. A shard has several when a read failed over, for example.
+    pub shards: Vec<ShardRead>,
+}
+
+/// A shard's replica that was read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ShardRead {
+    /// The shard.
+    pub shard: u32,
+    /// The node whose replica was read.
+    pub node: u64,
+    /// Applied log index before the first touch.
+    pub applied_before: u64,
+    /// Applied log index after the last touch.
+    pub applied_after: u64,
+    /// The highest possible age of the data. Unknown for local reads.
+    pub staleness: Option<Duration>,
+}
+
+impl From<Option<v1::ReadReport>> for ReadReport {
+    fn from(report: Option<v1::ReadReport>) -> Self {
+        let Some(report) = report else {
+            return Self::default();
+        };
+        let level = match report.level() {
+            v1::ReadLevel::Unspecified => "",
+            v1::ReadLevel::Linearizable => "linearizable",
+            v1::ReadLevel::Bounded => "bounded",
+            v1::ReadLevel::Local => "local",
+        };
+        let shard = |read: v1::ShardRead| ShardRead {
+            shard: read.shard,
+            node: read.node,
+            applied_before: read.applied_before,
+            applied_after: read.applied_after,
+            staleness: read.staleness_ms.map(Duration::from_millis),
+        };
+        Self {
+            level,
+            shards: report.shards.into_iter().map(shard).collect(),
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! A protobuf message that is read field by field, where it lies.
+
+use crate::DecodeError;
+use crate::wire::{self, end_of_field, malformed};
+
+/// What is left to read of a message. A copy reads it again.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Message<'a> {
+    /// The request up to the end of the message, so that errors have offsets into the request.
+    request: &'a [u8],
+    at: usize,
+}
+
+/// The value of a field, by its wire type.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Field<'a> {
+    Varint(u64),
+    Fixed(u64),
+    Bytes(Message<'a>),
+    Other,
+}
+
+impl<'a> Message<'a> {
+    pub(crate) fn new(request: &'a [u8]) -> Message<'a> {
+        Message { request, at: 0 }
+    }
+
+    #[inline(always)]
+    fn delimited(request: &'a [u8], at: &mut usize) -> Result<Message<'a>, DecodeError> {
+        let end = end_of_field(request, at)?;
+        Ok(Message {
+            request: &request[..end],
+            at: std::mem::replace(at, end),
+        })
+    }
+
+    /// Its bytes, for a field that is a text.
+    #[inline]
+    pub(crate) fn bytes(self) -> &'a [u8] {
+        &self.request[self.at..]
+    }
+
+    /// Number and value of the next field.
+    #[inline(always)]
+    pub(crate) fn field(&mut self) -> Result<Option<(u32, Field<'a>)>, DecodeError> {
+        let (request, at) = (self.request, &mut self.at);
+        if *at >= request.len() {
+            return Ok(None);
+        }
+        let key = wire::key(request, at)?;
+        let value = match key & 7 {
+            0 => Field::Varint(wire::varint(request, at)?),
+            1 => Field::Fixed(wire::fixed64(request, at)?),
+            2 => Field::Bytes(Message::delimited(request, at)?),
+            _ => wire::skip_unknown(request, at, key, &[]).map(|()| Field::Other)?,
+        };
+        Ok(Some((key >> 3, value)))
+    }
+
+    /// The next message or text in the field `wanted`.
+    #[inline(always)]
+    pub(crate) fn next_of(&mut self, wanted: u32) -> Result<Option<Message<'a>>, DecodeError> {
+        while let Some(field) = self.field()? {
+            if let (number, Field::Bytes(message)) = field
+                && number == wanted
+            {
+                return Ok(Some(message));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The messages or texts in the fields 1 to `N`; missing ones are empty.
+    #[inline(always)]
+    pub(crate) fn parts<const N: usize>(mut self) -> Result<[Message<'a>; N], DecodeError> {
+        let mut parts = [Message::default(); N];
+        while let Some((number, field)) = self.field()? {
+            if let (Some(part), Field::Bytes(message)) = (parts.get_mut(number as usize - 1), field) {
+                *part = message;
+            }
+        }
+        Ok(parts)
+    }
+
+    /// The bits of the numbers in the fields 1 to `N`.
+    #[inline(always)]
+    pub(crate) fn numbers<const N: usize>(mut self) -> Result<[Option<u64>; N], DecodeError> {
+        let mut numbers = [None; N];
+        while let Some((number, field)) = self.field()? {
+            if let (Some(slot), Field::Varint(bits) | Field::Fixed(bits)) =
+                (numbers.get_mut(number as usize - 1), field)
+            {
+                *slot = Some(bits);
+            }
+        }
+        Ok(numbers)
+    }
+
+    /// The numbers of the repeated field `wanted`, packed or not. `None` if there are more than `most`.
+    pub(crate) fn repeated(
+        mut self,
+        wanted: u32,
+        read: fn(&[u8], &mut usize) -> Result<u64, DecodeError>,
+        most: usize,
+    ) -> Result<Option<Vec<u64>>, DecodeError> {
+        let mut numbers = Vec::new();
+        while let Some((number, field)) = self.field()? {
+            match field {
+                Field::Varint(bits) | Field::Fixed(bits) if number == wanted => numbers.push(bits),
+                Field::Bytes(Message { request, mut at }) if number == wanted => {
+                    while at < request.len() && numbers.len() <= most {
+                        numbers.push(read(request, &mut at)?);
+                    }
+                }
+                _ => {}
+            }
+            if numbers.len() > most {
+                return Ok(None);
+            }
+        }
+        Ok(Some(numbers))
+    }
+}
+
+/// A message whose fields are known to be framed well, so that they can be looked up by number. A field of another
+/// wire type than expected counts as absent.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Checked<'a>(Message<'a>);
+
+impl<'a> Checked<'a> {
+    /// The message behind the length at `pos`, which moves to its end.
+    pub(crate) fn delimited(bytes: &'a [u8], pos: &mut usize) -> Result<Self, DecodeError> {
+        Checked::new(Message::delimited(bytes, pos)?)
+    }
+
+    fn new(message: Message<'a>) -> Result<Self, DecodeError> {
+        let mut rest = message;
+        while rest.field()?.is_some() {}
+        Ok(Checked(message))
+    }
+
+    pub(crate) fn wrong(self, what: &'static str) -> DecodeError {
+        malformed(self.0.at, what)
+    }
+
+    fn values(mut self, wanted: u32) -> impl Iterator<Item = Field<'a>> {
+        std::iter::from_fn(move || self.0.field().ok()?)
+            .filter_map(move |(number, field)| (number == wanted).then_some(field))
+    }
+
+    fn parts(mut self, field: u32) -> impl Iterator<Item = Message<'a>> {
+        std::iter::from_fn(move || self.0.next_of(field).ok()?)
+    }
+
+    pub(crate) fn integer(self, field: u32) -> u64 {
+        self.values(field).fold(0, |last, value| match value {
+            Field::Varint(number) => number,
+            _ => last,
+        })
+    }
+
+    pub(crate) fn sint32(self, field: u32) -> i32 {
+        unzigzag(self.integer(field)) as i32
+    }
+
+    pub(crate) fn double(self, field: u32) -> f64 {
+        self.values(field).fold(0.0, |last, value| match value {
+            Field::Fixed(bits) => f64::from_bits(bits),
+            _ => last,
+        })
+    }
+
+    pub(crate) fn text(self, field: u32) -> Result<&'a str, DecodeError> {
+        let text = self.parts(field).last().unwrap_or_default();
+        std::str::from_utf8(text.bytes()).map_err(|_| malformed(text.at, "a text is not UTF-8"))
+    }
+
+    pub(crate) fn messages(self, field: u32) -> impl Iterator<Item = Result<Self, DecodeError>> {
+        self.parts(field).map(Checked::new)
+    }
+
+    pub(crate) fn message(self, field: u32) -> Result<Option<Self>, DecodeError> {
+        self.messages(field).last().transpose()
+    }
+
+    pub(crate) fn sint64s(self, field: u32) -> Result<Vec<i64>, DecodeError> {
+        let numbers = self.0.repeated(field, wire::varint, usize::MAX)?;
+        Ok(numbers.unwrap_or_default().into_iter().map(unzigzag).collect())
+    }
+
+    pub(crate) fn doubles(self, field: u32) -> Result<Vec<f64>, DecodeError> {
+        let numbers = self.0.repeated(field, wire::fixed64, usize::MAX)?;
+        Ok(numbers
+            .unwrap_or_default()
+            .into_iter()
+            .map(f64::from_bits)
+            .collect())
+    }
+}
+
+fn unzigzag(coded: u64) -> i64 {
+    (coded >> 1).cast_signed() ^ -(coded & 1).cast_signed()
+}

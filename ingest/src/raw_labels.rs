@@ -1,0 +1,102 @@
+//! Raw label bytes: labels as remote write 1.0 frames them. A batch holds those of every protocol in this form.
+
+use std::ops::Range;
+
+use crate::DecodeError;
+use crate::wire::{self, end_of_field, len_key, malformed};
+
+/// Field key of `TimeSeries.labels`; frames each label in raw label bytes.
+pub(crate) const LABELS: u32 = len_key(1);
+pub(crate) const LABEL_NAME: u32 = len_key(1);
+pub(crate) const LABEL_VALUE: u32 = len_key(2);
+
+/// Passes over label fields in the form in which every known sender writes them: name, value, nothing
+/// else, the whole under 128 bytes. Returns where the first field of another form starts.
+///
+/// This is most of the walk, hence one load for the four bytes in front of a name, and no more work
+/// between a label and the next than adding its length.
+#[inline(always)]
+pub(crate) fn end_of_plain_labels(msg: &[u8], mut pos: usize) -> usize {
+    while let Some(span) = plain_label(msg, pos) {
+        pos = span.value.end;
+    }
+    pos
+}
+
+/// The label field at `pos`, if it has the plain form.
+#[inline(always)]
+fn plain_label(msg: &[u8], pos: usize) -> Option<LabelSpan> {
+    const KEYS: u32 = u32::from_le_bytes([LABELS as u8, 0, LABEL_NAME as u8, 0]);
+    const KEYS_AND_HIGH_BITS: u32 = u32::from_le_bytes([0xff, 0x80, 0xff, 0x80]);
+    let head = u32::from_le_bytes(*msg.get(pos..)?.first_chunk()?);
+    if head & KEYS_AND_HIGH_BITS != KEYS {
+        return None;
+    }
+    let label_end = pos + 2 + (head >> 8 & 0x7f) as usize;
+    let name = pos + 4..pos + 4 + (head >> 24) as usize;
+    let value_head = u16::from_le_bytes(*msg.get(name.end..)?.first_chunk()?);
+    let value_len = usize::from(value_head >> 8);
+    let value = name.end + 2..label_end;
+    let plain = u32::from(value_head & 0x80ff) == LABEL_VALUE
+        && name.end + 2 + value_len == label_end
+        && label_end <= msg.len();
+    plain.then_some(LabelSpan { name, value })
+}
+
+/// Where a label's name and value are; empty when the sender left them out.
+pub(crate) struct LabelSpan {
+    pub(crate) name: Range<usize>,
+    pub(crate) value: Range<usize>,
+}
+
+/// Reads a `Label` that starts at `pos` and ends with `msg`.
+pub(crate) fn read_label(msg: &[u8], mut pos: usize) -> Result<LabelSpan, DecodeError> {
+    let mut span = LabelSpan {
+        name: 0..0,
+        value: 0..0,
+    };
+    while pos < msg.len() {
+        match wire::key(msg, &mut pos)? {
+            // Of a field that occurs more than once, the last one counts: proto3 says so.
+            LABEL_NAME => {
+                let end = end_of_field(msg, &mut pos)?;
+                span.name = pos..end;
+                pos = end;
+            }
+            LABEL_VALUE => {
+                let end = end_of_field(msg, &mut pos)?;
+                span.value = pos..end;
+                pos = end;
+            }
+            key => wire::skip_unknown(msg, &mut pos, key, &[1, 2])?,
+        }
+    }
+    Ok(span)
+}
+
+/// Calls `each` for the labels in raw label bytes, until it fails.
+///
+/// # Errors
+/// [`DecodeError::Protobuf`] when `raw_labels` is not a sequence of label fields, or what `each`
+/// fails with.
+pub(crate) fn for_each_label<E: From<DecodeError>>(
+    raw_labels: &[u8],
+    mut each: impl FnMut(LabelSpan) -> Result<(), E>,
+) -> Result<(), E> {
+    let mut pos = 0;
+    while pos < raw_labels.len() {
+        if let Some(span) = plain_label(raw_labels, pos) {
+            pos = span.value.end;
+            each(span)?;
+            continue;
+        }
+        let start = pos;
+        if wire::key(raw_labels, &mut pos)? != LABELS {
+            return Err(malformed(start, "not a label field").into());
+        }
+        let end = end_of_field(raw_labels, &mut pos)?;
+        each(read_label(&raw_labels[..end], pos)?)?;
+        pos = end;
+    }
+    Ok(())
+}
