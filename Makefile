@@ -46,9 +46,12 @@ package: build ## Make a Debian package of the binary, with unit and completions
 
 # The node and the simulation with planted bugs, which share raft-log and storage. Only our crates are built again;
 # RocksDB is the one that everything shares, because quorate-proto gives it the same features here.
+# Their load is light, so what stands above the write path isn't optimised.
+UNOPTIMISED := access cli collect grpc http node read scrape watch
 .PHONY: quorate-mutant
 quorate-mutant:
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-proto --package quorate-sim \
+		$(UNOPTIMISED:%=--config profile.dev.package.quorate-%.opt-level=0) \
 		--features quorate-node/mutants,quorate-sim/mutants --bin quorate-mutant --bin sim-mutant
 
 .PHONY: sim
@@ -136,6 +139,12 @@ bench: ## Measure the cost of a sample under four loads, beside VictoriaMetrics 
 	@scripts/setup.sh bench
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))cost" $(ARGS)
+
+.PHONY: bench-turns
+bench-turns: ## Measure what TLS adds to the cost of a sample, or another build: make bench-turns ARGS=old/quorate
+	@scripts/setup.sh build
+	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
+	@exec "$(dir $(QUORATE))turns" $(ARGS)
 
 .PHONY: bench-queries
 bench-queries: ## Measure how long queries over an hour of 48,000 series take, beside VictoriaMetrics and Prometheus

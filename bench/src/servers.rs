@@ -146,17 +146,27 @@ impl Product {
 
     /// The same with more flags or variables.
     pub fn start_with(self, directory: &Path, more: impl FnOnce(&mut Command)) -> Result<Running> {
+        self.start_program(&self.program()?, directory, more)
+    }
+
+    /// The same with another build of it.
+    pub fn start_program(
+        self,
+        program: &Path,
+        directory: &Path,
+        more: impl FnOnce(&mut Command),
+    ) -> Result<Running> {
         let data = directory.join(self.name());
         // The kernel kills it when the benchmark dies, however that happens.
         let mut command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL", "--"]).arg(self.program()?);
+        command.args(["--pdeathsig", "KILL", "--"]).arg(program);
         let address = free_address()?;
         match self {
             Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive => {
                 let nodes = if self == Product::QuorateOfFive { "5" } else { "3" };
                 let certificates = data.join("certificates");
                 if self == Product::QuorateEncrypted && !certificates.exists() {
-                    let mut make = Command::new(self.program()?);
+                    let mut make = Command::new(program);
                     let nodes = "1=127.0.0.1,2=127.0.0.1,3=127.0.0.1";
                     make.args(["cert", "init", "--nodes", nodes, "--out"])
                         .arg(certificates);

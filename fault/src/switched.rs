@@ -38,6 +38,7 @@ pub const MUTANTS: &[&str] = &[
     "reply_before_apply",
     "retention_by_local_clock",
     "sample_dropped_at_merge",
+    "segment_removed_with_entries",
     "slab_lost",
     "snapshot_drops_range",
     "snapshot_not_atomic",

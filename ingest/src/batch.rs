@@ -382,6 +382,12 @@ impl<'a> SeriesRef<'a> {
         &self.batch.values[self.sample_range()]
     }
 
+    /// Whether it has neither histograms nor exemplars.
+    #[inline]
+    pub fn has_only_floats(&self) -> bool {
+        self.entry.exemplars.0 == self.entry.exemplars.1 && self.entry.histograms.0 == self.entry.histograms.1
+    }
+
     /// Exemplars sent with the series, in the order sent.
     pub fn exemplars(&self) -> impl ExactSizeIterator<Item = ExemplarRef<'a>> + use<'a> {
         let (from, to) = self.entry.exemplars;

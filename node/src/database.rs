@@ -7,22 +7,24 @@ use anyhow::anyhow;
 use quorate_access::Descriptors;
 use quorate_cluster::{Binding, Db, REJOIN, meta};
 use quorate_config::Config;
-use quorate_raft_log::DatabaseError;
+use quorate_raft_log::JournalDevice;
 use quorate_storage::{Store, StoreOptions};
 use rocksdb::{Cache, ColumnFamilyDescriptor, Options};
 
 /// Bytes of write-ahead log that RocksDB keeps for column families that are rarely flushed.
 const MAX_WAL_BYTES: u64 = 1 << 30;
+/// The journal gives disk space back in pieces of this size.
+const SEGMENT_BYTES: u64 = 16 << 20;
 /// Bounds of RocksDB's block cache and of its write buffers, each.
 const LEAST_SHARE: u64 = 16 << 20;
 const MOST_SHARE: u64 = 1 << 30;
 
-/// Opens the database and the store in it. Caches and buffers get shares of the memory budget: an eighth each.
+/// Opens the database, its journal and the store. Caches and buffers get shares of the memory budget: an eighth each.
 pub(crate) async fn open(
     config: &Config,
     binding: &Arc<Binding>,
     memory_bytes: u64,
-) -> anyhow::Result<(Arc<Db>, Arc<Store>)> {
+) -> anyhow::Result<(Arc<Db>, Arc<JournalDevice>, Arc<Store>)> {
     let share = usize::try_from((memory_bytes / 8).clamp(LEAST_SHARE, MOST_SHARE))?;
     let dir = config.data_dir.join("db");
     let scratch = config.data_dir.join("scratch");
@@ -41,11 +43,13 @@ pub(crate) async fn open(
         families.extend(Store::column_families_with_cache(&cache));
         families.push(meta::column_family());
         let db = quorate_raft_log::open_database(options, &dir, families)
-            .map_err(|error| refused(&dir, &error))?;
+            .map_err(|error| refused(&dir, &error, error.is_damage()))?;
         let db = Arc::new(db);
+        let journal = JournalDevice::open(db.clone(), SEGMENT_BYTES)
+            .map_err(|error| refused(&dir, &error, error.kind() == std::io::ErrorKind::InvalidData))?;
         std::fs::create_dir_all(&scratch)?;
         let store = Store::open(db.clone(), &scratch, StoreOptions::default())?;
-        Ok((db, store))
+        Ok((db, Arc::new(journal), store))
     });
     let opened = opened.await??;
     binding.database_created()?;
@@ -53,9 +57,9 @@ pub(crate) async fn open(
 }
 
 /// The error for a node whose database can't be opened. Only damage is a reason to give data up.
-fn refused(dir: &Path, error: &DatabaseError) -> anyhow::Error {
+fn refused(dir: &Path, error: &dyn std::error::Error, is_damage: bool) -> anyhow::Error {
     let dir = dir.display();
-    match error.is_damage() {
+    match is_damage {
         true => anyhow!("the database in {dir} is damaged: {error}. {REJOIN}"),
         false => anyhow!(
             "can't open the database in {dir}: {error}; nothing is known to be damaged: check that the disk is \

@@ -537,40 +537,64 @@ fn crates_and_functions_of_the_program_stay_small() {
     assert!(large.is_empty(), "{large:#?}");
 }
 
-/// The names behind `crate::`, alone or in braces.
-fn named_modules(code: &str) -> impl Iterator<Item = &str> {
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric() && c != '_')
+        .filter(|word| !word.is_empty())
+}
+
+/// The names behind `root`, alone or in braces.
+fn named<'a>(code: &'a str, root: &'a str) -> impl Iterator<Item = &'a str> {
     let paths = code
-        .split("crate::")
+        .split(root)
         .skip(1)
         .flat_map(|path| match path.strip_prefix('{') {
             Some(list) => list.split(';').next().unwrap().split(',').collect(),
             None => vec![path],
         });
-    paths.filter_map(|path| {
-        path.trim()
-            .split(|c: char| !c.is_alphanumeric() && c != '_')
-            .next()
-    })
+    paths.filter_map(|path| words(path).next())
+}
+
+/// What each top module of a crate imports: by the other's name, or by a name that `lib.rs` takes from it.
+fn module_imports(folder: &Path) -> BTreeMap<String, BTreeSet<String>> {
+    let root = std::fs::read_to_string(folder.join("lib.rs")).unwrap();
+    let mut homes: BTreeMap<&str, &str> = BTreeMap::new();
+    for path in root.split("\npub use ").skip(1) {
+        let mut names = words(path.split(';').next().unwrap());
+        let module = names.next().unwrap();
+        homes.extend(names.map(|name| (name, module)));
+    }
+    homes.retain(|name, _| !root.contains(&format!("mod {name};")));
+    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for (path, code) in sources(folder) {
+        let path = path.strip_prefix(folder).unwrap().to_str().unwrap();
+        let module: Vec<&str> = words(path).filter(|word| !["mod", "rs"].contains(word)).collect();
+        let code: String = code.lines().filter_map(|line| line.split("//").next()).collect();
+        let up = "super::".repeat(module.len());
+        let names = named(&code, "crate::").chain(named(&code, &up));
+        let others = names
+            .map(|name| *homes.get(name).unwrap_or(&name))
+            .filter(|name| *name != module[0]);
+        imports
+            .entry(module[0].into())
+            .or_default()
+            .extend(others.map(str::to_owned));
+    }
+    imports
 }
 
 #[test]
-fn the_modules_that_assemble_a_node_import_in_no_circle() {
-    let folder = folder_of("node").join("src");
-    let sources = sources(&folder);
-    let mut imports: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for (path, code) in &sources {
-        let top = path.strip_prefix(&folder).unwrap().iter().next().unwrap();
-        let top = top.to_str().unwrap().trim_end_matches(".rs");
-        let others = named_modules(code).filter(|name| *name != top);
-        imports.entry(top).or_default().extend(others);
+fn the_modules_of_a_crate_import_in_no_circle() {
+    let cluster = module_imports(&folder_of("cluster").join("src"));
+    assert!(cluster["announce"].contains("peers"), "{cluster:?}");
+    for (name, _) in IMPORTS {
+        let mut imports = module_imports(&folder_of(name).join("src"));
+        // Take away modules that import none of the rest. Circles stay.
+        while let Some((lowest, _)) = imports
+            .iter()
+            .find(|(_, its)| !its.iter().any(|name| imports.contains_key(name)))
+        {
+            imports.remove(&lowest.clone());
+        }
+        assert!(imports.is_empty(), "{name}: {imports:?}");
     }
-    assert!(imports["command_line"].contains("server"), "{imports:?}");
-    // Take away modules that import none of the rest. Circles stay.
-    while let Some((&lowest, _)) = imports
-        .iter()
-        .find(|(_, its)| !its.iter().any(|name| imports.contains_key(name)))
-    {
-        imports.remove(lowest);
-    }
-    assert!(imports.is_empty(), "{imports:#?}");
 }

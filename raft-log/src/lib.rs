@@ -7,6 +7,7 @@
 //! `docs/FORMATS.md` describes the bytes, `docs/INVARIANTS.md` what always holds (RFT-n).
 
 mod config;
+mod contact;
 mod group;
 mod log;
 mod machine;
@@ -32,9 +33,9 @@ pub use group::{
     ReadError, Role, TransferError, WaitError,
 };
 pub use log::{
-    DatabaseError, DeviceOp, ENTRIES_CF, EntryKind, Histogram, LogDamage, LogDevice, LogReport, MemDevice,
-    MemDisk, Record, RecoveredLog, RiderRow, RocksDevice, STATE_CF, StoredVote, TornTail, WriterStats,
-    column_families, inspect_logs, open_database, torn_tail, tune_database,
+    DatabaseError, DeviceOp, ENTRIES_CF, EntryKind, Histogram, JournalDevice, LogDamage, LogDevice,
+    LogReport, MemDevice, MemDisk, Record, RecoveredLog, RiderRow, RocksDevice, STATE_CF, StoredVote,
+    TornTail, WriterStats, column_families, inspect_logs, open_database, torn_tail, tune_database,
 };
 pub use machine::{Durable, Payload, SnapshotOut, SnapshotReader, SnapshotWriter, StateMachine};
 pub use membership::{MembershipError, describe as describe_membership};

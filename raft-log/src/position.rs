@@ -36,7 +36,7 @@ impl fmt::Display for LogPosition {
 }
 
 /// One replica's log on this node, the unit by which the device stores and forgets things.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct LogKey {
     /// The group.
     pub group: GroupId,

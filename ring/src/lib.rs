@@ -24,8 +24,6 @@ mod frame;
 mod hash;
 mod key;
 mod placement;
-mod placement_codec;
-mod plan;
 mod preference;
 mod quota;
 mod table;

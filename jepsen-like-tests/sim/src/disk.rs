@@ -4,6 +4,8 @@
 //! RocksDB itself syncs SST files and its manifest before it counts on them, so those are kept. Its write-ahead
 //! log is kept up to where it was synced last, and beyond that as far as the crash says: whole after SIGKILL,
 //! cut at any byte after a power cut, or with its length and zeros from any sector on. Destructors of the killed process still run, over the old directory.
+//!
+//! Most nodes begin a journal at some time. From then on its newest segment is the log that loses its end.
 
 use std::fs;
 use std::io;
@@ -14,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use quorate_raft_log::{DeviceOp, LogDevice, LogKey, Record, RecoveredLog, RocksDevice};
+use quorate_raft_log::{DeviceOp, JournalDevice, LogDevice, LogKey, Record, RecoveredLog};
 use quorate_storage::{Store, StoreOptions};
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{ColumnFamilyDescriptor, DBWithThreadMode, MultiThreaded, Options};
@@ -125,13 +127,20 @@ impl Disk {
         Ok(Mounted { db, store })
     }
 
+    /// Whether the log has files of its own, which the store's syncs don't touch.
+    pub fn has_journal(&self) -> bool {
+        self.image(self.state.lock().image).join("db/journal").is_dir()
+    }
+
     /// Notes that everything written so far was synced.
     pub fn note_synced(&self) -> io::Result<()> {
+        let has_journal = self.has_journal();
         let mut state = self.state.lock();
         let state = &mut *state;
+        state.wal_may_be_new |= has_journal;
         state.syncs += 1;
         match &mut state.synced {
-            // The path of nearly every sync: a directory is not listed for each.
+            // The database's long directory is not listed for each sync.
             Some((wal, synced)) if !state.wal_may_be_new => *synced = fs::metadata(wal)?.len(),
             _ => {
                 state.synced = newest_wal(&self.image(state.image).join("db"))?;
@@ -155,11 +164,15 @@ impl Disk {
         fs::create_dir_all(&new)?;
         // Links SST files and copies the rest, whatever RocksDB's threads are doing. It must not flush.
         Checkpoint::new(db)?.create_checkpoint_with_log_size(new.join("db"), u64::MAX)?;
-        let (old_scratch, new_scratch) = (old.join("scratch"), new.join("scratch"));
-        fs::create_dir_all(&new_scratch)?;
-        for file in fs::read_dir(&old_scratch)? {
-            let file = file?;
-            fs::copy(file.path(), new_scratch.join(file.file_name()))?;
+        for folder in ["scratch", "db/journal"]
+            .into_iter()
+            .filter(|folder| old.join(folder).is_dir())
+        {
+            fs::create_dir_all(new.join(folder))?;
+            for file in fs::read_dir(old.join(folder))? {
+                let file = file?;
+                fs::copy(file.path(), new.join(folder).join(file.file_name()))?;
+            }
         }
         let lost = match survival {
             Survival::Written => 0,
@@ -226,10 +239,10 @@ impl DiskState {
     }
 }
 
-/// The write-ahead log with the highest number, and its length.
+/// The newest segment of the journal, or else the newest write-ahead log, and its length.
 fn newest_wal(dir: &Path) -> io::Result<Option<(PathBuf, u64)>> {
     let mut newest: Option<(u64, PathBuf)> = None;
-    for entry in fs::read_dir(dir)? {
+    for entry in fs::read_dir(dir.join("journal")).or_else(|_| fs::read_dir(dir))? {
         let path = entry?.path();
         let number = path
             .file_stem()
@@ -279,7 +292,7 @@ pub trait Watcher: Send + Sync {
 
 /// Production's log device on a [`Disk`].
 pub struct FaultyDevice {
-    inner: RocksDevice,
+    inner: JournalDevice,
     disk: Arc<Disk>,
     watcher: Arc<dyn Watcher>,
 }
@@ -287,11 +300,12 @@ pub struct FaultyDevice {
 impl FaultyDevice {
     /// The log device of a mounted disk.
     pub fn new(mounted: &Mounted, disk: Arc<Disk>, watcher: Arc<dyn Watcher>) -> io::Result<Arc<Self>> {
-        Ok(Arc::new(Self {
-            inner: RocksDevice::new(mounted.db.clone())?,
-            disk,
-            watcher,
-        }))
+        let segment_bytes = 1 << disk.state.lock().random.between(11, 17);
+        let inner = JournalDevice::open(mounted.db.clone(), segment_bytes)?;
+        if disk.has_journal() {
+            disk.note_synced()?;
+        }
+        Ok(Arc::new(Self { inner, disk, watcher }))
     }
 
     /// The failure of a sync: it says so once, and what was dirty is gone from the page cache.
@@ -321,6 +335,12 @@ impl LogDevice for FaultyDevice {
         self.inner.write(ops, sync)?;
         if sync {
             self.disk.note_synced()?;
+            let lot = self.disk.state.lock().random.below(100);
+            match lot {
+                0 => self.inner.begin(),
+                1..=4 => self.inner.reclaim()?,
+                _ => {}
+            }
         }
         Ok(())
     }

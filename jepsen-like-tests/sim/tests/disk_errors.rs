@@ -20,8 +20,8 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use quorate_raft_log::{
-    DeviceOp, ENTRIES_CF, EntryKind, LogDevice, LogKey, LogPosition, Record, RiderRow, RocksDevice, STATE_CF,
-    column_families, open_database,
+    DeviceOp, ENTRIES_CF, EntryKind, JournalDevice, LogDevice, LogKey, LogPosition, Record, RiderRow,
+    STATE_CF, column_families, open_database,
 };
 use quorate_series::Labels;
 use quorate_storage::{
@@ -34,6 +34,8 @@ const CHILD: &str = "a_node_at_work";
 const FROM: u64 = 1;
 const TO: u64 = 2;
 const ENTRIES: u64 = 9;
+/// Each append fills one.
+const SEGMENT_BYTES: u64 = 200;
 const BASE_MS: i64 = 1_700_000_000_000;
 /// Where things are in the shim's file.
 const DEVICE_AT: u64 = 88;
@@ -58,7 +60,7 @@ fn entry(index: u64) -> Bytes {
 /// The disk of a node, open.
 struct Node {
     db: Arc<DBWithThreadMode<MultiThreaded>>,
-    device: RocksDevice,
+    device: JournalDevice,
     store: Arc<Store>,
 }
 
@@ -72,7 +74,7 @@ impl Node {
         families.push(ColumnFamilyDescriptor::new("default", Options::default()));
         let db = Arc::new(open_database(options, &dir.join("db"), families)?);
         Ok(Node {
-            device: RocksDevice::new(db.clone())?,
+            device: JournalDevice::open(db.clone(), SEGMENT_BYTES)?,
             store: Store::open(db.clone(), &dir.join("scratch"), StoreOptions::default())?,
             db,
         })
@@ -180,6 +182,7 @@ fn a_node_at_work() {
     node.append(&from, 4..=5);
     node.flush(&from);
     node.purge(3);
+    node.device.begin();
     node.append(&from, 6..=6);
     node.flush(&from);
     if let Err(error) = node.merge(&from) {
@@ -187,6 +190,7 @@ fn a_node_at_work() {
     }
     node.append(&from, 7..=7);
     node.flush(&from);
+    node.purge(6);
     match install(&from, &to) {
         Ok(()) => println!("installed"),
         // As a group that fails: the process ends in order.

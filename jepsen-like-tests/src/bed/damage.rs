@@ -1,4 +1,4 @@
-//! What a dying disk does to the files of RocksDB while the node is down.
+//! What a dying disk does to the files of the database and its journal while the node is down.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -83,7 +83,7 @@ pub(super) fn rot(data: &Path, what: Rot, seed: u64) -> Result<String> {
     let (path, length) = match what {
         Rot::Wal => newest_log(data)?,
         Rot::Sst => {
-            let all = files(data, |name| name.ends_with(".sst"))?;
+            let all = files(&database(data), |name| name.ends_with(".sst"))?;
             ensure!(!all.is_empty(), "{} has no SST file yet", data.display());
             let chosen = random.random_range(0..all.len());
             all.into_iter().nth(chosen).context("no such file")?
@@ -117,9 +117,11 @@ fn database(data: &Path) -> PathBuf {
     data.join("db")
 }
 
-/// Logs are numbered; the newest may have been created and not yet written to, and all may be flushed.
+/// Of the journal, if there is one. Logs are numbered; the newest may not be written to yet, and all may be flushed.
 fn newest_log(data: &Path) -> Result<(PathBuf, u64)> {
-    let mut logs = files(data, |name| name.ends_with(".log"))?;
+    let journal = database(data).join("journal");
+    let folder = if journal.is_dir() { journal } else { database(data) };
+    let mut logs = files(&folder, |name| name.ends_with(".log"))?;
     let filled = logs.iter().rposition(|(_, length)| *length > 0);
     logs.truncate(filled.map_or(logs.len(), |last| last + 1));
     logs.pop()
@@ -127,10 +129,9 @@ fn newest_log(data: &Path) -> Result<(PathBuf, u64)> {
 }
 
 /// Files by name, with their lengths.
-fn files(data: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<(PathBuf, u64)>> {
-    let database = database(data);
+fn files(folder: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<(PathBuf, u64)>> {
     let mut found = Vec::new();
-    for entry in std::fs::read_dir(&database).with_context(|| database.display().to_string())? {
+    for entry in std::fs::read_dir(folder).with_context(|| folder.display().to_string())? {
         let entry = entry?;
         if entry.file_name().to_str().is_some_and(&wanted) {
             found.push((entry.path(), entry.metadata()?.len()));

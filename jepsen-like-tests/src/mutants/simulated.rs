@@ -27,7 +27,7 @@ const fn bug(name: &'static str, expected: &'static [&'static str]) -> Simulated
 /// Every planted bug of the log and the store, but for those that take what the simulation leaves out: a crash
 /// inside a call of the store (`meta_before_slab`, `snapshot_not_atomic`) and bit rot (`wal_checksum_skipped`).
 /// Those that real nodes show too are explained at [`MUTANTS`](super::MUTANTS).
-pub const SIMULATED: [Simulated; 23] = [
+pub const SIMULATED: [Simulated; 24] = [
     bug(
         "ack_before_fsync",
         &["lost", "two_terms", "truncated_committed", "vote_lost"],
@@ -61,6 +61,11 @@ pub const SIMULATED: [Simulated; 23] = [
     bug("retention_by_local_clock", &["wrong_outcome", "lost", "diverged"]),
     // STO-3: a merge leaves out the newest sample of each series.
     bug("sample_dropped_at_merge", &["lost", "diverged", "wrong_outcome"]),
+    // RFT-13: a segment of the journal is removed before its entries are in the database.
+    bug(
+        "segment_removed_with_entries",
+        &["crashed", "lost", "truncated_committed"],
+    ),
     bug("slab_lost", &["lost", "wrong_outcome", "diverged"]),
     bug("snapshot_drops_range", &["lost"]),
     // STO-12: deleted samples come back when generations are merged.

@@ -8,6 +8,7 @@ mod guesses;
 mod listeners;
 mod oidc;
 mod passwords;
+mod pem;
 mod refusals;
 mod tls;
 mod token;

@@ -1,10 +1,22 @@
 //! What operators ask of the cluster: how it stands, its limits, and who leads.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
-use crate::{ApiError, Cardinality, HeadStats, Limit, Overview};
+use crate::{ApiError, Cardinality, HeadStats, Limit, NodeReport};
+
+/// What this node knows of the cluster, and what each node says of itself.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Overview {
+    /// As this node sees it.
+    pub status: ClusterStatus,
+    /// By shard, how many slots of the ring it owns.
+    pub slots: BTreeMap<u32, usize>,
+    /// What every node says of itself, by id, or why it says nothing.
+    pub reports: BTreeMap<u64, Result<NodeReport, String>>,
+}
 
 /// The cluster, as this node sees it.
 #[derive(Debug, Clone, PartialEq)]

@@ -37,13 +37,13 @@ pub use cardinality::{
 pub use clock::{Clock, SystemClock};
 pub use cluster::{
     ClusterApi, ClusterStatus, GroupChecksum, GroupStatus, LimitChanges, LimitValue, LimitsInForce,
-    NodeStatus, ReplicaStatus,
+    NodeStatus, Overview, ReplicaStatus,
 };
 pub use error::ApiError;
 pub use inflight::{BytesInFlight, Charge};
 pub use limits::{LIMITS, Limit};
 pub use matcher::{matcher_from_proto, matcher_to_proto};
-pub use overview::{NodeReport, Overview, ReplicaReport};
+pub use overview::{NodeReport, ReplicaReport};
 pub use query::{
     Answer, ExemplarParams, InstantParams, MetaParams, MetadataParams, QueryApi, QueryCost, RangeParams,
     RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport, SAMPLES_PER_PART, ShardRead,

@@ -1,19 +1,4 @@
-//! The cluster as all its nodes see it together.
-
-use std::collections::BTreeMap;
-
-use crate::ClusterStatus;
-
-/// What this node knows of the cluster, and what each node says of itself.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Overview {
-    /// As this node sees it.
-    pub status: ClusterStatus,
-    /// By shard, how many slots of the ring it owns.
-    pub slots: BTreeMap<u32, usize>,
-    /// What every node says of itself, by id, or why it says nothing.
-    pub reports: BTreeMap<u64, Result<NodeReport, String>>,
-}
+//! What each node adds to the overview of the cluster.
 
 /// What a node says of itself.
 #[derive(Debug, Clone, Default, PartialEq)]

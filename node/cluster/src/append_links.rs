@@ -20,9 +20,8 @@ use tokio::sync::mpsc;
 use tonic::transport::Channel;
 
 use super::gather::{Frames, Gather};
-use super::links::{Link, Links};
+use super::links::{Link, Links, failed, opened_soon};
 use super::peers::{MAX_MESSAGE_BYTES, Peers, Purpose};
-use super::transport::{failed, opened_soon};
 
 /// Bytes of a stream that may be unanswered before the next request is taken.
 const WINDOW_BYTES: usize = 4 << 20;

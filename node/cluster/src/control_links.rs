@@ -13,8 +13,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 
 use super::exchange::Exchanges;
+use super::links::{failed, opened_soon};
 use super::peers::{Peers, Purpose};
-use super::transport::{failed, opened_soon};
 
 /// Messages that wait for a peer's connection; more are refused as unreachable.
 const QUEUE: usize = 1_024;

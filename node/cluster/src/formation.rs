@@ -20,7 +20,8 @@ use quorate_raft_log::ReplicaId;
 
 use super::identity::{DataDir, Founding, Identity, IdentityError};
 use super::level;
-use super::meta::{self, Command, NodeInfo, Reply};
+use super::meta::{Command, NodeInfo, Reply};
+use super::meta_replica::propose_remote;
 use super::peers::{Peers, Purpose};
 
 const POLL: Duration = Duration::from_millis(200);
@@ -314,7 +315,7 @@ async fn join(
         node: own.clone(),
         nonce,
     };
-    match meta::propose_remote(peers, &command, CALL_TIMEOUT).await {
+    match propose_remote(peers, &command, CALL_TIMEOUT).await {
         Ok(Reply::Joined {
             meta_replica,
             meta_replicas,

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, RwLock};
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
-use quorate_raft_log::ProposeError;
 use quorate_replica::{ShardReplica, Shards};
 use quorate_ring::balance::{BackoffOptions, Balancer, Pick, Policy};
 
@@ -257,20 +256,6 @@ fn worth_another_try(code: ErrorCode, so_far: Duration) -> bool {
         ShuttingDown | DiskReserve | DiskStalled | ClockSkew => so_far < HANDED_OVER_WITHIN,
         _ => false,
     }
-}
-
-/// Maps what the Raft group says to what clients see. None of it is the client's fault.
-pub fn propose_error(error: &ProposeError) -> ApiError {
-    let code = match error {
-        ProposeError::NotLeader { .. } => ErrorCode::NotLeader,
-        ProposeError::Overloaded { .. } => ErrorCode::Overloaded,
-        ProposeError::NoQuorum(_) | ProposeError::QuorumLost(_) => ErrorCode::NoQuorum,
-        ProposeError::Stalled => ErrorCode::DiskStalled,
-        // Too large can't be: entries close far below the limit.
-        ProposeError::TooLarge { .. } => ErrorCode::Internal,
-        ProposeError::OutcomeUnknown(_) | ProposeError::Stopped(_) => ErrorCode::NoLeader,
-    };
-    ApiError::new(code, error.to_string())
 }
 
 #[cfg(test)]

@@ -6,8 +6,9 @@ mod append_links;
 mod callers;
 mod clock_anchor;
 mod control_links;
-mod departures;
+mod errors;
 mod exchange;
+mod finalize;
 mod formation;
 pub mod framed;
 mod gather;
@@ -18,6 +19,7 @@ pub mod level;
 mod links;
 pub mod memory;
 pub mod meta;
+mod meta_replica;
 mod others;
 mod peers;
 mod reconcile;
@@ -27,22 +29,23 @@ mod view;
 
 pub use announce::announce;
 pub use callers::Callers;
+pub use errors::propose_error;
 pub use exchange::{Exchange, Exchanges};
+pub use finalize::LevelKeeper;
 pub use formation::{Binding, bind_peers, form, hello, say_goodbye};
 pub use gather::{Frames, Gather};
 pub use health::{Gate, watch_clock, watch_disk};
 pub use identity::{DataDir, Identity, IdentityError, REJOIN};
-pub use leaders::{Leader, Leaders, propose_error};
-pub use level::LevelKeeper;
-pub use meta::flush::{flush_meta, run_meta_flushes};
+pub use leaders::{Leader, Leaders};
 pub use meta::{ClusterLimits, MetaMachine, NodeInfo};
+pub use meta_replica::{MetaReplica, flush_meta, run_meta_flushes};
 pub use others::{GroupKind, OtherGroups};
 pub use peers::{
     CONNECTION_WINDOW_BYTES, Connect, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, Peers, Purpose, Release,
     STREAM_WINDOW_BYTES,
 };
 pub use reconcile::{Reconciler, missing_limits};
-pub use supervisor::{MetaReplica, Supervisor, SupervisorParts, open_meta, report_leader};
+pub use supervisor::{Supervisor, SupervisorParts, open_meta, report_leader};
 pub use transport::Transport;
 pub use view::{CurrentView, View};
 

@@ -4,14 +4,17 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use quorate_raft_log::NetworkError;
 use tonic::transport::Channel;
-use tonic::{Response, Status, Streaming};
+use tonic::{Code, Response, Status, Streaming};
 
 use super::peers::{Peers, Purpose};
-use super::transport::failed;
+
+/// Opening a link must not hang: the peer answers with headers at once.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The links to all peers that serve one purpose.
 pub struct Links<S, W> {
@@ -128,5 +131,22 @@ impl<S, W> Link<S, W> {
             }
         };
         (self.break_off(broken.clone()), broken)
+    }
+}
+
+/// Gives a stream to a peer up that doesn't open soon.
+pub(super) async fn opened_soon<T>(opening: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
+    let late = |_| Err(Status::unavailable(format!("no answer within {OPEN_TIMEOUT:?}")));
+    let opened = tokio::time::timeout(OPEN_TIMEOUT, opening).await;
+    opened.unwrap_or_else(late)
+}
+
+pub(super) fn failed(status: Status) -> NetworkError {
+    match status.code() {
+        Code::Unavailable | Code::Unknown | Code::Cancelled => {
+            NetworkError::Unreachable(status.message().to_string())
+        }
+        Code::DeadlineExceeded => NetworkError::Unreachable("deadline exceeded".into()),
+        _ => NetworkError::Refused(status.message().to_string()),
     }
 }

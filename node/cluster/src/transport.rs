@@ -13,16 +13,13 @@ use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use quorate_proto::internal::SnapshotFrame;
 use quorate_proto::internal::raft_client::RaftClient;
 use quorate_raft_log::{Network, NetworkError, ReplicaId, Target};
-use tonic::{Code, Status};
 
 use super::append_links::AppendLinks;
 use super::control_links::ControlLinks;
+use super::links::failed;
 use super::meta::META_GROUP;
 use super::peers::{MAX_MESSAGE_BYTES, Peers, Purpose};
 use super::view::CurrentView;
-
-/// Opening a link must not hang: the peer answers with headers at once.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The network of this node's replicas.
 pub struct Transport {
@@ -138,22 +135,5 @@ impl<T> Stream for Messages<T> {
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<T>> {
         self.0.poll_next_unpin(cx)
-    }
-}
-
-/// Gives a stream to a peer up that doesn't open soon.
-pub(super) async fn opened_soon<T>(opening: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
-    let late = |_| Err(Status::unavailable(format!("no answer within {OPEN_TIMEOUT:?}")));
-    let opened = tokio::time::timeout(OPEN_TIMEOUT, opening).await;
-    opened.unwrap_or_else(late)
-}
-
-pub(super) fn failed(status: Status) -> NetworkError {
-    match status.code() {
-        Code::Unavailable | Code::Unknown | Code::Cancelled => {
-            NetworkError::Unreachable(status.message().to_string())
-        }
-        Code::DeadlineExceeded => NetworkError::Unreachable("deadline exceeded".into()),
-        _ => NetworkError::Refused(status.message().to_string()),
     }
 }

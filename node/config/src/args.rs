@@ -7,7 +7,8 @@ use anyhow::Context;
 use clap::{Arg, ArgMatches, Command};
 
 use super::Config;
-use super::load::{Loaded, Mistake, Sources, environment_variable, flag, load};
+use super::load::{Loaded, Sources, environment_variable, flag, load};
+use super::mistake::Mistake;
 use super::slot::{Item, Visit};
 use crate::text_input::read_text;
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Config;
-use super::load::{Mistake, Origin};
+use super::mistake::{Mistake, Origin};
 use super::slot::Slot;
 use super::values::{ByteSize, HostPort};
 

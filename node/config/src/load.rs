@@ -1,10 +1,10 @@
 //! Brings the sources together and collects every mistake with its place.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use super::Config;
 use super::check;
+use super::mistake::{Mistake, Origin};
 use super::slot::{Item, Problem, Visit};
 use quorate_yaml::{Node, Value};
 
@@ -20,59 +20,6 @@ pub struct Sources<'a> {
     pub environment: Option<Environment<'a>>,
     /// Given flags by key, e.g. `write.balance`.
     pub flags: BTreeMap<String, String>,
-}
-
-/// Where a value was given.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Origin {
-    /// In the file.
-    File {
-        /// The file's name.
-        file: String,
-        /// From 1.
-        line: u64,
-        /// From 1.
-        column: u64,
-    },
-    /// As an environment variable.
-    Environment(String),
-    /// As a flag.
-    Flag(String),
-    /// Nowhere.
-    Default,
-}
-
-impl fmt::Display for Origin {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Origin::File { file, line, column } => write!(out, "{file}:{line}:{column}"),
-            Origin::Environment(name) | Origin::Flag(name) => out.write_str(name),
-            Origin::Default => out.write_str("default"),
-        }
-    }
-}
-
-/// Something wrong in the configuration.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Mistake {
-    /// Where to look.
-    pub origin: Origin,
-    /// The key, e.g. `peers[1].grpc`; empty for the file as a whole.
-    pub key: String,
-    /// What was expected and found.
-    pub message: String,
-}
-
-impl fmt::Display for Mistake {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.origin != Origin::Default {
-            write!(out, "{}: ", self.origin)?;
-        }
-        if !self.key.is_empty() {
-            write!(out, "{}: ", self.key)?;
-        }
-        out.write_str(&self.message)
-    }
 }
 
 /// A configuration and where its values were given.

@@ -65,7 +65,7 @@ pub(super) fn split(series: MatrixSeries) -> v1::MatrixSeries {
     };
     let histograms = take(&mut columns);
     v1::MatrixSeries {
-        labels: super::query::labels(&series.labels),
+        labels: super::labels::labels(&series.labels),
         timestamps: columns.timestamps,
         value_bits: columns.values.into_iter().map(f64::to_bits).collect(),
         histograms,

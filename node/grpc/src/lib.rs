@@ -10,6 +10,7 @@ mod cluster;
 mod gate;
 mod health;
 mod histogram;
+mod labels;
 mod otlp;
 mod query;
 mod scrape;

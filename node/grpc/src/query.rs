@@ -15,12 +15,13 @@ use quorate_proto::v1::{self, instant_response};
 use quorate_proto::{ErrorCode, status};
 use quorate_query::parse_selector;
 use quorate_query::value::{MatrixSeries, Value};
-use quorate_series::{Exemplar, Labels};
+use quorate_series::Exemplar;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::caller::caller;
+use super::labels::labels;
 use super::{Frontend, Inside, histogram};
 
 /// Longest query when the request sets no time; the node's own limit caps it further.
@@ -401,16 +402,6 @@ fn lookback(ms: u64) -> Result<Option<i64>, Status> {
         Ok(ms) => Ok(Some(ms)),
         Err(_) => Err(status(ErrorCode::BadData, "lookback_ms is too large")),
     }
-}
-
-pub(super) fn labels(labels: &Labels) -> Vec<v1::Label> {
-    labels
-        .iter()
-        .map(|(name, value)| v1::Label {
-            name: name.into(),
-            value: value.into(),
-        })
-        .collect()
 }
 
 fn report(report: &ReadReport) -> v1::ReadReport {

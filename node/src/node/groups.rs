@@ -8,20 +8,21 @@ use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::meta::MetaState;
 use quorate_cluster::{Binding, CurrentView, Db, Gate, Identity, Leaders, MetaReplica, Peers, Transport};
 use quorate_config::Config;
-use quorate_raft_log::{GroupConfig, Hooks, RocksDevice};
+use quorate_raft_log::{GroupConfig, Hooks, JournalDevice};
 use quorate_replica::{RaftLog, Shards};
 use quorate_storage::Store;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster_api::Audit;
-use crate::server::{Kind, Tasks};
+use crate::server::{Kind, Tasks, until};
 use crate::{database, grpc, settings};
 
 /// The groups of a node, and what they stand on.
 pub(super) struct Groups {
     pub memory: Arc<MemoryBudget>,
     pub db: Arc<Db>,
+    pub journal: Arc<JournalDevice>,
     pub store: Arc<Store>,
     pub log: RaftLog,
     pub gate: Arc<Gate>,
@@ -43,10 +44,10 @@ impl Groups {
     ) -> anyhow::Result<(Groups, watch::Receiver<Arc<MetaState>>)> {
         let peers = cells.peers.clone();
         let memory = MemoryBudget::new(config.memory.budget_bytes.0);
-        let (db, store) = database::open(config, binding, memory.bytes()).await?;
+        let (db, journal, store) = database::open(config, binding, memory.bytes()).await?;
         let view = Arc::new(CurrentView::default());
         let network = Transport::new(peers.clone(), view.clone(), identity.meta_replicas.clone());
-        let log = open_log(config, &db, network, tasks)?;
+        let log = open_log(config, journal.clone(), network, tasks)?;
         // The cell is empty: this function runs once.
         let _ = cells.log.set(log.clone());
         let gate = cells.gate.clone();
@@ -66,9 +67,12 @@ impl Groups {
         let meta = meta_replica(&log, db.clone(), identity, states, group_config).await?;
         let reported = cluster::report_leader(meta.group.group(), meta.group.watch(), view.clone());
         tokio::spawn(reported);
+        let begun = begin_journal(journal.clone(), meta.clone(), meta_states.clone());
+        tasks.spawn("journal", Kind::Passing, move |stop| until(stop, begun));
         let groups = Groups {
             memory,
             db,
+            journal,
             store,
             log,
             gate,
@@ -92,15 +96,38 @@ impl Groups {
 }
 
 /// Opens the logs of all groups. The node stops if one of them fails.
-fn open_log(config: &Config, db: &Arc<Db>, network: Transport, tasks: &Tasks) -> anyhow::Result<RaftLog> {
+fn open_log(
+    config: &Config,
+    device: Arc<JournalDevice>,
+    network: Transport,
+    tasks: &Tasks,
+) -> anyhow::Result<RaftLog> {
     let (hooks, stopped_group) = hooks();
     tasks.spawn("group watch", Kind::Essential, move |stop| {
         group_watch(stopped_group, stop)
     });
-    let device = Arc::new(RocksDevice::new(db.clone())?);
     let log =
         quorate_raft_log::RaftLog::open(device, Arc::new(network), settings::log_options(config), hooks)?;
     Ok(Arc::new(log))
+}
+
+/// Begins the journal once the format level allows it.
+async fn begin_journal(
+    journal: Arc<JournalDevice>,
+    meta: MetaReplica,
+    mut states: watch::Receiver<Arc<MetaState>>,
+) {
+    let allows = |state: &Arc<MetaState>| {
+        state
+            .cluster
+            .as_ref()
+            .is_some_and(|c| c.level >= cluster::level::JOURNAL)
+    };
+    if states.wait_for(allows).await.is_ok() {
+        // An older version wouldn't see the journal. The stored level keeps it from starting.
+        cluster::flush_meta(&meta).await;
+        journal.begin();
+    }
 }
 
 /// Hooks that abort when the log can't be written, and tell when a group stopped because of an error.

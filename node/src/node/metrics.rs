@@ -99,8 +99,13 @@ impl MetricSource for NodeMetrics {
     }
 }
 
-fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64); 9] {
+fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64); 10] {
     [
+        (
+            "quorate_log_journal_bytes",
+            "Bytes of the logs in the journal, with those that are purged and not removed yet",
+            node.groups.journal.bytes() as f64,
+        ),
         (
             "quorate_format_level",
             "Formats that the cluster writes; differs from that of new clusters until an upgrade is finalized",

@@ -5,56 +5,22 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_alerting::notify::Fate;
 use quorate_api::{ApiError, WatchAnswer, WatchApi, WatchRequest};
 use quorate_cluster::level;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
-use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::{Watch, requests};
+use crate::Watch;
+use crate::ask::{Ask, Call};
+use crate::leader::requests;
 
 /// Longest wait for an answer, elections included.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longest wait for the newest state before what is there has to do: people look at alerts when much is broken.
 const FRESH_WITHIN: Duration = Duration::from_millis(500);
 const RETRY: Duration = Duration::from_millis(100);
-
-/// What nodes ask each other.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Ask {
-    /// Of a user.
-    Request { tenant: String, request: WatchRequest },
-    /// What became of a notification.
-    Outcome {
-        tenant: String,
-        intent: String,
-        attempts: u32,
-        /// `None`: it arrived.
-        failure: Option<(Fate, String)>,
-    },
-    /// Of a new leader: succeeds if no notification is on its way from this node.
-    IsQuiet,
-}
-
-impl Ask {
-    /// Whether any replica can answer.
-    fn is_question(&self) -> bool {
-        use WatchRequest::{Alerts, Config, Events, Rules, Silences, Test};
-        let Ask::Request { request, .. } = self else {
-            return false;
-        };
-        matches!(request, Rules | Alerts | Silences | Config | Events | Test { .. })
-    }
-}
-
-/// A change for the leader.
-pub(crate) struct Call {
-    pub(crate) ask: Ask,
-    pub(crate) reply: oneshot::Sender<Result<WatchAnswer, ApiError>>,
-}
 
 impl WatchApi for Watch {
     fn ask(&self, tenant: Arc<str>, request: WatchRequest) -> BoxFuture<'_, Result<WatchAnswer, ApiError>> {

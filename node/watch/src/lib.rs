@@ -2,6 +2,7 @@
 //! decides and sends notifications; any node answers questions.
 
 mod alone;
+mod ask;
 mod door;
 mod evaluate;
 mod ground;
@@ -10,7 +11,6 @@ mod mail;
 mod metrics;
 mod plan;
 mod record;
-mod requests;
 mod schedule;
 mod send;
 mod table;
@@ -37,7 +37,7 @@ use quorate_ring::{NodeSpec, place};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
-use door::Call;
+use ask::Call;
 use evaluate::Evaluator;
 use ground::{Log, Neighbours, Network, Post, RaftLog, Recorder};
 pub use metrics::WatchMetrics;

@@ -19,7 +19,7 @@ use quorate_series::Labels;
 use serde_json::Value as Json;
 use tokio::time::Instant;
 
-use crate::door::Ask;
+use crate::ask::Ask;
 use crate::ground::{Log, Post};
 use crate::{Watch, mail};
 

@@ -13,11 +13,9 @@ use quorate_proto::ErrorCode;
 use quorate_replica::Shards;
 use quorate_storage::{PartOutcome, RejectReason, Rejection};
 
-use super::deltas;
 use super::described::DescribedFamilies;
-use super::extras::InvalidExtras;
 use super::forward::Forwarder;
-use super::place::{Name, Placed, Placer, ShardPart, refuse};
+use super::place::{InvalidExtras, Name, Placed, Placer, ShardPart, deltas, refuse};
 use super::series_cache::{KnownSeries, SeriesCache};
 use super::serve::commit_here;
 use super::{Batchers, Committed, ShardCommands};

@@ -6,6 +6,8 @@
 //! the order in which they were learnt, and the one behind the last hit is tried first: the memory is read
 //! from front to back, where a hash table would miss the CPU's caches for every series.
 
+use std::num::NonZeroU16;
+
 use hashbrown::HashTable;
 use parking_lot::{RwLock, RwLockReadGuard};
 
@@ -38,11 +40,13 @@ struct Generation {
     index: HashTable<u32>,
 }
 
+/// Without padding: a node has millions.
+#[repr(C, packed(2))]
 struct Slot {
     key: u128,
     id: u64,
-    shard: u32,
-    forgotten: bool,
+    /// `None` once the series is forgotten.
+    shard: Option<NonZeroU16>,
 }
 
 impl SeriesCache {
@@ -119,8 +123,8 @@ impl Generation {
 
     fn at(&self, position: u32, key: u128) -> Option<KnownSeries> {
         let slot = self.slots.get(position as usize)?;
-        (slot.key == key && !slot.forgotten).then_some(KnownSeries {
-            shard: slot.shard,
+        (slot.key == key).then_some(KnownSeries {
+            shard: slot.shard?.get().into(),
             id: slot.id,
         })
     }
@@ -129,8 +133,7 @@ impl Generation {
         let slot = Slot {
             key,
             id: known.id,
-            shard: known.shard,
-            forgotten: false,
+            shard: u16::try_from(known.shard).ok().and_then(NonZeroU16::new),
         };
         if let Some(position) = self.find(key)
             && let Some(old) = self.slots.get_mut(position as usize)
@@ -151,7 +154,7 @@ impl Generation {
         if let Ok(entry) = self.index.find_entry(key as u64, is) {
             let (position, _) = entry.remove();
             if let Some(slot) = slots.get_mut(position as usize) {
-                slot.forgotten = true;
+                slot.shard = None;
             }
         }
     }

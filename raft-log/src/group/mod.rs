@@ -1,12 +1,12 @@
 //! One group, as this node takes part in it.
 
 mod allegiance;
-mod contact;
 mod departure;
 mod members;
 mod pace;
 mod propose;
 mod purge;
+mod quorum;
 mod read;
 mod status;
 mod voters;
@@ -20,6 +20,7 @@ use thiserror::Error;
 use tokio::sync::{Semaphore, watch};
 
 use crate::config::{ConfigError, GroupConfig};
+use crate::contact::Contact;
 use crate::log::{DeviceOp, LogDevice, LogStore, LogView, LogWriter, RecoveredLog};
 use crate::machine::{Machine, MachineState, StateMachine};
 use crate::net::{Network, PeerFactory, Peers, PurgeHolds, Server, ToldCommitted};
@@ -34,7 +35,6 @@ pub use purge::PurgeError;
 pub use read::ReadError;
 pub use status::{GroupStatus, Role, WaitError};
 
-pub(crate) use contact::Contact;
 pub(crate) use departure::LeftAsk;
 pub(crate) use status::OnGroupFatal;
 

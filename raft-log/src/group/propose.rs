@@ -11,7 +11,7 @@ use thiserror::Error;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::Group;
-use super::contact::Hopeless;
+use super::quorum::Hopeless;
 use crate::position::{LogPosition, ReplicaId};
 use crate::type_config::{Command, PermitResponder, position};
 

@@ -9,7 +9,7 @@ use openraft::{AsyncRuntime, Instant};
 use parking_lot::Mutex;
 use thiserror::Error;
 
-use super::contact::Hopeless;
+use super::quorum::Hopeless;
 use super::{Allegiance, Group};
 use crate::net::{Control, NetworkError, Target, frame};
 use crate::position::ReplicaId;

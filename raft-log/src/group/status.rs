@@ -165,7 +165,11 @@ pub(super) fn follow<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>, on_fatal: OnGr
             let now = metrics.borrow_watched().clone();
             let status = from_metrics::<R>(inner.log, &now);
             let acked_ago = now.last_quorum_acked.as_ref().map(|at| at.elapsed());
-            inner.contact.follow(&status, acked_ago);
+            let is_only_voter =
+                !status.voters.is_empty() && status.voters.iter().all(|set| *set == [status.replica]);
+            inner
+                .contact
+                .follow(status.role == Role::Leader, is_only_voter, acked_ago);
             let (stopped, fatal) = (status.role == Role::Stopped, status.fatal.clone());
             if let Some(reason) = fatal {
                 tracing::error!(log = %inner.log, reason, "the group has stopped");

@@ -1,4 +1,4 @@
-//! openraft's own suite for log stores, over both devices.
+//! openraft's own suite for log stores, over all devices.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,7 +10,8 @@ use rocksdb::{DBWithThreadMode, MultiThreaded, Options};
 use tempfile::TempDir;
 
 use super::{
-    LogDevice, LogStore, LogView, LogWriter, MemDisk, RocksDevice, column_families, open_database as open,
+    JournalDevice, LogDevice, LogStore, LogView, LogWriter, MemDisk, RocksDevice, column_families,
+    open_database as open,
 };
 use crate::config::{GroupConfig, LogOptions};
 use crate::machine::{Machine, MachineState};
@@ -42,9 +43,15 @@ pub(crate) fn store(device: Arc<dyn LogDevice>, options: &LogOptions) -> LogStor
     LogStore::new(view, writer, GroupConfig::default().max_append_bytes)
 }
 
-#[derive(Default)]
+#[derive(PartialEq)]
+enum Device {
+    Memory,
+    Database,
+    Journal,
+}
+
 struct Builder {
-    rocks: bool,
+    device: Device,
     tail_bytes: usize,
     /// Their directories stay as long: what a database can't write while it is closed ends the process.
     opened: Mutex<Vec<(Arc<DBWithThreadMode<MultiThreaded>>, TempDir)>>,
@@ -74,22 +81,25 @@ impl StoreBuilder<TypeConfig<Rt>, LogStore<Rt>, Machine<Rt>, ()> for Arc<Builder
         };
         let machine =
             Machine::new(MachineState::open(TestMachine::open_flushing(MachineDisk::default())).unwrap());
-        if !self.rocks {
+        if self.device == Device::Memory {
             return Ok(((), store(MemDisk::new().mount(), &options), machine));
         }
         let dir = tempfile::tempdir().unwrap();
         let db = open_database(&dir);
         self.opened.lock().push((db.clone(), dir));
-        let device = Arc::new(RocksDevice::new(db).unwrap());
+        let device = Arc::new(JournalDevice::open(db, 200).unwrap());
+        if self.device == Device::Journal {
+            device.begin();
+        }
         Ok(((), store(device, &options), machine))
     }
 }
 
-async fn passes(rocks: bool, tail_bytes: usize) {
+async fn passes(device: Device, tail_bytes: usize) {
     let builder = Arc::new(Builder {
-        rocks,
+        device,
         tail_bytes,
-        ..Builder::default()
+        opened: Mutex::default(),
     });
     Suite::test_all(builder.clone()).await.unwrap();
     builder.close();
@@ -97,15 +107,20 @@ async fn passes(rocks: bool, tail_bytes: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_device_in_memory_passes_openrafts_suite() {
-    passes(false, 1 << 20).await;
+    passes(Device::Memory, 1 << 20).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rocksdb_passes_openrafts_suite() {
-    passes(true, 1 << 20).await;
+    passes(Device::Database, 1 << 20).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rocksdb_passes_openrafts_suite_without_a_tail_in_memory() {
-    passes(true, 0).await;
+    passes(Device::Database, 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_journal_passes_openrafts_suite() {
+    passes(Device::Journal, 0).await;
 }

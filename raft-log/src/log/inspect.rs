@@ -4,17 +4,16 @@ use std::collections::BTreeMap;
 use std::io;
 use std::ops::ControlFlow;
 
-use rocksdb::{DBWithThreadMode, IteratorMode, MultiThreaded};
+use rocksdb::IteratorMode;
 
 use super::device::StoredVote;
-use super::record::EntryKind;
-use super::rocks::{ENTRIES_CF, STATE_CF};
+use super::journal::Index;
+use super::record::{EntryKind, Record};
+use super::rocks::{Db, ENTRIES_CF, STATE_CF};
 use super::{entry_key, state_row};
 use crate::log::state_row::Field;
 use crate::membership;
 use crate::position::{LogKey, LogPosition};
-
-type Db = DBWithThreadMode<MultiThreaded>;
 
 /// Problems listed for a log at most; more are counted.
 const PROBLEMS_MAX: usize = 100;
@@ -130,6 +129,13 @@ pub fn inspect_logs(
 ) -> io::Result<BTreeMap<LogKey, LogReport>> {
     let mut logs = BTreeMap::new();
     read_states(db, &mut logs)?;
+    let journal = read_journal(db, &mut logs)?;
+    let mut goes_on = |log, position, kind, payload: &[u8]| {
+        let report: &mut LogReport = logs.entry(log).or_default();
+        let before = report.entries;
+        report.entry(position, kind, payload);
+        report.entries == before || visit(log, position, kind, payload).is_continue()
+    };
     let family = cf(db, ENTRIES_CF)?;
     for row in db.iterator_cf(&family, IteratorMode::Start) {
         let (key, payload) = row.map_err(io::Error::other)?;
@@ -138,15 +144,41 @@ pub fn inspect_logs(
                 "an entry has a malformed key: {key:02x?}"
             )));
         };
-        let report: &mut LogReport = logs.entry(log).or_default();
-        let before = report.entries;
-        report.entry(position, kind, &payload);
-        if report.entries > before && visit(log, position, kind, &payload).is_break() {
+        if position.index < journal.marks(log).stored_below() && !goes_on(log, position, kind, &payload) {
+            return Ok(logs);
+        }
+    }
+    for log in journal.keys() {
+        let each = |entry: Record| goes_on(log, entry.position, entry.kind, &entry.payload);
+        if !journal.visit(db, log, each)? {
             return Ok(logs);
         }
     }
     logs.values_mut().for_each(LogReport::relate);
     Ok(logs)
+}
+
+/// Reads the journal as far as it is sound, and takes its votes and positions over.
+fn read_journal(db: &Db, logs: &mut BTreeMap<LogKey, LogReport>) -> io::Result<Index> {
+    let mut journal = Index::default();
+    let read = journal.replay(db);
+    // What `torn_tail` finds is no error here: the caller has asked it too.
+    if read.is_err() && super::wal::torn_tail(db.path()).is_ok_and(|torn| torn.is_empty()) {
+        read?;
+    }
+    for log in journal.keys() {
+        let marks = journal.marks(log);
+        if marks.erasures > 0 {
+            logs.remove(&log);
+        }
+        if !marks.is_erased() {
+            let report = logs.entry(log).or_default();
+            report.vote = marks.vote.or(report.vote);
+            report.committed = marks.committed.unwrap_or(report.committed);
+            report.purged = marks.purged.or(report.purged);
+        }
+    }
+    Ok(journal)
 }
 
 fn read_states(db: &Db, logs: &mut BTreeMap<LogKey, LogReport>) -> io::Result<()> {

@@ -1,4 +1,4 @@
-//! The production device: two column families of the node's one RocksDB.
+//! Logs in two column families of the node's one RocksDB: all of them without a journal, else their old entries.
 
 use std::io;
 use std::ops::Range;
@@ -25,7 +25,7 @@ pub const STATE_CF: &str = "raft-state";
 /// Written this often while a file grows that nobody waits for.
 const BACKGROUND_SYNC_BYTES: u64 = 1 << 20;
 
-type Db = DBWithThreadMode<MultiThreaded>;
+pub(super) type Db = DBWithThreadMode<MultiThreaded>;
 
 /// The log's column families, for the node that opens the database.
 pub fn column_families() -> Vec<ColumnFamilyDescriptor> {
@@ -188,11 +188,11 @@ impl RocksDevice {
     }
 }
 
-fn damaged(what: String) -> io::Error {
+pub(super) fn damaged(what: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what)
 }
 
-fn failed(error: rocksdb::Error) -> io::Error {
+pub(super) fn failed(error: rocksdb::Error) -> io::Error {
     if error.kind() == rocksdb::ErrorKind::Corruption {
         damaged(format!("the database is damaged: {error}"))
     } else {

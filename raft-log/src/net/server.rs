@@ -15,7 +15,7 @@ use super::NetworkError;
 use super::frame::{self, Control, TransferAnswer, TransferAsk, VoteAnswer, VoteAsk};
 use super::snapshot_frame::{self, Frame, SnapshotHeader, Total};
 use crate::config::GroupConfig;
-use crate::group::Contact;
+use crate::contact::Contact;
 use crate::machine::{Machine, SnapshotBody, StateMachine};
 use crate::membership;
 use crate::offload;

@@ -43,7 +43,9 @@ fn put_decimal(out: &mut Vec<u8>, mantissa: i64, exponent: usize) {
     let coded = zigzag(mantissa);
     let length = (8 - coded.leading_zeros() as usize / 8).max(1);
     out.push(0x80 | (exponent as u8) << 3 | length as u8);
-    out.extend_from_slice(&coded.to_le_bytes()[..length]);
+    // A copy of a fixed length is one instruction.
+    out.extend_from_slice(&coded.to_le_bytes());
+    out.truncate(out.len() - 8 + length);
 }
 
 /// The shortest decimal form that gives back exactly these bits.
@@ -55,6 +57,10 @@ fn decimal(value: f64) -> Option<(i64, usize)> {
         let mantissa = (value * power).round();
         if mantissa.abs() >= MANTISSA_MAX {
             return None;
+        }
+        // A division is slow. It can only fit if the product was a whole number but for rounding.
+        if (value * power - mantissa).abs() > mantissa.abs() * 4.0 * f64::EPSILON {
+            continue;
         }
         // Division is what the decoder does; IEEE 754 rounds it the same way everywhere. Negative
         // zero fails here, because an integer mantissa has no sign of zero.

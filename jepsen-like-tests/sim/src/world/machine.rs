@@ -66,7 +66,9 @@ impl Observer for Watched {
     fn installed(&self, position: LogPosition) -> io::Result<()> {
         // The one write of storage that has to survive by itself.
         self.disk.note_ingested();
-        self.disk.note_synced()?;
+        if !self.disk.has_journal() {
+            self.disk.note_synced()?;
+        }
         if let Some(world) = self.world.upgrade() {
             world.trace(format_args!(
                 "node {} installed a snapshot up to {position}",

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use rustls::client::WebPkiServerVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
@@ -15,6 +15,7 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use tokio_util::sync::CancellationToken;
 
 use super::{Holder, expiry};
+use crate::pem::certificates;
 
 /// The authorities that are trusted, several while one replaces another.
 pub(super) const AUTHORITIES: &str = "ca.crt";
@@ -120,14 +121,6 @@ impl Loaded {
             authorities_expire,
         })
     }
-}
-
-/// The certificates in a file, at least one.
-pub(crate) fn certificates(pem: &[u8], name: &str) -> anyhow::Result<Vec<CertificateDer<'static>>> {
-    let found = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
-    let found = found.with_context(|| format!("{name} can't be read as PEM"))?;
-    ensure!(!found.is_empty(), "{name} holds no certificate");
-    Ok(found)
 }
 
 struct Secured {

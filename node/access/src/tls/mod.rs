@@ -27,7 +27,6 @@ pub use issue::{Authority, Issued};
 pub use socket::{Remote, Socket};
 
 use crate::{Refusals, WebConfig};
-pub(crate) use folder::certificates;
 use folder::{Files, Loaded};
 
 /// The first byte of a connection that is encrypted.

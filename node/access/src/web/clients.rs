@@ -16,7 +16,7 @@ use rustls::{
 use webpki::EndEntityCert;
 
 use super::file::{Material, TlsSection};
-use crate::tls::certificates;
+use crate::pem::certificates;
 
 /// Suites that Go knows and this library doesn't offer: they are old.
 const OLD_SUITES: [&str; 11] = [

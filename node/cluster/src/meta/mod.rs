@@ -2,10 +2,8 @@
 
 mod access;
 mod documents;
-pub mod flush;
 mod limits;
 mod machine;
-mod remote;
 mod row;
 mod scraping;
 mod state;
@@ -17,8 +15,8 @@ pub use documents::{
 pub use limits::{LeaseRequest, TenantLimits, Tenants};
 pub(crate) use machine::key as row_key;
 pub use machine::{META_CF, MetaMachine, column_family, decode_command, decode_reply, encode_command};
-pub use remote::propose_remote;
 pub use scraping::{ScrapeText, ScrapeTexts};
+pub(crate) use state::UNFINISHED;
 #[cfg(test)]
 pub(crate) use state::tests::cluster as test_cluster;
 pub use state::{

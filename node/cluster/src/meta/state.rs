@@ -29,7 +29,7 @@ pub fn is_shard(group: GroupId) -> bool {
 /// Replica ids below this are given out at founding, by the position of the node.
 pub const FIRST_ALLOTTED_REPLICA: ReplicaId = 1_000;
 
-pub(super) const UNFINISHED: &str = "an upgrade isn't finished; run `quorate cluster finalize` first";
+pub(crate) const UNFINISHED: &str = "an upgrade isn't finished; run `quorate cluster finalize` first";
 
 /// A node as its peers know it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -1,11 +1,14 @@
 //! How RocksDB's logs look: blocks of 32 KiB, filled with fragments of records (`db/log_format.h` there).
 //!
 //! A fragment has a checksum, a length and a kind before its bytes, and never crosses the end of a block. Its
-//! write-ahead logs look like this, and its manifests. The kinds of recycled files don't occur:
+//! write-ahead logs look like this, its manifests, and our journal. The kinds of recycled files don't occur:
 //! [`tune_database`](crate::tune_database) recycles none.
 
 use std::fs::File;
 use std::io::{self, Read as _};
+use std::os::unix::fs::FileExt as _;
+
+use quorate_fault::mutant;
 
 /// Bytes of a block.
 pub(super) const BLOCK: usize = 32 << 10;
@@ -41,8 +44,8 @@ impl<'a> Fragment<'a> {
             _ => return None,
         };
         let bytes = after.get(..usize::from(u16::from_le_bytes([*l0, *l1])))?;
-        let checksum = crc32c::crc32c_append(crc32c::crc32c(&[*kind]), bytes);
-        (u32::from_le_bytes([*c0, *c1, *c2, *c3]) == masked(checksum)).then_some(Fragment { part, bytes })
+        (u32::from_le_bytes([*c0, *c1, *c2, *c3]) == checksum(*kind, bytes))
+            .then_some(Fragment { part, bytes })
     }
 
     /// Whether a record begins with it.
@@ -62,7 +65,8 @@ impl<'a> Fragment<'a> {
 }
 
 /// Checksums are stored so that those of bytes which hold checksums stay good ones.
-fn masked(checksum: u32) -> u32 {
+fn checksum(kind: u8, bytes: &[u8]) -> u32 {
+    let checksum = crc32c::crc32c_append(crc32c::crc32c(&[kind]), bytes);
     checksum.rotate_right(15).wrapping_add(0xa282_ead8)
 }
 
@@ -90,5 +94,121 @@ impl Blocks {
         let at = self.next;
         self.next += read as u64;
         Ok((read > 0).then_some((at, &self.block)))
+    }
+}
+
+/// Bytes from `at` to the end of its block.
+fn room(at: u64) -> usize {
+    BLOCK - (at % BLOCK as u64) as usize
+}
+
+/// Fills `out` with what adds a record to a file of `length`. Gives where its first fragment begins.
+pub(in crate::log) fn frame(mut record: &[u8], length: u64, out: &mut Vec<u8>) -> u64 {
+    out.clear();
+    if room(length) < HEADER {
+        out.resize(room(length), 0);
+    }
+    let begin = length + out.len() as u64;
+    while !record.is_empty() {
+        let at = length + out.len() as u64;
+        let (bytes, rest) = record.split_at(record.len().min(room(at) - HEADER));
+        let kind = match (at == begin, rest.is_empty()) {
+            (true, true) => 1,
+            (true, false) => 2,
+            (false, false) => 3,
+            (false, true) => 4,
+        };
+        out.extend(checksum(kind, bytes).to_le_bytes());
+        out.extend((bytes.len() as u16).to_le_bytes());
+        out.push(kind);
+        out.extend_from_slice(bytes);
+        record = rest;
+    }
+    begin
+}
+
+/// Where in the file the byte `offset` is of a record whose first fragment begins at `begin`.
+pub(in crate::log) fn place_of(begin: u64, offset: usize) -> u64 {
+    let beyond = (HEADER + offset).checked_sub(room(begin));
+    let headers = 1 + beyond.map_or(0, |beyond| 1 + beyond / (BLOCK - HEADER));
+    begin + (offset + headers * HEADER) as u64
+}
+
+/// Reads `bytes` of a record from a [place](place_of) on. No checksum is compared.
+pub(in crate::log) fn read_content(file: &File, mut at: u64, bytes: usize) -> io::Result<Vec<u8>> {
+    let (mut content, mut done) = (vec![0; bytes], 0);
+    while done < bytes {
+        let piece = room(at).min(bytes - done);
+        file.read_exact_at(&mut content[done..done + piece], at)?;
+        at += (piece + HEADER) as u64;
+        done += piece;
+    }
+    Ok(content)
+}
+
+/// Shows each record of a file and where it begins. Fails at the first that can't be read.
+pub(in crate::log) fn for_each_record(
+    file: File,
+    mut each: impl FnMut(u64, &[u8]) -> io::Result<()>,
+) -> io::Result<()> {
+    let unreadable = |at| match mutant!("wal_checksum_skipped") {
+        true => Ok(()),
+        false => Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            format!("byte {at} begins no sound record"),
+        )),
+    };
+    let (mut blocks, mut record, mut begun) = (Blocks::of(file), Vec::new(), None);
+    while let Some((block_at, block)) = blocks.next()? {
+        let mut from = 0;
+        while from < block.len() && from + HEADER <= BLOCK {
+            let at = block_at + from as u64;
+            let fragment = Fragment::read(&block[from..]);
+            let Some(fragment) = fragment.filter(|fragment| fragment.begins() == begun.is_none()) else {
+                unreadable(begun.take().unwrap_or(at))?;
+                from += 1;
+                continue;
+            };
+            if fragment.begins() {
+                record.clear();
+                begun = Some(at);
+            }
+            record.extend_from_slice(fragment.bytes);
+            if let Some(begin) = begun.take_if(|_| fragment.ends()) {
+                each(begin, &record)?;
+            }
+            from += fragment.size();
+        }
+    }
+    begun.map_or(Ok(()), unreadable)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_is_found_wherever_in_a_block_it_begins() {
+        let long: Vec<u8> = (0..2 * BLOCK + 9).map(|at| (at % 251) as u8).collect();
+        for left in 0..20 {
+            let (file, mut framed) = (tempfile::tempfile().unwrap(), Vec::new());
+            let mut written = Vec::new();
+            for record in [&long[..BLOCK - HEADER - left], &long] {
+                let length = file.metadata().unwrap().len();
+                written.push((frame(record, length, &mut framed), record.to_vec()));
+                file.write_all_at(&framed, length).unwrap();
+            }
+            for offset in (0..30).chain(BLOCK - 30..BLOCK + 30) {
+                let found = read_content(&file, place_of(written[1].0, offset), long.len() - offset);
+                assert!(found.unwrap() == long[offset..], "{left} {offset}");
+            }
+            let mut read = Vec::new();
+            let keep = |at, record: &[u8]| {
+                read.push((at, record.to_vec()));
+                Ok(())
+            };
+            for_each_record(file, keep).unwrap();
+            assert!(read == written, "{left}");
+        }
     }
 }

@@ -12,12 +12,14 @@
 //!   likes: a tail that was never acknowledged. It is cut off and kept in a file beside the log.
 //! - none, and no bytes are missing: some have changed. No power cut does that. Damage.
 //!
+//! The same holds for the segments of the journal, which look like such logs.
+//!
 //! RocksDB alone only knows a tail that is *short*. It refuses one of full length with missing bytes, and it skips
 //! zeros in the middle of a log without a word (`db/log_reader.cc`, `kBadRecord`).
 //!
 //! [`LogWriter`]: super::LogWriter
 
-mod format;
+pub(super) mod format;
 mod manifest;
 
 use std::fs::{self, File};
@@ -26,6 +28,8 @@ use std::path::{Path, PathBuf};
 
 use format::{BLOCK, Blocks, Fragment, HEADER};
 
+/// The folder of the journal, in that of the database.
+pub(super) const JOURNAL: &str = "journal";
 /// The smallest unit that disks write at once.
 const SECTOR: usize = 512;
 /// This many zeros at the end of a sector are missing bytes. Entries have fewer in a row, a few batches apart.
@@ -91,8 +95,22 @@ pub fn torn_tail(database: &Path) -> Result<Vec<TornTail>, LogDamage> {
         database: database.to_owned(),
         source,
     };
+    let oldest = manifest::oldest_needed(database).map_err(failed)?;
+    let mut torn = torn_of(logs(database, oldest).map_err(failed)?, failed)?;
+    torn.extend(torn_of(
+        logs(&database.join(JOURNAL), 0).map_err(failed)?,
+        failed,
+    )?);
+    Ok(torn)
+}
+
+/// The same of logs that were written one after another.
+fn torn_of(
+    logs: Vec<PathBuf>,
+    failed: impl Fn(io::Error) -> LogDamage + Copy,
+) -> Result<Vec<TornTail>, LogDamage> {
     let mut torn: Vec<TornTail> = Vec::new();
-    for log in logs(database).map_err(failed)? {
+    for log in logs {
         let file = File::open(&log).map_err(failed)?;
         let length = file.metadata().map_err(failed)?.len();
         let sound_bytes = match torn.first() {
@@ -166,11 +184,10 @@ impl TornTail {
     }
 }
 
-/// The logs that RocksDB is going to read, in the order in which they were written.
-fn logs(database: &Path) -> io::Result<Vec<PathBuf>> {
-    let oldest = manifest::oldest_needed(database)?;
+/// The logs of a folder from the number `oldest` on, in the order in which they were written.
+fn logs(folder: &Path, oldest: u64) -> io::Result<Vec<PathBuf>> {
     let number = |log: &PathBuf| log.file_stem()?.to_str()?.parse::<u64>().ok();
-    let mut logs: Vec<_> = files(database, "log")?
+    let mut logs: Vec<_> = files(folder, "log")?
         .into_iter()
         .filter_map(|log| Some((number(&log)?, log)))
         .filter(|(number, _)| *number >= oldest)

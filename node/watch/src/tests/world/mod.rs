@@ -25,7 +25,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::door::Ask;
+use crate::ask::Ask;
 use crate::ground::{Log, Neighbours, Post, Recorder};
 use crate::{Table, Watch, WatchOptions};
 

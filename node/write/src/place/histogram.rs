@@ -9,7 +9,7 @@ use quorate_series::{
 };
 use quorate_storage::MAX_HISTOGRAM_CELLS;
 
-use super::place::refuse;
+use super::refuse;
 
 /// Counts up to here are kept exactly.
 const MAX_COUNT: u64 = 1 << 53;

@@ -1,101 +1,15 @@
-//! When this replica last belonged to a working quorum, and when that is too long ago (RFT-12).
+//! When a replica has been without a working quorum for too long (RFT-12).
 //!
 //! A leader that lost its quorum stays leader: nobody tells it otherwise. A follower goes on naming a
 //! leader that is dead. What they still accept would wait for a majority that may be gone for hours, so
 //! callers are told after a while instead.
 
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use openraft::AsyncRuntime;
 use openraft::async_runtime::Select2;
-use openraft::{AsyncRuntime, Instant};
-use parking_lot::Mutex;
-use tokio::sync::Notify;
 
-use super::status::{GroupStatus, Role};
 use super::{Group, GroupInner};
-
-/// The newest sign of a quorum: on a leader, an acknowledgement by a majority; on a follower, a
-/// heartbeat of its leader.
-pub(crate) struct Contact<R: AsyncRuntime> {
-    last: Mutex<R::Instant>,
-    /// This replica is the only voter, so it is its own quorum.
-    alone: AtomicBool,
-    leads: AtomicBool,
-    /// Told when this replica begins to lead, or ceases to.
-    role: Notify,
-    /// Whether a leader was ever heard of.
-    heard: AtomicBool,
-}
-
-impl<R: AsyncRuntime> Contact<R> {
-    /// Opening a replica counts as one: it has not had the time to hear from anybody.
-    pub(crate) fn new() -> Self {
-        Self {
-            last: Mutex::new(R::Instant::now()),
-            alone: AtomicBool::new(false),
-            leads: AtomicBool::new(false),
-            role: Notify::new(),
-            heard: AtomicBool::new(false),
-        }
-    }
-
-    /// Notes a message of the current leader.
-    pub(crate) fn heard_now(&self) {
-        *self.last.lock() = R::Instant::now();
-        self.heard.store(true, Relaxed);
-    }
-
-    /// For how much longer the last message of a leader will be younger than `limit`; `None` if it is not.
-    pub(super) fn heard_within(&self, limit: Duration) -> Option<Duration> {
-        let left = limit.saturating_sub(self.last.lock().elapsed());
-        (self.heard.load(Relaxed) && !left.is_zero()).then_some(left)
-    }
-
-    /// Whether this replica leads, as far as its status said.
-    pub(super) fn leads(&self) -> bool {
-        self.leads.load(Relaxed)
-    }
-
-    /// Returns once this replica begins to lead, or ceases to.
-    pub(super) async fn role_changed(&self) {
-        self.role.notified().await;
-    }
-
-    /// Takes over what the status says, and how long ago a quorum acknowledged this replica as leader.
-    pub(super) fn follow(&self, status: &GroupStatus, acked_ago: Option<Duration>) {
-        let leads = status.role == Role::Leader;
-        let own = |set: &Vec<_>| set.as_slice() == [status.replica];
-        self.alone.store(
-            leads && !status.voters.is_empty() && status.voters.iter().all(own),
-            Relaxed,
-        );
-        if self.leads.swap(leads, Relaxed) != leads {
-            if leads {
-                // A majority has just voted for it.
-                self.heard_now();
-            }
-            self.role.notify_one();
-        }
-        if !leads {
-            return;
-        }
-        if let Some(age) = acked_ago {
-            let now = R::Instant::now();
-            let mut last = self.last.lock();
-            if now.saturating_duration_since(*last) > age {
-                *last = now - age;
-            }
-        }
-    }
-
-    fn age(&self) -> Duration {
-        match self.alone.load(Relaxed) {
-            true => Duration::ZERO,
-            false => self.last.lock().elapsed(),
-        }
-    }
-}
 
 /// Why waiting makes no sense.
 #[derive(Debug, Clone, Copy)]
@@ -111,7 +25,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
     /// elections more, because a dead leader is no lost quorum.
     fn quorum_limit(&self) -> Duration {
         let limit = Duration::from_millis(self.config.quorum_timeout_ms);
-        match self.contact.leads.load(Relaxed) {
+        match self.contact.leads() {
             true => limit,
             false => limit + 2 * self.config.election_timeout_max(),
         }

@@ -1,5 +1,7 @@
 //! Opens the replicas that the meta state gives to this node, founds new groups, and gives up replicas that leave.
 
+mod departures;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,9 +14,10 @@ use quorate_storage::{StorageError, Store};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::departures::Departures;
+use self::departures::Departures;
 use super::identity::REJOIN;
 use super::meta::{Cluster, META_GROUP, MetaMachine, MetaState, is_shard};
+use super::meta_replica::MetaReplica;
 use super::others::OtherGroups;
 use super::peers::Peers;
 use super::view::{CurrentView, View};
@@ -23,17 +26,6 @@ use super::view::{CurrentView, View};
 const RETRY: Duration = Duration::from_secs(5);
 /// How long the preferred leader of a new group has for founding it before the others do as well.
 const FOUNDING_PATIENCE: Duration = Duration::from_secs(3);
-
-/// This node's replica of the meta group.
-#[derive(Clone)]
-pub struct MetaReplica {
-    /// Its id.
-    pub replica: ReplicaId,
-    /// Its Raft group.
-    pub group: Group,
-    /// Its state.
-    pub machine: MetaMachine,
-}
 
 /// What the supervisor works with.
 pub struct SupervisorParts {

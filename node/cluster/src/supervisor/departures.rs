@@ -22,8 +22,8 @@ use quorate_storage::{Shard, Store};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::meta::flush::flush_meta;
 use crate::meta::{META_CF, META_GROUP, row_key};
+use crate::meta_replica::flush_meta;
 use crate::{SupervisorParts, View};
 
 /// How long a group's members have to say whether a replica has left.

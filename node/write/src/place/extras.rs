@@ -6,7 +6,7 @@ use quorate_ingest::{MetadataRef, SeriesRef};
 use quorate_series::{Exemplar, Labels, Metadata, MetricType};
 use quorate_storage::{MAX_METADATA_BYTES, PartBuilder};
 
-use super::place::Name;
+use super::Name;
 
 /// The most characters of an exemplar's label names and values, as in Prometheus.
 const MAX_EXEMPLAR_CHARS: usize = 128;

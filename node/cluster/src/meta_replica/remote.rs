@@ -10,9 +10,9 @@ use quorate_proto::{ErrorCode, code_of, status};
 use quorate_raft_log::Role;
 use tonic::Status;
 
-use super::documents::{DocumentChange, DocumentOutcome};
-use super::state::{Command, Reply, UNFINISHED};
-use super::{decode_reply, encode_command};
+use crate::meta::{
+    Command, DocumentChange, DocumentOutcome, Reply, UNFINISHED, decode_reply, encode_command,
+};
 use crate::peers::{Peers, Purpose};
 use crate::{MetaReplica, View, level, propose_error};
 
@@ -62,7 +62,11 @@ impl MetaReplica {
 
 /// Proposes `command` at the peer that leads the meta group, or at one that knows the leader. It may be repeated as
 /// with [`MetaReplica::command`].
-pub async fn propose_remote(peers: &Peers, command: &Command, timeout: Duration) -> Result<Reply, Status> {
+pub(crate) async fn propose_remote(
+    peers: &Peers,
+    command: &Command,
+    timeout: Duration,
+) -> Result<Reply, Status> {
     let bytes = encode_command(command).map_err(|e| status(ErrorCode::Internal, e))?;
     let mut failure = status(ErrorCode::NoLeader, "no peer answered for the meta group");
     let mut targets = peers.others();

@@ -1,9 +1,12 @@
 //! Which nodes hold which shard: distinct nodes, distinct zones, load by weight, leaders spread.
 
+mod codec;
+mod plan;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::RingError;
-use crate::plan::Plan;
+use plan::Plan;
 
 /// A node that can hold replicas.
 #[derive(Clone, Debug, PartialEq)]

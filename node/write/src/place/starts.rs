@@ -7,8 +7,8 @@ use quorate_ingest::{Batch, SeriesRef, Start};
 use quorate_series::Labels;
 use quorate_storage::{PartBuilder, START_TIMESTAMP_LABEL, companion_labels};
 
-use super::place::{Name, Placed, PlacedRequest, Placer, ShardPart};
-use super::series_cache::KnownSeries;
+use super::{Name, Placed, PlacedRequest, Placer, ShardPart};
+use crate::series_cache::KnownSeries;
 
 /// Makes the key of a companion in the series cache out of that of its series.
 const COMPANION: u128 = 0x5374_6172_7420_7469_6d65_7374_616d_7073;
@@ -51,7 +51,7 @@ impl Placer<'_> {
     }
 
     /// Start timestamps with the labels of companions, because the shard does not know their ids.
-    pub(super) fn starts_with_labels(&self, batch: &Batch, shard: u32, companions: &[Placed]) -> ShardPart {
+    pub(crate) fn starts_with_labels(&self, batch: &Batch, shard: u32, companions: &[Placed]) -> ShardPart {
         let mut part = ShardPart {
             shard,
             builder: PartBuilder::new(self.tenant, self.ring.epoch()),

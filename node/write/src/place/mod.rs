@@ -1,5 +1,10 @@
 //! Sorts a request's series into one part for each shard: known series as ids, others with labels.
 
+pub(crate) mod deltas;
+mod extras;
+mod histogram;
+mod starts;
+
 use std::collections::HashSet;
 use std::time::Instant;
 
@@ -9,11 +14,11 @@ use quorate_replica::Shards;
 use quorate_ring::{Ring, shard_key};
 use quorate_storage::{PartBuilder, labels_for_placement};
 
-use super::deltas;
 use super::described::DescribedFamilies;
-use super::extras::{InvalidExtras, add_exemplars, exemplars_of, metadata_of};
-use super::histogram::histograms_of;
 use super::series_cache::{KnownSeries, SeriesCache};
+pub use extras::InvalidExtras;
+use extras::{add_exemplars, exemplars_of, metadata_of};
+use histogram::histograms_of;
 
 /// What placing needs to know of the node.
 pub struct Placer<'a> {
@@ -98,6 +103,22 @@ impl Placer<'_> {
             });
         }
         for (position, series) in (0u32..).zip(batch.iter()) {
+            let key = self.hasher.hash(series.raw_labels()) ^ salt;
+            let known = cached.get(key);
+            // Nearly all series go this short way.
+            if let Some(KnownSeries { shard, id }) = known
+                && let ([timestamp_ms], [value]) = (series.timestamps(), series.values())
+                && series.has_only_floats()
+                && !batch.is_delta(position)
+            {
+                let (part, name) = (
+                    self.part(&mut request.parts, &mut part_of, shard),
+                    Name::Known(id),
+                );
+                part.builder.known(id, *timestamp_ms, *value);
+                part.series.push(Placed { position, key, name });
+                continue;
+            }
             let histograms = histograms_of(&series, &mut request.refused);
             // Senders may send exemplars apart from samples, as Prometheus does.
             let exemplars = exemplars_of(&series, &mut request.invalid.exemplars);
@@ -105,8 +126,7 @@ impl Placer<'_> {
             if samples == 0 && exemplars.is_empty() {
                 continue;
             }
-            let key = self.hasher.hash(series.raw_labels()) ^ salt;
-            let (shard, id) = match cached.get(key) {
+            let (shard, id) = match known {
                 Some(known) => (known.shard, Some(known.id)),
                 None => match self.look_up(&series, &mut canonical) {
                     Ok((shard, id)) => {
@@ -275,6 +295,7 @@ impl Placer<'_> {
         ring.shard_of_key(hash)
     }
 
+    #[inline]
     pub(super) fn part<'p>(
         &self,
         parts: &'p mut Vec<ShardPart>,
@@ -454,7 +475,7 @@ pub(super) mod tests {
 
     #[test]
     fn exemplars_without_samples_go_to_their_series_and_bad_ones_are_no_error() {
-        use crate::extras::tests::{exemplar, family, request, series};
+        use super::extras::tests::{exemplar, family, request, series};
         let bench = Bench::new();
         let placer = bench.placer("t");
         let good = exemplar(&[("trace_id", "a")], 5);

@@ -8,13 +8,13 @@ use quorate_storage::{DELTA_LABEL, Delta, DeltaSeries, PartBuilder, delta_compan
 
 use super::extras::{add_exemplars, exemplars_of};
 use super::histogram::histograms_of;
-use super::place::{Name, Placed, Placer};
+use super::{Name, Placed, Placer};
 
 /// Makes the key of a companion in the series cache out of that of its series.
 pub(super) const COMPANION: u128 = 0x4465_6c74_6173_206f_6e65_2062_7920_6f6e;
 
 /// Deltas wait until every node can read them in a log.
-pub(super) fn check_level(batch: &Batch, format_level: u32) -> Result<(), ApiError> {
+pub(crate) fn check_level(batch: &Batch, format_level: u32) -> Result<(), ApiError> {
     if !batch.has_deltas() || format_level >= level::DELTAS {
         return Ok(());
     }

@@ -4,6 +4,8 @@
 //! anybody hears of them: before an answer, and before a notification is sent. If a commit fails, it begins anew from
 //! the table.
 
+pub(crate) mod requests;
+
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,13 +19,13 @@ use quorate_series::Labels;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::{JoinError, JoinSet};
 
-use crate::door::{Ask, Call};
+use crate::ask::{Ask, Call};
 use crate::evaluate::{Evaluator, Job, end_of};
 use crate::ground::Log;
 use crate::schedule::Schedule;
 use crate::table::{Change, Table, decode_reply};
 use crate::tenant::{GroupName, Progress, Tenant, load};
-use crate::{Watch, requests, send};
+use crate::{Watch, send};
 
 /// How long an election may take to be confirmed.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);

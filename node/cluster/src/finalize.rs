@@ -1,0 +1,123 @@
+//! Raises the [format level](crate::level) after an upgrade.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::level::HIGHEST;
+use super::meta::Command;
+use super::{CurrentView, MetaReplica, Peers};
+
+const ROUND: Duration = Duration::from_secs(1);
+/// How long this node may take to hear of the new level.
+const LEARNED_WITHIN: Duration = Duration::from_secs(5);
+
+/// Raises the level of the cluster.
+pub struct LevelKeeper {
+    view: Arc<CurrentView>,
+    peers: Arc<Peers>,
+    meta: MetaReplica,
+}
+
+impl LevelKeeper {
+    /// For the cluster of this node.
+    pub fn new(view: Arc<CurrentView>, peers: Arc<Peers>, meta: MetaReplica) -> LevelKeeper {
+        LevelKeeper { view, peers, meta }
+    }
+
+    /// Raises the level to the highest that every node knows, and returns it. An error says which node keeps it
+    /// from rising.
+    pub async fn finalize(&self) -> Result<u32, ApiError> {
+        let level = self.level()?;
+        if level == HIGHEST {
+            return Ok(level);
+        }
+        let common = self
+            .peers
+            .common_level()
+            .map_err(|why| ApiError::new(ErrorCode::NoQuorum, why))?;
+        if common <= level {
+            let nodes = self.peers.nodes().into_iter();
+            let outdated = nodes.filter(|node| {
+                let release = self.peers.release(node.id);
+                release.is_some_and(|release| release.highest_level <= level)
+            });
+            let outdated: Vec<String> = outdated.map(|node| node.id.to_string()).collect();
+            let what = format!("upgrade these nodes first: {}", outdated.join(", "));
+            return Err(ApiError::new(ErrorCode::BadData, what));
+        }
+        let command = Command::RaiseLevel(common);
+        self.meta.command(&self.peers, &command).await?;
+        tracing::info!(level = common, "raised the format level");
+        self.view.learn(LEARNED_WITHIN, |view| view.level >= common).await;
+        Ok(common)
+    }
+
+    fn level(&self) -> Result<u32, ApiError> {
+        Ok(self.view.known()?.level)
+    }
+
+    /// Raises the level once every node has known a higher one for `after`, which leaves time to go back to the
+    /// version before. Zero: never by itself.
+    pub async fn run(self: Arc<Self>, after: Duration, stop: CancellationToken) {
+        let mut due = Due::default();
+        loop {
+            tokio::select! {
+                () = stop.cancelled() => return,
+                () = tokio::time::sleep(ROUND) => {}
+            }
+            let Ok(level) = self.level() else { continue };
+            if after.is_zero() || !due.check(level, self.peers.common_level().ok(), after) {
+                continue;
+            }
+            if let Err(e) = self.finalize().await {
+                tracing::warn!(error = %e, "the format level isn't raised yet");
+            }
+        }
+    }
+}
+
+/// Since when all nodes have known a higher level.
+#[derive(Default)]
+struct Due(Option<Instant>);
+
+impl Due {
+    /// `common`: what all nodes know; `None` while one doesn't answer.
+    fn check(&mut self, level: u32, common: Option<u32>, after: Duration) -> bool {
+        match common {
+            Some(common) if common > level => self.0.get_or_insert_with(Instant::now).elapsed() >= after,
+            // A node that is being restarted doesn't say that it went back.
+            None => false,
+            Some(_) => {
+                self.0 = None;
+                false
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_level_waits_until_no_node_went_back_for_a_day() {
+        let day = Duration::from_secs(86_400);
+        let mut due = Due::default();
+        assert!(!due.check(1, Some(2), day));
+        tokio::time::advance(day / 2).await;
+        assert!(!due.check(1, None, day), "a node restarts");
+        assert!(!due.check(1, Some(1), day), "with the old version");
+        assert!(!due.check(1, Some(2), day));
+        tokio::time::advance(day / 2).await;
+        assert!(!due.check(1, None, day) && !due.check(1, Some(2), day));
+        tokio::time::advance(day / 2).await;
+        assert!(!due.check(1, None, day), "a node is away");
+        assert!(due.check(1, Some(2), day));
+        assert!(!due.check(2, Some(2), day), "nothing is left to do");
+    }
+}

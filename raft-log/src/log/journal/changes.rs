@@ -1,0 +1,127 @@
+//! What the journal says of a log, on top of what the database has.
+
+use std::collections::VecDeque;
+use std::io;
+
+use quorate_fault::mutant;
+
+use super::record::Step;
+use crate::log::device::{RecoveredLog, StoredVote};
+use crate::log::rocks::damaged;
+use crate::position::{LogKey, LogPosition};
+
+/// Where an entry is.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Place {
+    pub segment: u32,
+    pub at: u32,
+    pub bytes: u32,
+}
+
+/// All but the entries. Where it has `None`, the database's word holds.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::log) struct Marks {
+    pub vote: Option<StoredVote>,
+    pub committed: Option<Option<LogPosition>>,
+    pub purged: Option<LogPosition>,
+    /// From this index on, the database's entries don't count.
+    pub from: Option<u64>,
+    /// Erasures that the database doesn't know of. While there is one, nothing there counts.
+    pub erasures: u32,
+}
+
+impl Marks {
+    /// The index below which the database's entries count.
+    pub(in crate::log) fn stored_below(&self) -> u64 {
+        match self.erasures {
+            0 => self.from.unwrap_or(u64::MAX),
+            _ => 0,
+        }
+    }
+
+    /// Whether the log was erased, and nothing came after it.
+    pub(in crate::log) fn is_erased(&self) -> bool {
+        self.erasures > 0 && Marks { erasures: 0, ..*self } == Marks::default()
+    }
+
+    /// The vote and the positions that hold, if the database has `stored`.
+    pub(super) fn over(&self, stored: &RecoveredLog) -> RecoveredLog {
+        RecoveredLog {
+            vote: self.vote.or(stored.vote),
+            committed: self.committed.unwrap_or(stored.committed),
+            purged: self.purged.or(stored.purged),
+            ..RecoveredLog::default()
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Changes {
+    pub marks: Marks,
+    /// Of the entries from `marks.from` on.
+    pub places: VecDeque<Place>,
+}
+
+impl Changes {
+    /// The index behind the newest entry.
+    pub(super) fn end(&self) -> u64 {
+        self.marks.from.unwrap_or(0) + self.places.len() as u64
+    }
+
+    /// Takes a step. Its entry, if it has one, is `at` this byte of `segment`.
+    pub(super) fn take(&mut self, log: LogKey, step: Step, segment: u32, at: u32) -> io::Result<()> {
+        match step {
+            Step::Entry { index, bytes } => {
+                let place = Place { segment, at, bytes };
+                self.truncate(index);
+                if self.places.is_empty() {
+                    self.marks.from = Some(index);
+                }
+                while mutant!("wal_checksum_skipped") && self.end() < index {
+                    self.places.push_back(place);
+                }
+                if self.end() != index {
+                    return Err(damaged(format!(
+                        "{log}: entry {} is missing in the journal",
+                        self.end()
+                    )));
+                }
+                self.places.push_back(place);
+            }
+            Step::Vote(vote) => self.marks.vote = Some(vote),
+            Step::Committed(at) => self.marks.committed = Some(at),
+            Step::Truncate(from) => self.truncate(from),
+            Step::Purge(upto) => {
+                self.marks.purged = Some(upto);
+                let purged = self
+                    .marks
+                    .from
+                    .map_or(0, |from| (upto.index + 1).saturating_sub(from));
+                self.drop_oldest(purged.min(self.places.len() as u64) as usize);
+            }
+            Step::Erase => {
+                let erasures = self.marks.erasures + 1;
+                *self = Changes::default();
+                self.marks.erasures = erasures;
+            }
+        }
+        Ok(())
+    }
+
+    fn truncate(&mut self, index: u64) {
+        let from = self.marks.from.map_or(index, |from| from.min(index));
+        self.places.truncate((index - from) as usize);
+        self.marks.from = Some(from);
+    }
+
+    /// How many entries are in segments up to this one.
+    pub(super) fn count_up_to(&self, segment: u32) -> usize {
+        self.places.partition_point(|place| place.segment <= segment)
+    }
+
+    /// Forgets entries that are purged, or in the database now.
+    pub(super) fn drop_oldest(&mut self, count: usize) {
+        self.places.drain(..count);
+        self.marks.from = self.marks.from.map(|from| from + count as u64);
+    }
+}

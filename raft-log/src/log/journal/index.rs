@@ -1,0 +1,128 @@
+//! What the segments hold, for all logs. A start reads them to know it again.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::Range;
+
+use super::changes::{Changes, Marks, Place};
+use super::record::for_each_step;
+use super::segments::{self, Segments};
+use crate::log::record::Record;
+use crate::log::rocks::{Db, damaged};
+use crate::log::wal::format;
+use crate::position::LogKey;
+
+#[derive(Default)]
+pub(in crate::log) struct Index {
+    pub(super) logs: BTreeMap<LogKey, Changes>,
+    /// Bytes of records, by segment.
+    pub(super) sizes: BTreeMap<u32, u64>,
+}
+
+impl Index {
+    /// Reads the journal of a database. Gives where the last record begins in the newest segment. After an error, the
+    /// index has what lies before it.
+    pub(in crate::log) fn replay(&mut self, db: &Db) -> io::Result<u64> {
+        let (segments, numbers) = (Segments::of(db), segments::numbers(db)?);
+        let mut last_at = 0;
+        for number in numbers.clone() {
+            last_at = 0;
+            self.sizes.insert(number, 0);
+            let read = format::for_each_record(segments.open(number)?, |at, record| {
+                last_at = at;
+                self.take(number, at, record)
+            });
+            let named =
+                |e: io::Error| io::Error::new(e.kind(), format!("{}: {e}", segments.path(number).display()));
+            read.map_err(named)?;
+        }
+        // A segment is written to only after the database has named it.
+        let next = segments.path(numbers.end);
+        if next.metadata().is_ok_and(|file| file.len() > 0) {
+            return Err(damaged(format!("the database is older than {}", next.display())));
+        }
+        Ok(last_at)
+    }
+
+    /// Takes the record that begins `at` this byte of `segment`.
+    pub(super) fn take(&mut self, segment: u32, at: u64, record: &[u8]) -> io::Result<()> {
+        *self.sizes.entry(segment).or_default() += record.len() as u64;
+        for_each_step(record, |log, step, offset| {
+            let at = u32::try_from(format::place_of(at, offset)).map_err(io::Error::other)?;
+            self.logs.entry(log).or_default().take(log, step, segment, at)
+        })
+    }
+
+    pub(in crate::log) fn marks(&self, log: LogKey) -> Marks {
+        self.logs
+            .get(&log)
+            .map(|changes| changes.marks)
+            .unwrap_or_default()
+    }
+
+    pub(in crate::log) fn keys(&self) -> impl Iterator<Item = LogKey> {
+        self.logs.keys().copied()
+    }
+
+    /// The indexes of a log's entries.
+    pub(super) fn held(&self, log: LogKey) -> Range<u64> {
+        let held = |changes: &Changes| changes.marks.from.unwrap_or(0)..changes.end();
+        self.logs.get(&log).map_or(0..0, held)
+    }
+
+    /// Where the entries of `range` are, from its start on and until they have `max_bytes`.
+    pub(super) fn places(&self, log: LogKey, range: Range<u64>, max_bytes: usize) -> Vec<Place> {
+        let held = self.held(log);
+        let Some(changes) = self.logs.get(&log).filter(|_| held.contains(&range.start)) else {
+            return Vec::new();
+        };
+        let mut bytes = 0;
+        let places = changes.places.range((range.start - held.start) as usize..);
+        let wanted = places.zip(range).map(|(place, _)| *place);
+        let fitting = wanted.take_while(|place| {
+            let fits = bytes <= max_bytes;
+            bytes += place.bytes as usize;
+            fits
+        });
+        fitting.collect()
+    }
+
+    /// Shows the entries of a log, until `visit` says `false`. Then this is `false` too.
+    pub(in crate::log) fn visit(
+        &self,
+        db: &Db,
+        log: LogKey,
+        mut visit: impl FnMut(Record) -> bool,
+    ) -> io::Result<bool> {
+        let held = self.held(log);
+        for entry in Segments::of(db).entries(log, held.start, self.places(log, held, usize::MAX)) {
+            if !visit(entry?) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// The oldest segments that are worth removing. What is left in them has to be written a second time, so they are
+    /// nearly all purged, or they keep much that is purged on the disk.
+    pub(super) fn spent_segments(&self) -> Vec<u32> {
+        let mut live: BTreeMap<u32, u64> = BTreeMap::new();
+        for changes in self.logs.values() {
+            let (older, newer) = changes.places.as_slices();
+            let same = |one: &Place, next: &Place| one.segment == next.segment;
+            for run in older.chunk_by(same).chain(newer.chunk_by(same)) {
+                *live.entry(run[0].segment).or_default() +=
+                    run.iter().map(|place| u64::from(place.bytes)).sum::<u64>();
+            }
+        }
+        let (mut all_live, mut all): (u64, u64) = (live.values().sum(), self.sizes.values().sum());
+        let closed = self.sizes.iter().take(self.sizes.len().saturating_sub(1));
+        let spent = closed.take_while(|(number, size)| {
+            let live = live.get(number).copied().unwrap_or(0);
+            let is_spent = live <= **size / 16 || all_live <= all / 3;
+            (all_live, all) = (all_live - live, all - **size);
+            is_spent
+        });
+        spent.map(|(number, _)| *number).collect()
+    }
+}

@@ -1,0 +1,294 @@
+//! The production device: files of its own, the *journal*, in front of the database.
+//!
+//! Most entries are purged some minutes after they were written, and nobody reads them until then. In RocksDB each is
+//! copied to a memtable and written twice. The journal appends each batch to a *segment* and only remembers where the
+//! entries are. Before an old segment is removed, the little that is left in it moves to the database.
+//!
+//! So a log is what the database has, changed by all steps in the segments. The database may know of later steps
+//! already. Taking them again gives the same log.
+
+mod changes;
+mod index;
+mod record;
+mod segments;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
+use parking_lot::{Mutex, RwLock};
+use quorate_fault::mutant;
+
+use super::device::{DeviceOp, LogDevice, RecoveredLog};
+use super::record::Record;
+use super::rocks::{Db, RocksDevice, damaged};
+use super::wal::format;
+use crate::position::LogKey;
+use changes::{Marks, Place};
+pub(super) use index::Index;
+use record::Encoder;
+use segments::{FIRST, LAST, Segments, set_number};
+
+/// A [`LogDevice`] that writes to the database until it is told to [begin](Self::begin) its journal.
+pub struct JournalDevice {
+    database: RocksDevice,
+    segments: Segments,
+    segment_bytes: u64,
+    has_begun: AtomicBool,
+    // Locks are taken in this order.
+    /// Shared by readers, so that no segment goes while they read.
+    removal: RwLock<()>,
+    end: Mutex<End>,
+    index: Mutex<Index>,
+}
+
+/// Where is written.
+struct End {
+    file: Option<File>,
+    segment: u32,
+    length: u64,
+    is_synced: bool,
+    /// They must not become durable before what was written ahead of them.
+    riders: Vec<DeviceOp>,
+    encoder: Encoder,
+    framed: Vec<u8>,
+}
+
+impl JournalDevice {
+    /// Reads the journal of a database that [`open_database`](crate::open_database) has opened. A segment is closed
+    /// once it has `segment_bytes`. Errors of the kind `InvalidData` mean damage.
+    pub fn open(db: Arc<Db>, segment_bytes: u64) -> io::Result<JournalDevice> {
+        let (segments, mut index) = (Segments::of(&db), Index::default());
+        let last_at = index.replay(&db)?;
+        let newest = index.sizes.keys().last().copied();
+        let (file, length) = newest
+            .map(|number| segments.resume(number, last_at))
+            .transpose()?
+            .unzip();
+        Ok(JournalDevice {
+            database: RocksDevice::new(db)?,
+            segments,
+            segment_bytes,
+            has_begun: AtomicBool::new(newest.is_some()),
+            removal: RwLock::default(),
+            end: Mutex::new(End {
+                file,
+                segment: newest.unwrap_or(0),
+                length: length.unwrap_or(0),
+                is_synced: true,
+                riders: Vec::new(),
+                encoder: Encoder::new(),
+                framed: Vec::new(),
+            }),
+            index: Mutex::new(index),
+        })
+    }
+
+    /// Writes to the journal from now on, also after a restart. Versions that don't know it can't follow.
+    pub fn begin(&self) {
+        self.has_begun.store(true, SeqCst);
+    }
+
+    /// Bytes in the journal, purged ones included.
+    pub fn bytes(&self) -> u64 {
+        self.index.lock().sizes.values().sum()
+    }
+
+    fn append(&self, end: &mut End, ops: &[DeviceOp]) -> io::Result<()> {
+        let Some(record) = end.encoder.encode(ops)? else {
+            return Ok(());
+        };
+        let file = match &end.file {
+            Some(file) if end.length < self.segment_bytes || !end.is_synced => file,
+            _ => {
+                let file = self.segments.create(end.segment + 1)?;
+                self.database.write(&[set_number(LAST, end.segment + 1)], true)?;
+                (end.segment, end.length) = (end.segment + 1, 0);
+                end.file.insert(file)
+            }
+        };
+        let at = format::frame(record, end.length, &mut end.framed);
+        end.is_synced = false;
+        file.write_all_at(&end.framed, end.length)?;
+        end.length += end.framed.len() as u64;
+        self.index.lock().take(end.segment, at, record)
+    }
+
+    /// What the database has of a log, unless it was erased since.
+    fn stored(&self, log: LogKey, marks: Marks) -> io::Result<RecoveredLog> {
+        match marks.erasures {
+            0 => self.database.recover(log),
+            _ => Ok(RecoveredLog::default()),
+        }
+    }
+
+    fn entries(&self, log: LogKey, range: Range<u64>, max_bytes: usize) -> io::Result<Vec<Record>> {
+        let marks = self.index.lock().marks(log);
+        if marks.purged.is_some_and(|purged| range.start <= purged.index) {
+            return Ok(Vec::new());
+        }
+        let stored = range.start..range.end.min(marks.stored_below());
+        let mut found = match stored.is_empty() {
+            true => Vec::new(),
+            false => self.database.read(log, stored, max_bytes)?,
+        };
+        let mut bytes: usize = found.iter().map(Record::cost).sum();
+        let from = range.start + found.len() as u64;
+        let places = self.index.lock().places(log, from..range.end, max_bytes);
+        for entry in self.segments.entries(log, from, places) {
+            let entry = entry?;
+            bytes += entry.cost();
+            if bytes > max_bytes && !found.is_empty() {
+                break;
+            }
+            found.push(entry);
+        }
+        Ok(found)
+    }
+
+    /// Moves what is left in the segments up to this one to the database, and removes them.
+    fn remove_up_to(&self, segment: u32) -> io::Result<()> {
+        let _alone = self.removal.write();
+        let mut logs: Vec<(LogKey, Marks, Vec<Place>)> = Vec::new();
+        {
+            let (end, index) = (self.end.lock(), self.index.lock());
+            // The database must not learn what a power cut could take back.
+            if !end.is_synced || !index.sizes.contains_key(&segment) {
+                return Ok(());
+            }
+            for (log, changes) in &index.logs {
+                let left = changes.places.range(..changes.count_up_to(segment));
+                logs.push((*log, changes.marks, left.copied().collect()));
+            }
+        }
+        let mut ops = vec![set_number(FIRST, segment + 1)];
+        for (log, marks, places) in &mut logs {
+            ops.extend(catch_up(*log, *marks, &self.stored(*log, *marks)?));
+            let left = self
+                .segments
+                .entries(*log, marks.from.unwrap_or(0), std::mem::take(places));
+            if !mutant!("segment_removed_with_entries") {
+                ops.push(DeviceOp::Append(*log, left.collect::<io::Result<_>>()?));
+            }
+        }
+        self.database.write(&ops, true)?;
+        {
+            let mut index = self.index.lock();
+            index.sizes.retain(|number, _| *number > segment);
+            for (log, marks, _) in logs {
+                let changes = index.logs.entry(log).or_default();
+                changes.marks.erasures -= marks.erasures;
+                changes.drop_oldest(changes.count_up_to(segment));
+            }
+            index.logs.retain(|_, changes| changes.marks != Marks::default());
+        }
+        self.segments.remove_before(segment + 1)
+    }
+}
+
+/// What tells the database of `marks`. Ranges are deleted only where it has entries: each slows its reads.
+fn catch_up(log: LogKey, marks: Marks, stored: &RecoveredLog) -> impl Iterator<Item = DeviceOp> {
+    let cut_from = marks
+        .from
+        .filter(|from| stored.last.is_some_and(|last| last.index >= *from));
+    let purged = marks.purged.filter(|_| marks.purged != stored.purged);
+    let ops = [
+        (marks.erasures > 0).then_some(DeviceOp::Erase(log)),
+        marks.vote.map(|vote| DeviceOp::Vote(log, vote)),
+        marks.committed.map(|at| DeviceOp::Committed(log, at)),
+        cut_from.map(|from| DeviceOp::Truncate(log, from)),
+        purged.map(|upto| DeviceOp::Purge(log, stored.first.unwrap_or(u64::MAX)..upto.index + 1, upto)),
+    ];
+    ops.into_iter().flatten()
+}
+
+impl LogDevice for JournalDevice {
+    fn write(&self, ops: &[DeviceOp], sync: bool) -> io::Result<()> {
+        if !self.has_begun.load(SeqCst) {
+            return self.database.write(ops, sync);
+        }
+        let end = &mut *self.end.lock();
+        self.append(end, ops)?;
+        let riders = ops.iter().filter(|op| matches!(op, DeviceOp::Rider(_)));
+        end.riders.extend(riders.cloned());
+        if !sync {
+            return Ok(());
+        }
+        match &end.file {
+            Some(_) if end.is_synced => {}
+            Some(file) => file.sync_data()?,
+            None => self.database.write(&[], true)?,
+        }
+        end.is_synced = true;
+        match end.riders.is_empty() {
+            true => Ok(()),
+            false => self.database.write(&std::mem::take(&mut end.riders), true),
+        }
+    }
+
+    fn read(&self, log: LogKey, range: Range<u64>, max_bytes: usize) -> io::Result<Vec<Record>> {
+        let _reading = self.removal.read();
+        self.entries(log, range, max_bytes)
+    }
+
+    fn recover(&self, log: LogKey) -> io::Result<RecoveredLog> {
+        let _reading = self.removal.read();
+        let (marks, held) = {
+            let index = self.index.lock();
+            (index.marks(log), index.held(log))
+        };
+        let stored = self.stored(log, marks)?;
+        let mut found = marks.over(&stored);
+        let unpurged = found.purged.map(|purged| purged.index + 1);
+        let older_end = stored
+            .last
+            .map_or(0, |last| marks.stored_below().min(last.index + 1));
+        let older = stored.first.max(unpurged).unwrap_or(0)..older_end;
+        let (mut next, missing) = (unpurged, |index| {
+            damaged(format!("{log}: entry {index} is missing"))
+        });
+        for indexes in [older, held].into_iter().filter(|indexes| !indexes.is_empty()) {
+            if let Some(next) = next.filter(|next| *next != indexes.start) {
+                return Err(missing(next));
+            }
+            found.first.get_or_insert(indexes.start);
+            next = Some(indexes.end);
+        }
+        if let Some(end) = found.first.and(next) {
+            let last = self.entries(log, end - 1..end, 0)?.pop();
+            found.last = Some(last.ok_or_else(|| missing(end - 1))?.position);
+        }
+        Ok(found)
+    }
+
+    fn logs(&self) -> io::Result<Vec<LogKey>> {
+        let _reading = self.removal.read();
+        let mut logs: BTreeSet<LogKey> = self.database.logs()?.into_iter().collect();
+        let index = self.index.lock();
+        logs.extend(index.keys());
+        Ok(logs
+            .into_iter()
+            .filter(|log| !index.marks(*log).is_erased())
+            .collect())
+    }
+
+    fn reclaim(&self) -> io::Result<()> {
+        let spent = self.index.lock().spent_segments();
+        // One by one: what moves is in memory meanwhile.
+        spent
+            .into_iter()
+            .try_for_each(|segment| self.remove_up_to(segment))?;
+        self.database.reclaim()
+    }
+
+    fn reclaim_erased(&self, log: LogKey) -> io::Result<()> {
+        self.reclaim()?;
+        self.database.reclaim_erased(log)
+    }
+}

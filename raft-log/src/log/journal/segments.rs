@@ -1,0 +1,143 @@
+//! The files of the journal, and the two rows of the database that say which of them count.
+
+use std::fs::{self, File};
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+
+use bytes::Bytes;
+use quorate_fault::mutant;
+
+use super::changes::Place;
+use super::record::decode_entry;
+use crate::log::device::{DeviceOp, RiderRow};
+use crate::log::record::{EntryKind, Record};
+use crate::log::rocks::{Db, damaged, failed};
+use crate::log::wal::{self, format};
+use crate::position::{LogKey, LogPosition};
+
+/// Keys of the numbers of the oldest and the newest segment.
+pub(super) const FIRST: &str = "journal/first";
+pub(super) const LAST: &str = "journal/last";
+
+/// The folder of the segments.
+pub(super) struct Segments(PathBuf);
+
+impl Segments {
+    pub(super) fn of(db: &Db) -> Segments {
+        Segments(db.path().join(wal::JOURNAL))
+    }
+
+    pub(super) fn path(&self, number: u32) -> PathBuf {
+        self.0.join(format!("{number:010}.log"))
+    }
+
+    pub(super) fn open(&self, number: u32) -> io::Result<File> {
+        let path = self.path(number);
+        File::open(&path).map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => damaged(format!("{} is missing", path.display())),
+            _ => error,
+        })
+    }
+
+    /// An empty segment whose name survives a power cut. A crash may have left one; it never has content.
+    pub(super) fn create(&self, number: u32) -> io::Result<File> {
+        fs::create_dir_all(&self.0)?;
+        let file = File::create(self.path(number))?;
+        file.sync_all()?;
+        for folder in self.0.ancestors().take(2) {
+            File::open(folder)?.sync_all()?;
+        }
+        Ok(file)
+    }
+
+    /// Opens a segment to go on with it, and gives its length. Its last record, from `unsure_from` on, is written
+    /// again: after a kill it may not be synced, and after a failed sync the kernel only believes that it is.
+    pub(super) fn resume(&self, number: u32, unsure_from: u64) -> io::Result<(File, u64)> {
+        let file = File::options().read(true).write(true).open(self.path(number))?;
+        let length = file.metadata()?.len();
+        let mut unsure = vec![0; (length - unsure_from) as usize];
+        file.read_exact_at(&mut unsure, unsure_from)?;
+        file.write_all_at(&unsure, unsure_from)?;
+        file.sync_data()?;
+        Ok((file, length))
+    }
+
+    /// Removes the segments before `first`, and tails that were cut off them.
+    pub(super) fn remove_before(&self, first: u32) -> io::Result<()> {
+        let number = |path: &Path| path.file_prefix()?.to_str()?.parse::<u32>().ok();
+        for file in fs::read_dir(&self.0)? {
+            let path = file?.path();
+            if number(&path).is_some_and(|number| number < first) {
+                fs::remove_file(path)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The entries at `places`. The first has the index `from`.
+    pub(super) fn entries(
+        &self,
+        log: LogKey,
+        from: u64,
+        places: Vec<Place>,
+    ) -> impl Iterator<Item = io::Result<Record>> {
+        let mut open: Option<(u32, File)> = None;
+        places.into_iter().zip(from..).map(move |(place, index)| {
+            let (_, file) = match &open {
+                Some(open) if open.0 == place.segment => open,
+                _ => open.insert((place.segment, self.open(place.segment)?)),
+            };
+            let bytes = format::read_content(file, place.at.into(), place.bytes as usize)?;
+            match decode_entry(&bytes.into()) {
+                Some(entry) if entry.position.index == index => Ok(entry),
+                Some(next) if mutant!("wal_checksum_skipped") => Ok(Record {
+                    position: LogPosition::new(next.position.term, index),
+                    kind: EntryKind::Blank,
+                    payload: Bytes::new(),
+                }),
+                _ => {
+                    let (at, path) = (place.at, self.path(place.segment));
+                    Err(damaged(format!(
+                        "{log}: entry {index} is damaged, at byte {at} of {}",
+                        path.display()
+                    )))
+                }
+            }
+        })
+    }
+}
+
+/// The segments that count. None until the journal begins.
+pub(super) fn numbers(db: &Db) -> io::Result<Range<u32>> {
+    let number = |key| {
+        let row = db.get(key).map_err(failed)?;
+        let read = |row: Vec<u8>| {
+            let number = row
+                .get(1..)
+                .and_then(|rest| Some(u32::from_le_bytes(*rest.first_chunk()?)));
+            let sound = number.filter(|number| encode_number(*number) == row);
+            sound.ok_or_else(|| damaged(format!("the row {key} is damaged")))
+        };
+        row.map(read).transpose()
+    };
+    Ok(number(FIRST)?.unwrap_or(1)..number(LAST)?.unwrap_or(0) + 1)
+}
+
+/// Sets [`FIRST`] or [`LAST`].
+pub(super) fn set_number(key: &str, number: u32) -> DeviceOp {
+    DeviceOp::Rider(vec![RiderRow {
+        cf: rocksdb::DEFAULT_COLUMN_FAMILY_NAME,
+        key: key.into(),
+        value: Some(encode_number(number)),
+    }])
+}
+
+fn encode_number(number: u32) -> Vec<u8> {
+    const VERSION: u8 = 1;
+    let mut row = vec![VERSION];
+    row.extend(number.to_le_bytes());
+    row.extend(crc32c::crc32c(&row).to_le_bytes());
+    row
+}

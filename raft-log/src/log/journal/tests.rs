@@ -1,0 +1,250 @@
+use std::fs;
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use proptest::prelude::*;
+use rocksdb::Options;
+
+use super::*;
+use crate::log::{EntryKind, MemDisk, RiderRow, StoredVote, column_families, inspect_logs, open_database};
+use crate::position::LogPosition;
+
+const LOG: LogKey = LogKey { group: 1, replica: 2 };
+
+fn open(dir: &Path, segment_bytes: u64) -> io::Result<(JournalDevice, Arc<Db>)> {
+    let mut options = Options::default()
+        .get_options_from_string("allow_fallocate=false")
+        .unwrap();
+    options.create_if_missing(true);
+    options.create_missing_column_families(true);
+    let opened = open_database(options, dir, column_families());
+    let db = Arc::new(opened.map_err(|error| match error.is_damage() {
+        true => damaged(error.to_string()),
+        false => io::Error::other(error),
+    })?);
+    Ok((JournalDevice::open(db.clone(), segment_bytes)?, db))
+}
+
+/// In memory if possible: syncs are of no use here.
+fn scratch() -> tempfile::TempDir {
+    tempfile::tempdir_in("/dev/shm")
+        .or_else(|_| tempfile::tempdir())
+        .unwrap()
+}
+
+/// Those of an even length can be packed.
+fn entry(term: u64, index: u64, bytes: usize) -> Record {
+    let mut noise = term << 32 | index;
+    let next = |_| {
+        noise = noise.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        if bytes.is_multiple_of(2) {
+            index as u8 | 1
+        } else {
+            (noise >> 56) as u8
+        }
+    };
+    Record {
+        position: LogPosition::new(term, index),
+        kind: EntryKind::Command,
+        payload: (0..bytes).map(next).collect(),
+    }
+}
+
+fn vote(term: u64) -> StoredVote {
+    StoredVote {
+        term,
+        voted_for: 2,
+        committed: true,
+    }
+}
+
+/// Ten entries in five segments.
+fn filled(dir: &Path) -> JournalDevice {
+    let (device, _) = open(dir, 2_000).unwrap();
+    device.begin();
+    for index in 0..10 {
+        device
+            .write(&[DeviceOp::Append(LOG, vec![entry(1, index, 1_001)])], true)
+            .unwrap();
+    }
+    device
+}
+
+fn change(file: &Path, how: impl FnOnce(&mut Vec<u8>)) {
+    let mut bytes = fs::read(file).unwrap();
+    how(&mut bytes);
+    fs::write(file, bytes).unwrap();
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(std::env::var("PROPTEST_CASES").map_or(24, |n| n.parse().unwrap())))]
+
+    #[test]
+    fn logs_are_as_in_memory_whatever_is_moved_and_read_again(
+        steps in prop::collection::vec((0..16, 0..3u32, 0..4u64, prop_oneof![5 => 0..300usize, 1 => 0..70_000usize]), 1..90),
+        begin_at in 0..15u64,
+        segment_bytes in prop::sample::select(vec![1, 500, 100_000]),
+    ) {
+        let (dir, model) = (scratch(), MemDisk::new().mount());
+        let (mut device, mut db) = open(dir.path(), segment_bytes).unwrap();
+        let key = |group| LogKey { group, replica: 7 };
+        for (term, (what, group, count, bytes)) in (1..).zip(steps) {
+            let (log, now) = (key(group), model.recover(key(group)).unwrap());
+            let first = now.purged.map_or(0, |purged| purged.index + 1);
+            let end = now.last.map_or(first, |last| last.index + 1);
+            let mut ops = Vec::new();
+            match what {
+                0..=5 => ops.push(DeviceOp::Append(log, (end..=end + count).map(|at| entry(term, at, bytes)).collect())),
+                6 => ops.extend([DeviceOp::Vote(log, vote(term)), DeviceOp::Committed(log, now.last)]),
+                7 | 8 => ops.push(DeviceOp::Truncate(log, end.saturating_sub(count).max(first))),
+                9 | 10 => ops.push(DeviceOp::Purge(log, first..first + count + 1, LogPosition::new(0, first + count))),
+                11 if count == 0 => ops.push(DeviceOp::Erase(log)),
+                11 => device.reclaim().unwrap(),
+                12 | 13 => {
+                    let closed = device.index.lock().sizes.keys().rev().nth(count as usize + 1).copied();
+                    closed.into_iter().for_each(|segment| device.remove_up_to(segment).unwrap());
+                }
+                _ => {
+                    drop((device, db));
+                    (device, db) = open(dir.path(), segment_bytes).unwrap();
+                }
+            }
+            if term > begin_at {
+                device.begin();
+            }
+            model.write(&ops, true).unwrap();
+            device.write(&ops, true).unwrap();
+            let reports = inspect_logs(&db, |_, _, _, _| ControlFlow::Continue(())).unwrap();
+            for log in (0..3).map(key) {
+                let expected = model.recover(log).unwrap();
+                prop_assert_eq!(&device.recover(log).unwrap(), &expected);
+                let report = reports.get(&log).cloned().unwrap_or_default();
+                prop_assert_eq!(
+                    (report.vote, report.committed, report.purged, report.first.map(|at| at.index), report.last),
+                    (expected.vote, expected.committed, expected.purged, expected.first, expected.last)
+                );
+                for (skipped, max_bytes) in [(0, usize::MAX), (count, 400)] {
+                    let range = expected.first.unwrap_or(0) + skipped..1_000;
+                    let found = device.read(log, range.clone(), max_bytes).unwrap();
+                    prop_assert!(found == model.read(log, range, max_bytes).unwrap());
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn a_segment_keeps_its_bytes() {
+    let dir = scratch();
+    let (device, db) = open(dir.path(), 1 << 20).unwrap();
+    device.begin();
+    let entries: Vec<_> = (0..)
+        .zip([3, 5_000, 0, 1])
+        .map(|(at, bytes)| entry(3, at, bytes))
+        .collect();
+    let ops = [
+        DeviceOp::Erase(LOG),
+        DeviceOp::Vote(LOG, vote(3)),
+        DeviceOp::Append(LOG, entries.clone()),
+        DeviceOp::Committed(LOG, Some(entries[1].position)),
+        DeviceOp::Truncate(LOG, 3),
+        DeviceOp::Purge(LOG, 0..1, entries[0].position),
+    ];
+    device.write(&ops, true).unwrap();
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/segment_v1.bin");
+    if !golden.exists() && std::env::var_os("QUORATE_WRITE_GOLDEN").is_some() {
+        fs::copy(device.segments.path(1), &golden).unwrap();
+    }
+    assert_eq!(
+        fs::read(device.segments.path(1)).unwrap(),
+        fs::read(golden).unwrap()
+    );
+    assert_eq!(db.get(LAST).unwrap().unwrap(), [1, 1, 0, 0, 0, 33, 179, 38, 160]);
+    drop((device, db));
+    let (device, _) = open(dir.path(), 1 << 20).unwrap();
+    assert_eq!(device.read(LOG, 1..9, usize::MAX).unwrap(), entries[1..3]);
+}
+
+#[test]
+fn purged_and_erased_segments_leave_the_disk() {
+    let dir = scratch();
+    let device = filled(dir.path());
+    let after = |op| {
+        device.write(&[op], true).unwrap();
+        device.reclaim().unwrap();
+        (1..9)
+            .filter(|number| device.segments.path(*number).exists())
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(after(DeviceOp::Vote(LOG, vote(1))), [1, 2, 3, 4, 5, 6]);
+    assert_eq!(
+        after(DeviceOp::Purge(LOG, 0..5, LogPosition::new(1, 4))),
+        [3, 4, 5, 6]
+    );
+    assert_eq!(device.logs().unwrap(), [LOG]);
+    assert_eq!(after(DeviceOp::Erase(LOG)), [6]);
+    assert_eq!(device.logs().unwrap(), []);
+}
+
+#[test]
+fn a_torn_record_is_cut_off_and_the_journal_goes_on() {
+    let tears: [fn(&mut Vec<u8>); 2] = [|bytes| bytes.truncate(1_500), |bytes| bytes[1_536..].fill(0)];
+    for tear in tears {
+        let dir = scratch();
+        change(&filled(dir.path()).segments.path(5), tear);
+        for index in [9, 10] {
+            let (device, _) = open(dir.path(), 2_000).unwrap();
+            assert_eq!(device.read(LOG, 0..99, usize::MAX).unwrap().len() as u64, index);
+            device
+                .write(&[DeviceOp::Append(LOG, vec![entry(2, index, 9)])], true)
+                .unwrap();
+        }
+    }
+}
+
+#[test]
+fn a_journal_that_lost_synced_bytes_is_refused() {
+    let harms: [fn(&Segments); 6] = [
+        |all| fs::remove_file(all.path(1)).unwrap(),
+        |all| fs::remove_file(all.path(5)).unwrap(),
+        |all| change(&all.path(3), Vec::clear),
+        |all| change(&all.path(2), |bytes| bytes.truncate(1_500)),
+        |all| change(&all.path(5), |bytes| bytes[1_500] ^= 1),
+        |all| drop(fs::copy(all.path(5), all.path(6))),
+    ];
+    for (number, harm) in harms.into_iter().enumerate() {
+        let dir = scratch();
+        harm(&filled(dir.path()).segments);
+        let refusal = open(dir.path(), 2_000).err().map(|error| error.kind());
+        assert_eq!(refusal, Some(io::ErrorKind::InvalidData), "harm {number}");
+    }
+}
+
+#[test]
+fn an_entry_that_rots_after_the_start_is_not_handed_out() {
+    let dir = scratch();
+    let device = filled(dir.path());
+    change(&device.segments.path(2), |bytes| bytes[500] ^= 1);
+    let error = device.read(LOG, 0..9, usize::MAX).unwrap_err();
+    assert!(error.to_string().contains("entry 2 is damaged"), "{error}");
+}
+
+#[test]
+fn the_database_learns_nothing_before_the_journal_is_synced() {
+    let dir = scratch();
+    drop(filled(dir.path()));
+    let (device, db) = open(dir.path(), 2_000).unwrap();
+    let row = RiderRow {
+        cf: "default",
+        key: b"rider".into(),
+        value: Some(Vec::new()),
+    };
+    let purge = DeviceOp::Purge(LOG, 0..9, LogPosition::new(1, 8));
+    device.write(&[purge, DeviceOp::Rider(vec![row])], false).unwrap();
+    for sync in [false, true] {
+        device.write(&[], sync).unwrap();
+        device.reclaim().unwrap();
+        assert_eq!(db.get("rider").unwrap().is_some(), sync);
+        assert_eq!(device.database.recover(LOG).unwrap().purged.is_some(), sync);
+    }
+}
