@@ -8,13 +8,14 @@
 
 mod aggregate;
 mod binary;
+pub mod functions;
 
 use quorate_series::Matcher;
 
 pub use aggregate::{AggregateExpr, AggregateOp, AggregateSpec, GroupInput, Grouping};
 pub use binary::{BinaryExpr, BinaryOp, Cardinality, VectorMatching};
 
-use crate::parse::functions::{FunctionSpec, SelectorUse};
+use functions::{FunctionSpec, SelectorUse};
 
 /// A half-open range of bytes in the query text.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Hash)]

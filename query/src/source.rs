@@ -1,12 +1,10 @@
 //! What the engine reads from: a [`Source`] selects series, a [`SeriesCursor`] hands out one series' samples.
 
-use std::error::Error;
-use std::fmt;
-
 pub use quorate_series::SampleColumns;
 use quorate_series::{Labels, Matcher, Needs};
 
 use crate::part::{PartAnswer, PartRequest};
+pub use crate::value::SourceError;
 
 /// Which series and which samples a selector of the query needs.
 #[derive(Clone, Copy, Debug)]
@@ -62,45 +60,6 @@ pub trait SeriesCursor: Send {
     /// Appends the samples to `out`, which the caller has cleared, in strictly ascending time. Stale markers stay in
     /// with their exact bits; hints of histograms are not looked at, but for gauges. It is called at most once; what a cursor holds can be freed with it.
     fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError>;
-}
-
-/// Why a source could not answer. It keeps the source's own error, so that the caller of the engine finds it again
-/// with [`SourceError::get`].
-pub struct SourceError(Box<dyn Error + Send + Sync>);
-
-impl SourceError {
-    /// Wraps the source's error.
-    pub fn new(error: impl Into<Box<dyn Error + Send + Sync>>) -> SourceError {
-        SourceError(error.into())
-    }
-
-    /// The source's error, if it is an `E`.
-    pub fn get<E: Error + 'static>(&self) -> Option<&E> {
-        self.0.downcast_ref()
-    }
-
-    /// Takes the source's error out.
-    pub fn into_inner(self) -> Box<dyn Error + Send + Sync> {
-        self.0
-    }
-}
-
-impl fmt::Display for SourceError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl fmt::Debug for SourceError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl Error for SourceError {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.0.source()
-    }
 }
 
 #[cfg(test)]

@@ -3,11 +3,11 @@
 
 use quorate_series::{MatchOp, Matcher};
 
+use crate::ast::functions::Results;
 use crate::ast::{
     AggregateExpr, AggregateOp, BinaryExpr, BinaryOp, Call, Cardinality, DurationValue, Expr, Grouping,
 };
 use crate::ast::{VectorMatching, VectorSelector};
-use crate::parse::functions::Results;
 
 /// The label that holds the metric's name.
 const NAME: &str = "__name__";

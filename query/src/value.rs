@@ -1,12 +1,12 @@
 //! What an evaluation takes and gives: options, values, annotations and errors.
 
+use std::error::Error;
 use std::fmt;
 use std::sync::Arc;
 
 use quorate_series::{Histogram, Labels};
 
 use crate::ast::Span;
-use crate::source::SourceError;
 
 /// How far back an instant selector looks if nothing else is configured, milliseconds.
 pub const DEFAULT_LOOKBACK_MS: i64 = 300_000;
@@ -278,4 +278,43 @@ pub struct Evaluated {
     pub infos: Vec<Annotation>,
     /// What it cost.
     pub stats: EvalStats,
+}
+
+/// Why a source could not answer. It keeps the source's own error, so that the caller of the engine finds it again
+/// with [`SourceError::get`].
+pub struct SourceError(Box<dyn Error + Send + Sync>);
+
+impl SourceError {
+    /// Wraps the source's error.
+    pub fn new(error: impl Into<Box<dyn Error + Send + Sync>>) -> SourceError {
+        SourceError(error.into())
+    }
+
+    /// The source's error, if it is an `E`.
+    pub fn get<E: Error + 'static>(&self) -> Option<&E> {
+        self.0.downcast_ref()
+    }
+
+    /// Takes the source's error out.
+    pub fn into_inner(self) -> Box<dyn Error + Send + Sync> {
+        self.0
+    }
+}
+
+impl fmt::Display for SourceError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl fmt::Debug for SourceError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl Error for SourceError {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        self.0.source()
+    }
 }

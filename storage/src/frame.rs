@@ -1,6 +1,8 @@
-//! The end of every encoded row, chunk and entry: CRC-32C of all bytes before it, little-endian.
+//! What encoded rows, chunks and entries share: sets of ids, and at their end the CRC-32C of all bytes before it,
+//! little-endian.
 
-use quorate_series::varint::Reader;
+use quorate_series::varint::{Reader, put_bytes};
+use roaring::RoaringBitmap;
 
 /// What is wrong with a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,4 +44,19 @@ pub(crate) fn open_row(bytes: &[u8], version: u8) -> Result<Reader<'_>, &'static
         Some(found) if found == version => Ok(reader),
         _ => Err("its version is unknown to this program"),
     }
+}
+
+/// Appends a bitmap in the portable format of Roaring, with its length.
+pub(crate) fn put_bitmap(out: &mut Vec<u8>, bitmap: &RoaringBitmap) {
+    let mut bytes = Vec::with_capacity(bitmap.serialized_size());
+    // Writing to memory does not fail.
+    let _ = bitmap.serialize_into(&mut bytes);
+    put_bytes(out, &bytes);
+}
+
+/// Reads what [`put_bitmap`] wrote.
+pub(crate) fn take_bitmap(reader: &mut Reader<'_>) -> Option<RoaringBitmap> {
+    let mut bytes = reader.bytes()?;
+    let bitmap = RoaringBitmap::deserialize_from(&mut bytes).ok()?;
+    bytes.is_empty().then_some(bitmap)
 }

@@ -15,6 +15,7 @@ mod frame;
 mod golden;
 mod head;
 mod index;
+mod limits;
 mod read;
 mod shard;
 mod snapshot;
@@ -25,8 +26,6 @@ mod store;
 mod strategies;
 
 pub use codec::histograms::MAX_HISTOGRAM_CELLS;
-pub use disk::compact::{Merge, MergedGeneration};
-pub use disk::flush::{PendingFlush, RiderRow};
 pub use disk::rows::{CF_CHUNKS, CF_SERIES, CF_SHARD_META};
 pub use entry::{
     Deletion, Delta, DeltaSeries, EntryError, MAX_DELETION_MATCHERS, PartBuilder, PartInfo, PartOutcome,
@@ -38,15 +37,17 @@ pub use extras::ExtraCounts;
 pub use extras::exemplars::MAX_EXEMPLAR_LABELS_BYTES;
 pub use extras::metadata::MAX_METADATA_BYTES;
 pub use index::activity::ACTIVITY_SPAN_MS;
-pub use read::changes::{CHANGE_SPAN_MS, Changed};
+pub use limits::Limits;
+pub use limits::quota::Quota;
+pub use limits::retention::TenantRetentions;
 pub use read::select::{SelectLimits, SelectedSeries};
 pub use read::starts::{
     DELTA_LABEL, START_TIMESTAMP_LABEL, companion_labels, delta_companion_labels, labels_for_placement,
 };
 pub use shard::apply::ApplyOutcome;
-pub use shard::limits::Limits;
-pub use shard::quota::Quota;
-pub use shard::retention::TenantRetentions;
+pub use shard::changes::{CHANGE_SPAN_MS, Changed};
+pub use shard::compact::{Merge, MergedGeneration};
+pub use shard::flush::{PendingFlush, RiderRow};
 pub use shard::{DurableState, LogPosition, Shard, ShardStats};
 pub use snapshot::ShardSnapshot;
 pub use snapshot::install::SnapshotInstall;

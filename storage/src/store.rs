@@ -10,10 +10,10 @@ use quorate_fault::crash_point;
 use rocksdb::{Cache, ColumnFamilyDescriptor, WriteBatch};
 
 use crate::disk::flushed::{RowRange, cf};
-use crate::disk::recover::{self, range_iterator};
+use crate::disk::recover::{delete_range, range_iterator};
 use crate::disk::rows::{self, CF_CHUNKS, CF_SERIES, CF_SHARD_META, Db, ReplicaKey};
 use crate::error::StorageError;
-use crate::shard::{Shard, delete_range};
+use crate::shard::{Shard, open};
 use crate::stats::inspect;
 
 /// Options of the store.
@@ -74,7 +74,7 @@ impl Store {
         if let Some(shard) = open.get(&key).and_then(Weak::upgrade) {
             return Ok(shard);
         }
-        let state = recover::open(&self.db, key)?;
+        let state = open::open(&self.db, key)?;
         let shard = Arc::new(Shard::new(key, self.db.clone(), self.scratch_dir.clone(), state));
         open.insert(key, Arc::downgrade(&shard));
         Ok(shard)

@@ -11,7 +11,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
-use quorate_query::value::Abort;
+use quorate_query::value::{Abort, EvalError};
 use tokio::sync::OwnedSemaphorePermit;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -169,6 +169,22 @@ impl Drop for SetOnDrop {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
+}
+
+/// What a client sees of an error of the engine.
+pub(super) fn eval_error(error: EvalError) -> ApiError {
+    let code = match &error {
+        EvalError::Execution(_) => ErrorCode::Execution,
+        EvalError::Limit { .. } => ErrorCode::QueryLimit,
+        EvalError::Aborted(Abort::Timeout) => ErrorCode::Timeout,
+        EvalError::Aborted(Abort::Canceled) => ErrorCode::Canceled,
+        EvalError::BadRequest(_) => ErrorCode::BadData,
+        EvalError::Source(source) => match source.get::<ApiError>() {
+            Some(known) => return known.clone(),
+            None => ErrorCode::Internal,
+        },
+    };
+    ApiError::new(code, error.to_string())
 }
 
 #[cfg(test)]

@@ -1,17 +1,9 @@
-//! Exemplars and metadata of all shards, wherever their replicas are.
+//! What is asked of a shard about exemplars and metadata, and what it answers.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
-use quorate_api::{Answer, ApiError, Caller, ExemplarParams, MetadataParams, QueryCost, ReadOptions};
 use quorate_series::{Matcher, Metadata, SeriesExemplars};
 use quorate_storage::{Shard, StorageError};
-use tokio::runtime::Handle;
-
-use super::activity::{aborted, on_a_thread};
-use super::pinning::shards_of;
-use super::queries::Queries;
-use super::session::Session;
 
 /// What is asked of every shard that may have some of it.
 #[derive(Debug, Clone, PartialEq)]
@@ -59,110 +51,4 @@ impl ExtrasQuery {
             },
         })
     }
-}
-
-/// The exemplars of series that any set of matchers selects, by series in order of labels.
-pub(super) async fn exemplars(
-    queries: &Queries,
-    caller: Caller,
-    params: ExemplarParams,
-) -> Result<Answer<Vec<SeriesExemplars>>, ApiError> {
-    let view = queries.reader().view()?;
-    let all: Vec<u32> = view.shards().collect();
-    let mut touched = BTreeSet::new();
-    for matchers in &params.matchers {
-        touched.extend(shards_of(&view.ring, &all, &caller.tenant, matchers));
-    }
-    let query = ExtrasQuery::Exemplars {
-        matcher_sets: params.matchers,
-        start_ms: params.start_ms,
-        end_ms: params.end_ms,
-    };
-    let shards = touched.into_iter().collect();
-    let mut answer = read(queries, caller, params.read, shards, query).await?;
-    let mut series = std::mem::take(&mut answer.value.exemplars);
-    series.sort_by(|a, b| a.labels.cmp(&b.labels));
-    Ok(of(answer, series))
-}
-
-/// What metrics are, by the name of the family.
-pub(super) async fn metadata(
-    queries: &Queries,
-    caller: Caller,
-    params: MetadataParams,
-) -> Result<Answer<BTreeMap<String, Metadata>>, ApiError> {
-    let view = queries.reader().view()?;
-    let shards = match &params.family {
-        Some(family) => vec![view.ring.shard_of_family(&caller.tenant, family)],
-        None => view.shards().collect(),
-    };
-    let family = params.family;
-    let query = ExtrasQuery::Metadata { family };
-    let mut answer = read(queries, caller, params.read, shards, query).await?;
-    let families = std::mem::take(&mut answer.value.metadata);
-    Ok(of(answer, families))
-}
-
-fn of<T>(answer: Answer<FoundExtras>, value: T) -> Answer<T> {
-    let Answer {
-        value: _,
-        warnings,
-        infos,
-        report,
-        cost,
-    } = answer;
-    Answer {
-        value,
-        warnings,
-        infos,
-        report,
-        cost,
-    }
-}
-
-/// Asks the shards one by one, as fresh as the request wants it.
-async fn read(
-    queries: &Queries,
-    caller: Caller,
-    options: ReadOptions,
-    shards: Vec<u32>,
-    query: ExtrasQuery,
-) -> Result<Answer<FoundExtras>, ApiError> {
-    let deadline = queries.deadline(&caller);
-    let mut turn = queries.turn(deadline).await?;
-    let level = queries.level(options);
-    let session = Session::begin(
-        queries.reader(),
-        caller.tenant,
-        level,
-        options.partial_response,
-        shards,
-        deadline,
-    )
-    .await
-    .map_err(|e| turn.failed(e))?;
-    let (session, reader, runtime) = (Arc::new(session), queries.reader().clone(), Handle::current());
-    on_a_thread(turn, deadline, move |abort| {
-        let mut all = FoundExtras::default();
-        for shard in session.shards() {
-            if let Some(abort) = abort() {
-                return Err(aborted(abort, "reading exemplars or metadata"));
-            }
-            if session.is_missing(*shard) {
-                continue;
-            }
-            let found = runtime.block_on(reader.read_extras(&session, *shard, &query));
-            let mut found = session.or_missing(*shard, found)?;
-            all.exemplars.append(&mut found.exemplars);
-            all.metadata.append(&mut found.metadata);
-        }
-        Ok(Answer {
-            value: all,
-            warnings: session.warnings(),
-            infos: Vec::new(),
-            report: session.report(),
-            cost: QueryCost::default(),
-        })
-    })
-    .await
 }

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use quorate_api::{ApiError, ShardRead};
 use quorate_proto::ErrorCode;
+use quorate_query::source::{SampleColumns, SeriesCursor, SourceError};
 use quorate_replica::ShardReplica;
-use quorate_series::{Matcher, Needs};
+use quorate_series::{Labels, Matcher, Needs};
 use quorate_storage::{SelectLimits, SelectedSeries, Shard, StorageError};
 
 use super::freshness::Freshness;
@@ -131,4 +132,26 @@ pub(super) fn storage_error(error: &StorageError) -> ApiError {
         _ => ErrorCode::Internal,
     };
     ApiError::new(code, error.to_string())
+}
+
+/// A series of a local replica.
+pub struct LocalCursor(SelectedSeries);
+
+impl LocalCursor {
+    /// Wraps a selected series.
+    pub fn new(series: SelectedSeries) -> LocalCursor {
+        LocalCursor(series)
+    }
+}
+
+impl SeriesCursor for LocalCursor {
+    fn labels(&self) -> &Labels {
+        &self.0.labels
+    }
+
+    fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError> {
+        self.0
+            .samples(out)
+            .map_err(|e| SourceError::new(storage_error(&e)))
+    }
 }

@@ -12,20 +12,19 @@ use quorate_query::part::PartAnswer;
 use quorate_query::source::SeriesCursor;
 use quorate_replica::{ShardReplica, Shards};
 use quorate_ring::balance::{BackoffOptions, Balancer, Policy};
-use quorate_series::{Labels, Matcher, Needs};
+use quorate_series::Labels;
 use quorate_storage::{Changed, SelectLimits};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::extras::{ExtrasQuery, FoundExtras};
 use super::freshness::Freshness;
 use super::index::ReadIndexes;
-use super::local::{self, Selection};
+use super::local::{self, LocalCursor, Selection};
 use super::parts::{self, Part, ReplicaSource};
 use super::remote;
 use super::remote_changes;
 use super::remote_extras;
-use super::session::{Level, Session};
-use super::source::LocalCursor;
+use super::session::{Level, Session, ShardQuery};
 
 /// How the replica of a read is chosen among those that are there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,23 +65,6 @@ pub struct Reader {
     part_turns: Arc<Semaphore>,
     received_bytes: Counter,
     started: Instant,
-}
-
-/// What of a shard to read.
-#[derive(Debug, Clone, Copy)]
-pub struct ShardQuery<'a> {
-    /// The shard.
-    pub shard: u32,
-    /// All of them hold.
-    pub matchers: &'a [Matcher],
-    /// Oldest sample, ms, inclusive.
-    pub start_ms: i64,
-    /// Newest sample, ms, inclusive.
-    pub end_ms: i64,
-    /// What of the series is looked at; a replica on another node sends everything.
-    pub needs: Needs<'a>,
-    /// Labels only, or samples too.
-    pub samples: bool,
 }
 
 impl Reader {
@@ -309,7 +291,7 @@ impl Reader {
                 let again = match session.level_of(shard) {
                     Level::Linearizable => true,
                     // The leader doesn't answer either, so the replicas' error stands.
-                    Level::Bounded(_) => session.strengthen(self, shard).await.unwrap_or(false),
+                    Level::Bounded(_) => session.strengthen(&self.indexes, shard).await.unwrap_or(false),
                     Level::Local => false,
                 };
                 if again {

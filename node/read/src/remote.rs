@@ -1,32 +1,36 @@
-//! Reads of replicas on other nodes: the asking and the answering side.
-
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+//! Reads of replicas on other nodes.
 
 use prost::Message as _;
-use quorate_api::{ApiError, matcher_from_proto, matcher_to_proto};
+use quorate_api::{ApiError, matcher_to_proto};
 use quorate_cluster::Peers;
+use quorate_proto::ErrorCode;
 use quorate_proto::internal::peer_client::PeerClient;
-use quorate_proto::internal::{ReadShardRequest, ReadShardResponse, ShardSeries};
-use quorate_proto::{ErrorCode, status};
-use quorate_query::source::{SampleColumns, SeriesCursor};
-use quorate_series::{Labels, Needs};
-use tokio::sync::mpsc;
-use tonic::Status;
+use quorate_proto::internal::{ReadShardRequest, ShardSeries};
+use quorate_query::source::{SampleColumns, SeriesCursor, SourceError};
+use quorate_series::Labels;
 
-use super::ask::{Head, ask_replica, level_asked};
+use super::ask::{Head, ask_replica};
 use super::columns::{Packer, Unpacker, pack_histogram, unpack_histogram};
-use super::local::{self, Selection, storage_error};
-use super::reader::{Reader, ShardQuery};
-use super::session::Session;
-use super::source::RemoteCursor;
+use super::session::{Session, ShardQuery};
 
-/// Samples after which a message is closed.
-const SAMPLES_PER_MESSAGE: usize = 64 * 1024;
-/// Samples that take about as much memory as one native histogram.
-const SAMPLES_PER_HISTOGRAM: usize = 10;
-/// Series after which a message is closed.
-const SERIES_PER_MESSAGE: usize = 4 * 1024;
+/// A series that came from another node.
+pub(super) struct RemoteCursor {
+    /// Its labels.
+    pub labels: Labels,
+    /// Its samples.
+    pub columns: SampleColumns,
+}
+
+impl SeriesCursor for RemoteCursor {
+    fn labels(&self) -> &Labels {
+        &self.labels
+    }
+
+    fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError> {
+        *out = std::mem::take(&mut self.columns);
+        Ok(())
+    }
+}
 
 /// Asks `node` for series of its replica. At most `max_samples` are taken.
 pub(super) async fn read(
@@ -138,80 +142,10 @@ pub(super) fn shard_series(packer: &mut Packer, labels: &Labels, columns: &Sampl
     }
 }
 
-/// Answers a peer's read, in messages of bounded size.
-pub async fn serve_shard(
-    reader: Arc<Reader>,
-    node: u64,
-    request: ReadShardRequest,
-    out: mpsc::Sender<Result<ReadShardResponse, Status>>,
-) {
-    if let Err(e) = serve(reader, node, request, &out).await {
-        // The asker may have gone.
-        let _ = out.send(Err(status(e.code, e.message))).await;
-    }
-}
-
-async fn serve(
-    reader: Arc<Reader>,
-    node: u64,
-    request: ReadShardRequest,
-    out: &mpsc::Sender<Result<ReadShardResponse, Status>>,
-) -> Result<(), ApiError> {
-    let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
-    let matchers = request
-        .matchers
-        .iter()
-        .map(matcher_from_proto)
-        .collect::<Result<Vec<_>, _>>()?;
-    let level = level_asked(request.max_staleness_ms, request.min_applied);
-    let replica = reader
-        .fresh_replica(request.shard, level, request.min_applied, deadline)
-        .await?;
-    let out = out.clone();
-    let work = tokio::task::spawn_blocking(move || -> Result<(), ApiError> {
-        let selection = Selection {
-            tenant: &request.tenant,
-            matchers: &matchers,
-            start_ms: request.start_ms,
-            end_ms: request.end_ms,
-            needs: Needs::default(),
-            limits: reader.limits(),
-        };
-        let (selected, read) = local::select(&replica, reader.freshness(), level, node, selection)?;
-        let mut packer = Packer::default();
-        let mut message = ReadShardResponse::default();
-        let mut samples = 0;
-        for series in selected {
-            let mut columns = SampleColumns::default();
-            if request.samples {
-                series.samples(&mut columns).map_err(|e| storage_error(&e))?;
-            }
-            samples += columns.timestamps.len();
-            samples += columns.histograms.len() * SAMPLES_PER_HISTOGRAM;
-            message
-                .series
-                .push(shard_series(&mut packer, &series.labels, &columns));
-            if samples >= SAMPLES_PER_MESSAGE || message.series.len() >= SERIES_PER_MESSAGE {
-                samples = 0;
-                if out.blocking_send(Ok(std::mem::take(&mut message))).is_err() {
-                    return Ok(());
-                }
-            }
-        }
-        message.last = true;
-        message.applied_before = read.applied_before;
-        message.applied_after = read.applied_after;
-        message.staleness_ms = read.staleness_ms;
-        // An asker that has gone needs no answer.
-        let _ = out.blocking_send(Ok(message));
-        Ok(())
-    });
-    work.await
-        .map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
-}
-
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use quorate_series::Histogram;
 
     use super::*;

@@ -1,16 +1,13 @@
-//! What has changed in replicas on other nodes: the asking and the answering side.
-
-use std::time::{Duration, Instant};
+//! What has changed in replicas on other nodes.
 
 use quorate_api::ApiError;
 use quorate_cluster::Peers;
 use quorate_proto::ErrorCode;
+use quorate_proto::internal::ReadChangesRequest;
 use quorate_proto::internal::peer_client::PeerClient;
-use quorate_proto::internal::{ReadChangesRequest, ReadChangesResponse};
 use quorate_storage::Changed;
 
-use super::ask::{Head, ask_replica, level_asked};
-use super::reader::Reader;
+use super::ask::{Head, ask_replica};
 use super::session::Session;
 
 /// Asks `node` for what has changed in its replica after an entry.
@@ -42,27 +39,5 @@ pub(super) async fn read(
         applied: answer.applied,
         cut_ms: answer.cut_ms,
         stretches: answer.first_ms.into_iter().zip(answer.last_ms).collect(),
-    })
-}
-
-/// Answers a peer.
-pub async fn serve_changes(
-    reader: &Reader,
-    request: ReadChangesRequest,
-) -> Result<ReadChangesResponse, ApiError> {
-    let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
-    let level = level_asked(request.max_staleness_ms, request.min_applied);
-    let replica = reader
-        .fresh_replica(request.shard, level, request.min_applied, deadline)
-        .await?;
-    let window_ms = (request.start_ms, request.end_ms);
-    let (changed, read) = reader.own_changes(&replica, level, &request.tenant, request.entry, window_ms)?;
-    let (first_ms, last_ms) = changed.stretches.into_iter().unzip();
-    Ok(ReadChangesResponse {
-        applied: changed.applied,
-        cut_ms: changed.cut_ms,
-        first_ms,
-        last_ms,
-        staleness_ms: read.staleness_ms,
     })
 }

@@ -1,25 +1,18 @@
-//! Exemplars and metadata of replicas on other nodes: the asking and the answering side.
-
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+//! Exemplars and metadata of replicas on other nodes.
 
 use quorate_api::{ApiError, matcher_from_proto, matcher_to_proto};
 use quorate_cluster::Peers;
+use quorate_proto::ErrorCode;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::read_extras_request::Wanted;
 use quorate_proto::internal::{
     ExemplarSelection, FamilyMetadata, MatcherSet, MetadataSelection, ReadExtrasRequest, ReadExtrasResponse,
     ShardExemplar, ShardExemplars,
 };
-use quorate_proto::{ErrorCode, status};
 use quorate_series::{Exemplar, Labels, Metadata, MetricType, SeriesExemplars};
-use tokio::sync::mpsc;
-use tonic::Status;
 
-use super::ask::{Head, ask_replica, level_asked};
+use super::ask::{Head, ask_replica};
 use super::extras::{ExtrasQuery, FoundExtras};
-use super::local;
-use super::reader::Reader;
 use super::session::Session;
 
 /// Texts and labels after which a message is closed, in bytes.
@@ -81,7 +74,7 @@ fn wanted(query: &ExtrasQuery) -> Wanted {
     }
 }
 
-fn asked(wanted: Option<Wanted>) -> Result<ExtrasQuery, ApiError> {
+pub(super) fn asked(wanted: Option<Wanted>) -> Result<ExtrasQuery, ApiError> {
     Ok(match wanted {
         Some(Wanted::Exemplars(selection)) => {
             let sets = selection.matcher_sets.iter();
@@ -157,7 +150,7 @@ fn sent_family((family, metadata): (String, Metadata)) -> FamilyMetadata {
 }
 
 /// What was found, in messages of bounded size. The last one is not marked as such.
-fn messages(found: FoundExtras) -> Vec<ReadExtrasResponse> {
+pub(super) fn messages(found: FoundExtras) -> Vec<ReadExtrasResponse> {
     let mut all = vec![ReadExtrasResponse::default()];
     let mut bytes = 0;
     let mut room = |all: &mut Vec<ReadExtrasResponse>, size: usize| {
@@ -187,57 +180,6 @@ fn messages(found: FoundExtras) -> Vec<ReadExtrasResponse> {
         }
     }
     all
-}
-
-/// Answers a peer's question for exemplars or metadata.
-pub async fn serve_extras(
-    reader: Arc<Reader>,
-    node: u64,
-    request: ReadExtrasRequest,
-    out: mpsc::Sender<Result<ReadExtrasResponse, Status>>,
-) {
-    match serve(reader, node, request).await {
-        Ok(messages) => {
-            for message in messages {
-                if out.send(Ok(message)).await.is_err() {
-                    // The asker has gone.
-                    return;
-                }
-            }
-        }
-        Err(e) => {
-            // The asker may have gone.
-            let _ = out.send(Err(status(e.code, e.message))).await;
-        }
-    }
-}
-
-async fn serve(
-    reader: Arc<Reader>,
-    node: u64,
-    request: ReadExtrasRequest,
-) -> Result<Vec<ReadExtrasResponse>, ApiError> {
-    let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
-    let query = asked(request.wanted)?;
-    let level = level_asked(request.max_staleness_ms, request.min_applied);
-    let replica = reader
-        .fresh_replica(request.shard, level, request.min_applied, deadline)
-        .await?;
-    let work = tokio::task::spawn_blocking(move || {
-        let (found, read) = local::reported(&replica, reader.freshness(), level, node, |storage| {
-            query.read(&request.tenant, storage)
-        })?;
-        let mut all = messages(found);
-        if let Some(last) = all.last_mut() {
-            last.last = true;
-            last.applied_before = read.applied_before;
-            last.applied_after = read.applied_after;
-            last.staleness_ms = read.staleness_ms;
-        }
-        Ok(all)
-    });
-    work.await
-        .map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
 }
 
 #[cfg(test)]

@@ -12,8 +12,8 @@ use quorate_query::value::Abort;
 use quorate_query::{Features, eval_instant};
 use tokio::runtime::Handle;
 
-use super::activity::until;
-use super::queries::{Queries, QueryLimits, eval_error};
+use super::activity::{eval_error, until};
+use super::queries::{Queries, QueryLimits};
 use super::source::ClusterSource;
 
 /// How long the leaders may take for their read indexes, elections included.

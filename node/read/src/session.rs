@@ -9,8 +9,9 @@ use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use quorate_api::{ApiError, ReadLevel, ReadReport, ShardRead};
 use quorate_proto::ErrorCode;
+use quorate_series::{Matcher, Needs};
 
-use super::Reader;
+use super::index::ReadIndexes;
 
 /// How long leaders may take for read indexes when it is known that not all of them can answer.
 const READ_INDEX_AGAIN: Duration = Duration::from_secs(1);
@@ -37,6 +38,23 @@ impl Level {
     }
 }
 
+/// What of a shard to read.
+#[derive(Debug, Clone, Copy)]
+pub struct ShardQuery<'a> {
+    /// The shard.
+    pub shard: u32,
+    /// All of them hold.
+    pub matchers: &'a [Matcher],
+    /// Oldest sample, ms, inclusive.
+    pub start_ms: i64,
+    /// Newest sample, ms, inclusive.
+    pub end_ms: i64,
+    /// What of the series is looked at; a replica on another node sends everything.
+    pub needs: Needs<'a>,
+    /// Labels only, or samples too.
+    pub samples: bool,
+}
+
 /// A query's reads.
 pub struct Session {
     /// The tenant asked for.
@@ -60,7 +78,8 @@ impl Session {
     /// Finds out what replicas must have applied to satisfy the read level. `shards` are those that the query may
     /// touch.
     pub async fn begin(
-        reader: &Reader,
+        indexes: &ReadIndexes,
+        received_bytes: &Counter,
         tenant: Arc<str>,
         level: Level,
         partial: bool,
@@ -69,9 +88,9 @@ impl Session {
     ) -> Result<Session, ApiError> {
         let mut missing = BTreeMap::new();
         let min_applied = match level {
-            Level::Linearizable => match reader.indexes().get(&shards, deadline).await {
+            Level::Linearizable => match indexes.get(&shards, deadline).await {
                 Err(error) if partial && error.code.retryable() => {
-                    let (found, _) = reader.indexes().try_once(&shards, READ_INDEX_AGAIN).await;
+                    let (found, _) = indexes.try_once(&shards, READ_INDEX_AGAIN).await;
                     let unanswered = shards.iter().filter(|shard| !found.contains_key(shard));
                     missing.extend(unanswered.map(|shard| (*shard, error.message.clone())));
                     found
@@ -89,7 +108,7 @@ impl Session {
             shards,
             min_applied: Mutex::new(min_applied),
             done: Mutex::default(),
-            received_bytes: reader.received_bytes().clone(),
+            received_bytes: received_bytes.clone(),
         })
     }
 
@@ -154,11 +173,11 @@ impl Session {
     /// Asks the leader of `shard` for its read index, so that a replica can satisfy a `bounded` read although none
     /// knows its age. This happens after a start, when no replica has heard of a leader yet. False if there is
     /// nothing to strengthen.
-    pub async fn strengthen(&self, reader: &Reader, shard: u32) -> Result<bool, ApiError> {
+    pub async fn strengthen(&self, indexes: &ReadIndexes, shard: u32) -> Result<bool, ApiError> {
         if !matches!(self.level_of(shard), Level::Bounded(_)) {
             return Ok(false);
         }
-        let found = reader.indexes().get(&[shard], self.deadline).await?;
+        let found = indexes.get(&[shard], self.deadline).await?;
         self.min_applied.lock().extend(found);
         Ok(true)
     }

@@ -4,22 +4,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_api::{ApiError, ParsedQuery};
 use quorate_cluster::View;
-use quorate_query::part::{PartAnswer, PartRequest};
-use quorate_query::source::{SampleColumns, SelectRequest, SeriesCursor, Source, SourceError};
+use quorate_query::part::{PartAnswer, PartRequest, PartSpec};
+use quorate_query::source::{SelectRequest, SeriesCursor, Source, SourceError};
 use quorate_query::value::Abort;
-use quorate_series::{Labels, Matcher};
-use quorate_storage::{Changed, SelectedSeries};
+use quorate_series::Matcher;
+use quorate_storage::Changed;
 use tokio::runtime::Handle;
 
 use super::activity::aborted;
 use super::cache::{Changing, Places};
-use super::local::storage_error;
-use super::parts;
+use super::parts::Part;
 use super::pinning::shards_of;
-use super::reader::{Reader, ShardQuery};
-use super::session::Session;
+use super::reader::Reader;
+use super::session::{Session, ShardQuery};
 
 /// How often a query that waits for other nodes asks whether to stop.
 const ABORT_CHECKS: Duration = Duration::from_millis(50);
@@ -117,7 +117,7 @@ impl Source for ClusterSource {
         if !self.reader.pushes_down(&shards) {
             return Ok(None);
         }
-        let evaluated = parts::evaluate(&self.reader, session, &shards, query, request.spec);
+        let evaluated = evaluate_in_shards(&self.reader, session, &shards, query, request.spec);
         let evaluated = self.runtime.block_on(unless_aborted(request.abort, evaluated));
         evaluated.map_err(SourceError::new)
     }
@@ -140,43 +140,40 @@ async fn unless_aborted<T>(
     }
 }
 
-/// A series of a local replica.
-pub struct LocalCursor(SelectedSeries);
+/// Shards that one query has at work at a time.
+const SHARDS_AT_A_TIME: usize = 16;
 
-impl LocalCursor {
-    /// Wraps a selected series.
-    pub fn new(series: SelectedSeries) -> LocalCursor {
-        LocalCursor(series)
+/// The result of a part over a shard. Empty if the shard is missing.
+struct Evaluated(Option<PartAnswer>);
+
+impl Default for Evaluated {
+    fn default() -> Self {
+        Evaluated(Some(PartAnswer::default()))
     }
 }
 
-impl SeriesCursor for LocalCursor {
-    fn labels(&self) -> &Labels {
-        &self.0.labels
+/// Has a part evaluated for each shard; answers come in the order of `shards`. `None` if some shard's series have to be
+/// read instead.
+async fn evaluate_in_shards(
+    reader: &Reader,
+    session: &Session,
+    shards: &[u32],
+    query: &Arc<ParsedQuery>,
+    spec: PartSpec,
+) -> Result<Option<Vec<PartAnswer>>, ApiError> {
+    let part = Arc::new(Part::new(query.clone(), spec));
+    let ask = async |shard: &u32| {
+        let answered = reader.evaluate_part(session, *shard, &part).await;
+        session.or_missing(*shard, answered.map(Evaluated))
+    };
+    let asked = shards.iter().map(ask);
+    let mut answers = stream::iter(asked).buffered(SHARDS_AT_A_TIME);
+    let mut all = Vec::with_capacity(shards.len());
+    while let Some(answer) = answers.try_next().await? {
+        match answer {
+            Evaluated(Some(answer)) => all.push(answer),
+            Evaluated(None) => return Ok(None),
+        }
     }
-
-    fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError> {
-        self.0
-            .samples(out)
-            .map_err(|e| SourceError::new(storage_error(&e)))
-    }
-}
-
-/// A series that came from another node.
-pub(super) struct RemoteCursor {
-    /// Its labels.
-    pub labels: Labels,
-    /// Its samples.
-    pub columns: SampleColumns,
-}
-
-impl SeriesCursor for RemoteCursor {
-    fn labels(&self) -> &Labels {
-        &self.labels
-    }
-
-    fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError> {
-        *out = std::mem::take(&mut self.columns);
-        Ok(())
-    }
+    Ok(Some(all))
 }

@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
+use crate::ast::functions::{HistogramUse, TimeUse};
 use crate::ast::{BinaryOp, Expr, GroupInput, Grouping, VectorSelector};
-use crate::parse::functions::{HistogramUse, TimeUse};
 
 /// Whether the expression has the same value at every step, so that one evaluation is enough.
 pub(super) fn is_step_invariant(expr: &Expr) -> bool {

@@ -7,8 +7,8 @@ use super::grid::Grid;
 use super::memory::Charge;
 use super::operator::{self, Operator};
 use super::plan;
+use crate::ast::functions::{Evaluation, ScalarFunction};
 use crate::ast::{Call, Expr, UnaryOp};
-use crate::parse::functions::{Evaluation, ScalarFunction};
 use crate::value::EvalError;
 
 /// A number at each step.

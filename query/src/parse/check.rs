@@ -1,11 +1,11 @@
 //! The type check: what Prometheus refuses after the grammar accepted it, in its order and with its words.
 
+use crate::ast::functions::{SelectorUse, Variadic};
 use crate::ast::{
     AggregateExpr, BinaryExpr, Call, Cardinality, Expr, NumberLiteral, Span, Subquery, UnaryExpr, ValueType,
     VectorSelector,
 };
 use crate::parse::ParseError;
-use crate::parse::functions::{SelectorUse, Variadic};
 use crate::parse::quote::quote;
 use crate::parse::selector::METRIC_NAME;
 

@@ -1,11 +1,11 @@
 //! Expressions: operators by precedence, calls, aggregations, literals.
 
+use crate::ast::functions::find_function;
 use crate::ast::{
     AggregateExpr, AggregateOp, BinaryExpr, BinaryOp, Call, Cardinality, Expr, Grouping, NumberLiteral,
     ParenExpr, Span, StringLiteral, UnaryExpr, UnaryOp, VectorMatching,
 };
 use crate::parse::ParseError;
-use crate::parse::functions::find_function;
 use crate::parse::parser::Parser;
 use crate::parse::quote::quote;
 use crate::parse::token::{Keyword, OtherUse, TokenKind};

@@ -5,7 +5,6 @@ mod duration;
 mod duration_expr;
 mod expression;
 mod features;
-pub mod functions;
 mod histogram;
 mod lexer;
 mod number;
@@ -19,6 +18,7 @@ mod token;
 
 use std::fmt;
 
+pub use crate::ast::functions;
 pub use duration::{DurationContext, DurationError, DurationExprError, format_duration, parse_duration};
 pub use features::{Features, UnknownFeature};
 pub use number::format_number;

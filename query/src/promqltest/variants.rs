@@ -1,7 +1,7 @@
 //! The other ways in which an instant query must give the same: pinned with `@` and asked at other times.
 
+use crate::ast::functions::TimeUse;
 use crate::ast::{At, DurationExpr, DurationValue, Expr, VectorSelector};
-use crate::parse::functions::TimeUse;
 
 /// The query with every selector that has no `@` pinned to `at_ms`; nothing if the query's result would still depend
 /// on when it is asked.

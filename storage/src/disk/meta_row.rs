@@ -4,16 +4,15 @@
 //! or an installed snapshot takes effect.
 
 use bytes::Bytes;
-use quorate_fault::mutant;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 use roaring::RoaringBitmap;
 
-use crate::disk::tombstones::{Tombstones, put_bitmap, take_bitmap};
-use crate::frame::{seal, unseal};
-use crate::shard::LogPosition;
-use crate::shard::limits::Limits;
-use crate::shard::quota::Quotas;
-use crate::shard::retention::Retentions;
+use crate::disk::tombstones::Tombstones;
+use crate::frame::{put_bitmap, seal, take_bitmap, unseal};
+use crate::limits::Limits;
+use crate::limits::clock::Clock;
+use crate::limits::quota::Quotas;
+use crate::limits::retention::Retentions;
 
 const MAGIC: [u8; 3] = *b"QSM";
 const VERSION: u8 = 9;
@@ -75,39 +74,13 @@ impl Generation {
     }
 }
 
-/// What apply needs besides series: replicated clocks and limits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Clock {
-    /// The highest "now" of all entries, Unix milliseconds.
-    pub(crate) now_ms: i64,
-    /// Samples before it are gone. Never goes back.
-    pub(crate) cut_ms: i64,
-    /// `None` until an entry set them.
-    pub(crate) limits: Option<Limits>,
-}
-
-impl Clock {
-    pub(crate) const START: Self = Self {
-        now_ms: i64::MIN,
-        cut_ms: i64::MIN,
-        limits: None,
-    };
-
-    pub(crate) fn limits(&self) -> Limits {
-        self.limits.unwrap_or_default()
-    }
-
-    /// Takes an entry's time; both clocks only move forward.
-    pub(crate) fn advance(&mut self, now_ms: i64) {
-        self.now_ms = self.now_ms.max(now_ms);
-        let now_ms = match mutant!("retention_by_local_clock") {
-            true => quorate_fault::local_now_ms(),
-            false => self.now_ms,
-        };
-        self.cut_ms = self
-            .cut_ms
-            .max(now_ms.saturating_sub_unsigned(self.limits().retention_ms));
-    }
+/// A place in a shard's log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct LogPosition {
+    /// The term of the leader that proposed the entry.
+    pub term: u64,
+    /// The entry's index.
+    pub index: u64,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -293,7 +266,7 @@ fn flag(reader: &mut Reader<'_>) -> Option<bool> {
 mod tests {
     use super::*;
     use crate::disk::tombstones::Tombstone;
-    use crate::shard::quota::Quota;
+    use crate::limits::quota::Quota;
     use proptest::prelude::*;
 
     fn meta() -> ShardMeta {

@@ -1,8 +1,7 @@
-//! What is in RocksDB: flushes, merges, rows and their formats.
+//! What is in RocksDB: rows, their formats, and how they are read and written.
 
-pub(crate) mod compact;
-pub(crate) mod flush;
 pub(crate) mod flushed;
+pub(crate) mod lookups;
 pub(crate) mod meta_row;
 pub(crate) mod recover;
 pub(crate) mod rows;

@@ -9,20 +9,13 @@ use quorate_series::{
     varint::{Reader, put_bytes, put_i64, put_u64},
 };
 
-use crate::entry::MAX_TENANT_BYTES;
 use crate::frame::{open_row, seal};
+use crate::head::series::SeriesState;
+use crate::limits::MAX_TENANT_BYTES;
 
 const VERSION: u8 = 1;
 /// Series in one state row.
 pub(crate) const BLOCK_SERIES: usize = 256;
-
-/// What apply needs of a series besides its samples.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SeriesState {
-    pub(crate) oldest_ms: i64,
-    pub(crate) newest_ms: i64,
-    pub(crate) newest_bits: u64,
-}
 
 pub(crate) fn encode_labels_row(tenant: &str, labels: &Labels) -> Vec<u8> {
     let mut out = Vec::with_capacity(tenant.len() + labels.as_bytes().len() + 16);

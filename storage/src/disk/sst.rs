@@ -1,17 +1,25 @@
 //! Writing rows as SST files and handing them to RocksDB, past its log and memtables.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use rocksdb::{IngestExternalFileOptions, Options, SstFileWriter};
 
 use crate::disk::flushed::cf;
-use crate::disk::rows::{Db, table_options};
+use crate::disk::rows::{Db, ReplicaKey, table_options};
 use crate::error::StorageError;
-use crate::shard::Shard;
 
 /// A file is ingested when it holds this much; the next row begins another.
 const FILE_BYTES_MAX: usize = 256 << 20;
+
+/// The replica that files are written for.
+#[derive(Clone, Copy)]
+pub(crate) struct Destination<'a> {
+    pub(crate) db: &'a Arc<Db>,
+    pub(crate) key: ReplicaKey,
+    /// Where files lie until they are ingested.
+    pub(crate) scratch_dir: &'a Path,
+}
 
 /// Rows of one column family, put in ascending order of their keys.
 pub(crate) struct SstFile {
@@ -32,13 +40,13 @@ struct Current {
 
 impl SstFile {
     /// `name` is unique among the files of the replica and family.
-    pub(crate) fn new(shard: &Shard, cf: &'static str, name: &str) -> Self {
+    pub(crate) fn new(to: Destination<'_>, cf: &'static str, name: &str) -> Self {
         Self {
-            db: shard.db.clone(),
-            shard: shard.key.shard,
+            db: to.db.clone(),
+            shard: to.key.shard,
             cf,
-            scratch_dir: shard.scratch_dir.clone(),
-            name: format!("{}-{}-{cf}-{name}", shard.key.shard, shard.key.replica),
+            scratch_dir: to.scratch_dir.to_owned(),
+            name: format!("{}-{}-{cf}-{name}", to.key.shard, to.key.replica),
             ordinal: 0,
             current: None,
         }

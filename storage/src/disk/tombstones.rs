@@ -7,11 +7,12 @@
 //! above all bounds. If a deletion comes meanwhile, its bound is higher still, and it hides samples of the result
 //! too. When no generation is older than its bound, a tombstone is dropped.
 
-use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
+use quorate_series::varint::{Reader, put_i64, put_u64};
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
 use crate::disk::meta_row::Generation;
+use crate::frame::{put_bitmap, take_bitmap};
 
 /// Deleted samples of some series.
 #[derive(Clone, Debug, PartialEq)]
@@ -135,21 +136,6 @@ impl Tombstones {
         }
         Some(Self { list })
     }
-}
-
-/// Appends a bitmap in the portable format of Roaring, with its length.
-pub(crate) fn put_bitmap(out: &mut Vec<u8>, bitmap: &RoaringBitmap) {
-    let mut bytes = Vec::with_capacity(bitmap.serialized_size());
-    // Writing to memory does not fail.
-    let _ = bitmap.serialize_into(&mut bytes);
-    put_bytes(out, &bytes);
-}
-
-/// Reads what [`put_bitmap`] wrote.
-pub(crate) fn take_bitmap(reader: &mut Reader<'_>) -> Option<RoaringBitmap> {
-    let mut bytes = reader.bytes()?;
-    let bitmap = RoaringBitmap::deserialize_from(&mut bytes).ok()?;
-    bytes.is_empty().then_some(bitmap)
 }
 
 #[cfg(test)]

@@ -16,9 +16,10 @@ use bytes::Bytes;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 
 use crate::frame::{self, Damage};
-use crate::shard::limits::Limits;
-use crate::shard::quota::Quota;
-use crate::shard::retention::{TenantRetentions, put_retentions, take_retentions};
+use crate::limits::Limits;
+pub use crate::limits::MAX_TENANT_BYTES;
+use crate::limits::quota::Quota;
+use crate::limits::retention::{TenantRetentions, put_retentions, take_retentions};
 
 pub use deletion::{Deletion, MAX_DELETION_MATCHERS, encode_deletion_entry};
 pub use deltas::{Delta, DeltaSeries};
@@ -30,8 +31,6 @@ pub use part::{PartBuilder, PartInfo, check_part};
 
 /// The largest entry accepted, in bytes.
 pub const MAX_ENTRY_BYTES: usize = 64 << 20;
-/// The longest tenant name, in bytes.
-pub const MAX_TENANT_BYTES: usize = 128;
 
 const MAGIC: [u8; 2] = *b"QE";
 const VERSION: u8 = 1;

@@ -6,17 +6,13 @@
 pub(crate) mod exemplars;
 pub(crate) mod metadata;
 
-use std::collections::BTreeMap;
-use std::ops::{AddAssign, RangeInclusive};
+use std::ops::AddAssign;
 
-use quorate_series::{Exemplar, Labels, Matcher, Metadata, SeriesExemplars, varint::Reader};
+use quorate_series::varint::Reader;
 
-use crate::entry::{PartOutcome, PartView, SeriesRef, UNREGISTERED};
-use crate::error::StorageError;
-use crate::extras::exemplars::{ExemplarVerdict, Exemplars, StoredExemplar};
+use crate::extras::exemplars::{ExemplarVerdict, Exemplars};
 use crate::extras::metadata::MetadataTable;
 use crate::frame::{open_row, seal};
-use crate::shard::{Shard, State};
 
 const VERSION: u8 = 1;
 const ROW_BYTES: usize = 32 * 1024;
@@ -64,7 +60,7 @@ impl AddAssign for ExtraCounts {
 }
 
 impl ExtraCounts {
-    fn count(&mut self, verdict: ExemplarVerdict) {
+    pub(crate) fn count(&mut self, verdict: ExemplarVerdict) {
         let counter = match verdict {
             ExemplarVerdict::Stored => &mut self.exemplars,
             ExemplarVerdict::Duplicate => &mut self.duplicate_exemplars,
@@ -74,50 +70,6 @@ impl ExtraCounts {
             ExemplarVerdict::Disabled => &mut self.disabled_exemplars,
         };
         *counter += 1;
-    }
-}
-
-/// Applies exemplars and metadata of a part whose series are registered. Those that are not kept are only counted:
-/// exemplars are an addition to samples, and metadata comes again. `time` holds the timestamps that may be stored.
-pub(crate) fn apply_extras(
-    state: &mut State,
-    part: &PartView<'_>,
-    time: &RangeInclusive<i64>,
-    outcome: &mut PartOutcome,
-) {
-    let limits = state.clock.limits();
-    let tenant = state.table.tenant(part.tenant);
-    let extras = &mut state.extras;
-    for exemplar in &part.exemplars {
-        let id = match SeriesRef::of(exemplar.series) {
-            SeriesRef::Id(id) => id,
-            SeriesRef::Ordinal(ordinal) => outcome.new_ids[ordinal],
-        };
-        let verdict = if id == UNREGISTERED {
-            ExemplarVerdict::NoSeries
-        } else if tenant.is_none() || state.table.tenant_of(id) != tenant {
-            outcome.unknown_ids.push(id);
-            continue;
-        } else if time.contains(&exemplar.timestamp_ms) {
-            let exemplar = StoredExemplar {
-                series: id,
-                ..exemplar.clone()
-            };
-            let most = limits.max_exemplars_per_shard;
-            extras.exemplars.push(part.tenant, exemplar, most)
-        } else {
-            ExemplarVerdict::OutOfBounds
-        };
-        extras.counts.count(verdict);
-    }
-    for row in &part.metadata {
-        match extras
-            .metadata
-            .set(part.tenant, row, limits.max_metadata_per_shard)
-        {
-            true => extras.counts.metadata += 1,
-            false => extras.counts.dropped_metadata += 1,
-        }
     }
 }
 
@@ -166,84 +118,14 @@ pub(crate) fn row_bytes(row: &[u8]) -> Result<&[u8], &'static str> {
     row.get(from..from + reader.remaining()).ok_or("it is too short")
 }
 
-impl Shard {
-    /// What the metrics of a tenant are, by the name of the family: of one, or of all, in order.
-    pub fn metadata(
-        &self,
-        tenant: &str,
-        family: Option<&str>,
-    ) -> Result<BTreeMap<String, Metadata>, StorageError> {
-        self.check_poison()?;
-        let state = self.state.read();
-        let table = &state.extras.metadata;
-        Ok(match family {
-            Some(family) => {
-                let found = table.get(tenant, family);
-                found
-                    .map(|found| (family.to_owned(), found.clone()))
-                    .into_iter()
-                    .collect()
-            }
-            None => {
-                let all = table.of_tenant(tenant);
-                all.map(|(family, metadata)| (family.to_owned(), metadata.clone()))
-                    .collect()
-            }
-        })
-    }
-
-    /// The exemplars, within the inclusive window, of the series that pass all matchers of any set, in order of
-    /// labels.
-    pub fn exemplars(
-        &self,
-        tenant: &str,
-        matcher_sets: &[Vec<Matcher>],
-        start_ms: i64,
-        end_ms: i64,
-    ) -> Result<Vec<SeriesExemplars>, StorageError> {
-        self.check_poison()?;
-        let state = self.state.read();
-        let window = start_ms.max(state.cut_ms(tenant))..=end_ms;
-        let mut found: BTreeMap<u64, Vec<&StoredExemplar>> = BTreeMap::new();
-        for exemplar in state.extras.exemplars.of_tenant(tenant) {
-            if window.contains(&exemplar.timestamp_ms) {
-                found.entry(exemplar.series).or_default().push(exemplar);
-            }
-        }
-        let series = found.into_iter().filter_map(|(id, exemplars)| {
-            let labels = series_labels(&state, tenant, id)?;
-            let value_of = |name: &str| labels.get(name).unwrap_or_default();
-            let meant = |set: &Vec<Matcher>| set.iter().all(|m| m.matches(value_of(m.name())));
-            if !matcher_sets.iter().any(meant) {
-                return None;
-            }
-            let exemplar = |stored: &StoredExemplar| Exemplar {
-                timestamp_ms: stored.timestamp_ms,
-                value: f64::from_bits(stored.bits),
-                labels: Labels::from_canonical(&stored.labels).unwrap_or_else(|_| Labels::empty()),
-            };
-            let exemplars = exemplars.into_iter().map(exemplar).collect();
-            Some(SeriesExemplars { labels, exemplars })
-        });
-        let mut series: Vec<SeriesExemplars> = series.collect();
-        drop(state);
-        series.sort_by(|a, b| a.labels.cmp(&b.labels));
-        Ok(series)
-    }
-}
-
-/// The labels of a series of a tenant; `None` once it is retired.
-pub(crate) fn series_labels(state: &State, tenant: &str, id: u64) -> Option<Labels> {
-    let number = state.table.tenant_of(id)?;
-    (state.table.tenant_name(number) == tenant).then(|| state.table.labels(id))?
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::extras::exemplars::StoredExemplar;
     use crate::extras::metadata::MetadataRow;
+    use quorate_series::Labels;
     use quorate_series::MetricType;
 
     fn extras(families: u32, exemplars: u32) -> Extras {

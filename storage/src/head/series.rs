@@ -5,7 +5,6 @@ use quorate_series::{LabelError, Labels, labels};
 use roaring::RoaringBitmap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::disk::series_rows::SeriesState;
 use crate::head::blocks::Blocks;
 use crate::head::chunk::{Chunk, ChunkError};
 use crate::head::heads::Heads;
@@ -22,6 +21,14 @@ const REBUILD_MIN: u64 = 1024;
 
 /// Chunks of series, ascending by id; those of a series are disjoint and in time order.
 pub(crate) type SeriesChunks = Vec<(u64, Vec<Chunk>)>;
+
+/// What apply needs of a series besides its samples.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SeriesState {
+    pub(crate) oldest_ms: i64,
+    pub(crate) newest_ms: i64,
+    pub(crate) newest_bits: u64,
+}
 
 #[derive(Debug)]
 struct Tenant {

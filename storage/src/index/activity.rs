@@ -14,8 +14,7 @@ use std::sync::Arc;
 
 use roaring::{MultiOps, RoaringBitmap};
 
-use crate::disk::tombstones::{put_bitmap, take_bitmap};
-use crate::frame::{open_row, seal};
+use crate::frame::{open_row, put_bitmap, seal, take_bitmap};
 
 const SPAN_BITS: u32 = 23;
 /// How much time a span covers, in milliseconds: 2 h 20 min. A power of two, so that apply can tell from

@@ -1,6 +1,5 @@
 //! Selection of series and their samples.
 
-pub(crate) mod changes;
-pub(crate) mod lookups;
+pub(crate) mod extras;
 pub(crate) mod select;
 pub(crate) mod starts;

@@ -2,6 +2,7 @@
 //! or in RocksDB only changes where it is looked up.
 
 mod deltas;
+mod extras;
 
 use std::sync::Arc;
 
@@ -10,22 +11,21 @@ use quorate_fault::mutant;
 use quorate_series::{Labels, show_duration_ms, show_time_ms};
 use roaring::RoaringBitmap;
 
-use crate::disk::meta_row::Clock;
+use crate::disk::lookups::{LookupCache, LookupSource};
 use crate::disk::tombstones::Tombstones;
 use crate::entry::{
     self, Command, EntryError, HistogramRow, PartOutcome, PartView, RejectReason, UNREGISTERED, Value,
 };
 use crate::error::StorageError;
-use crate::extras::apply_extras;
 use crate::head::blocks::Blocks;
 use crate::head::histogram_chunk;
 use crate::head::histogram_head::encoded;
 use crate::head::series::{SERIES_MAX, SeriesTable};
 use crate::head::{Head, find_in};
 use crate::index::activity::{Activity, in_two_spans};
-use crate::read::changes::Changes;
-use crate::read::lookups::{LookupCache, LookupSource};
-use crate::shard::limits::Limits;
+use crate::limits::Limits;
+use crate::limits::clock::Clock;
+use crate::shard::changes::Changes;
 use crate::shard::{Frozen, LogPosition, Shard, State};
 
 /// About what one head sample takes in memory.
@@ -249,7 +249,7 @@ impl Shard {
         let late_bytes = run.late * LATE_BYTES + run.histogram_bytes;
         if part.exemplars.len() + part.metadata.len() > 0 {
             let time = run.rules.cut_ms..=run.rules.ahead_ms;
-            apply_extras(state, part, &time, &mut outcome);
+            extras::apply_extras(state, part, &time, &mut outcome);
         }
         state.head_samples += outcome.stored + sums;
         state.head_bytes += (outcome.stored + sums) * SAMPLE_BYTES + late_bytes;

@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use roaring::RoaringBitmap;
 
-use crate::disk::series_rows::SeriesState;
 use crate::disk::tombstones::Tombstone;
 use crate::entry::Deletion;
 use crate::error::StorageError;
 use crate::head::chunk::{self, Chunk, ChunkError};
 use crate::head::histogram_chunk;
-use crate::head::series::SeriesChunks;
+use crate::head::series::{SeriesChunks, SeriesState};
 use crate::shard::{Frozen, Shard, State};
 
 impl Shard {

@@ -1,10 +1,11 @@
 //! One shard: its data in memory, its data in RocksDB, and the rules for changing either.
 
 pub(crate) mod apply;
+pub(crate) mod changes;
+pub(crate) mod compact;
 pub(crate) mod delete;
-pub(crate) mod limits;
-pub(crate) mod quota;
-pub(crate) mod retention;
+pub(crate) mod flush;
+pub(crate) mod open;
 pub(crate) mod retire;
 
 use std::path::PathBuf;
@@ -15,10 +16,12 @@ use parking_lot::{Condvar, Mutex, RwLock};
 use quorate_series::Labels;
 use roaring::RoaringBitmap;
 
-use crate::disk::flushed::{Flushed, RowRange, cf};
-use crate::disk::meta_row::Clock;
-use crate::disk::recover::range_iterator;
-use crate::disk::rows::{CF_SERIES, Db, ReplicaKey, synced};
+use crate::disk::flushed::{Flushed, RowRange};
+use crate::disk::lookups::LookupCache;
+pub use crate::disk::meta_row::LogPosition;
+use crate::disk::recover::delete_range;
+use crate::disk::rows::{CF_SERIES, Db, ReplicaKey};
+use crate::disk::sst::Destination;
 use crate::disk::tombstones::Tombstones;
 use crate::entry::Columns;
 use crate::error::StorageError;
@@ -26,21 +29,12 @@ use crate::extras::{ExtraCounts, Extras};
 use crate::head::chunk::Chunk;
 use crate::head::series::SeriesTable;
 use crate::index::activity::Activity;
-use crate::read::changes::Changes;
-use crate::read::lookups::LookupCache;
-use crate::shard::limits::Limits;
-use crate::shard::quota::Quotas;
-use crate::shard::retention::{Retentions, TenantRetentions};
+use crate::limits::Limits;
+use crate::limits::clock::Clock;
+use crate::limits::quota::Quotas;
+use crate::limits::retention::{Retentions, TenantRetentions};
+use crate::shard::changes::Changes;
 use crate::shard::retire::StaleLabels;
-
-/// A place in a shard's log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct LogPosition {
-    /// The term of the leader that proposed the entry.
-    pub term: u64,
-    /// The entry's index.
-    pub index: u64,
-}
 
 /// What a restart finds without the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -199,6 +193,15 @@ impl Shard {
             retired: Mutex::new(Vec::new()),
             stale_labels: Mutex::default(),
             poison: OnceLock::new(),
+        }
+    }
+
+    /// Where its new rows go.
+    pub(crate) fn destination(&self) -> Destination<'_> {
+        Destination {
+            db: &self.db,
+            key: self.key,
+            scratch_dir: &self.scratch_dir,
         }
     }
 
@@ -369,30 +372,4 @@ impl Shard {
             false => self.delete_stale_labels(),
         }
     }
-}
-
-/// Deletes rows that no meta row lists. Reopening would delete them again. No row has
-/// the key where the range ends.
-///
-/// Rows of a generation fill whole files, which go at once; a deletion row, which costs space and time until
-/// RocksDB compacts it away, is written for what is left only.
-pub(crate) fn delete_range(db: &Db, shard: u32, range: &RowRange) -> Result<(), StorageError> {
-    let cf = cf(db, shard, range.cf)?;
-    let failed = || StorageError::rocks(shard, "deleting rows");
-    db.delete_file_in_range_cf(&cf, &range.from, &range.to)
-        .map_err(failed())?;
-    let mut rows = range_iterator(db, shard, range)?;
-    rows.seek(&range.from);
-    rows.status().map_err(failed())?;
-    if !rows.valid() {
-        return Ok(());
-    }
-    delete_rows(db, shard, range)
-}
-
-/// The same by a deletion row alone: here a row may have the key where the range ends.
-pub(crate) fn delete_rows(db: &Db, shard: u32, range: &RowRange) -> Result<(), StorageError> {
-    let cf = cf(db, shard, range.cf)?;
-    db.delete_range_cf_opt(&cf, &range.from, &range.to, &synced())
-        .map_err(StorageError::rocks(shard, "deleting rows"))
 }

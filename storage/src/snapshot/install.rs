@@ -10,7 +10,7 @@ use quorate_series::varint::Reader;
 
 use crate::disk::flushed::{RowRange, cf, chunk_range};
 use crate::disk::meta_row::ShardMeta;
-use crate::disk::recover;
+use crate::disk::recover::delete_range;
 use crate::disk::rows::{
     CF_CHUNKS, CF_SERIES, CF_SHARD_META, KIND_ACTIVITY, KIND_EXTRAS, KIND_LABELS, KIND_STATE, KIND_TIMES,
     SlabKind, successor, synced, trailing_span,
@@ -21,7 +21,7 @@ use crate::disk::sst::SstFile;
 use crate::error::StorageError;
 use crate::extras;
 use crate::index::activity;
-use crate::shard::{Gate, LogPosition, Shard, delete_range};
+use crate::shard::{Gate, LogPosition, Shard, open};
 use crate::snapshot::{FAMILY_CHUNKS, FAMILY_SERIES, KIND_END, KIND_META, KIND_ROWS, VERSION};
 
 /// The largest frame accepted, in bytes.
@@ -143,8 +143,16 @@ impl SnapshotInstall {
         }
         meta.tombstones.renumber(&source.generations, first);
         meta.state_generation = first + source.generations.len() as u64;
-        let series = SstFile::new(shard, CF_SERIES, &format!("{}-received", meta.state_generation));
-        let chunks = SstFile::new(shard, CF_CHUNKS, &format!("{}-received", meta.state_generation));
+        let series = SstFile::new(
+            shard.destination(),
+            CF_SERIES,
+            &format!("{}-received", meta.state_generation),
+        );
+        let chunks = SstFile::new(
+            shard.destination(),
+            CF_CHUNKS,
+            &format!("{}-received", meta.state_generation),
+        );
         self.incoming = Some(Incoming {
             meta,
             source,
@@ -294,7 +302,7 @@ fn switch(shard: &Shard, incoming: &mut Incoming) -> Result<(), StorageError> {
     let mut meta = incoming.meta.clone();
     // Loading before the switch proves that the rows are complete.
     meta.next_generation = shard.state.read().next_generation;
-    let mut new = recover::load(&shard.db, shard.key, meta.clone())?;
+    let mut new = open::load(&shard.db, shard.key, meta.clone())?;
     {
         let applied = shard.state.read().applied;
         if applied.is_some_and(|applied| applied.index > meta.position.index) {

@@ -7,10 +7,10 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::disk::slab::{SlabReader, Window};
 use crate::error::StorageError;
 use crate::extras::exemplars::StoredExemplar;
-use crate::extras::series_labels;
 use crate::head::HeadCopy;
 use crate::head::histogram_chunk::{HistogramSample, HistogramWindow};
 use crate::head::histogram_head::encoded;
+use crate::read::extras::series_labels;
 use crate::read::select::copy_head;
 use crate::shard::{LogPosition, Shard, State};
 

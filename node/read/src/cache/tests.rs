@@ -12,7 +12,7 @@ use quorate_storage::{
 };
 
 use super::*;
-use crate::source::LocalCursor;
+use crate::local::LocalCursor;
 
 const START_MS: i64 = 1_700_000_000_000;
 const MINUTE_MS: i64 = 60_000;

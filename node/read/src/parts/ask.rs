@@ -1,65 +1,18 @@
-//! The asking side: one replica of each shard, several shards at a time.
+//! The asking side: a part is sent to a replica on another node.
 
-use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use prost::Message as _;
 use quorate_api::ApiError;
 use quorate_cluster::Peers;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::EvaluatePartRequest;
 use quorate_proto::internal::peer_client::PeerClient;
-use quorate_query::part::{PartAnswer, PartSpec};
+use quorate_query::part::PartAnswer;
 use tonic::{Code, Response};
 
-use super::{ParsedQuery, Part, message};
+use super::{Part, message};
 use crate::ask::{Head, ask_replica};
 use crate::columns::Unpacker;
-use crate::reader::Reader;
 use crate::session::Session;
-
-/// Shards that one query has at work at a time.
-const SHARDS_AT_A_TIME: usize = 16;
-
-/// The result of a part over a shard. Empty if the shard is missing.
-struct Evaluated(Option<PartAnswer>);
-
-impl Default for Evaluated {
-    fn default() -> Self {
-        Evaluated(Some(PartAnswer::default()))
-    }
-}
-
-/// Has a part evaluated for each shard; answers come in the order of `shards`. `None` if some shard's series have to be
-/// read instead.
-pub(crate) async fn evaluate(
-    reader: &Reader,
-    session: &Session,
-    shards: &[u32],
-    query: &Arc<ParsedQuery>,
-    spec: PartSpec,
-) -> Result<Option<Vec<PartAnswer>>, ApiError> {
-    let part = Arc::new(Part {
-        query: query.clone(),
-        spec,
-        room: AtomicU64::new(spec.max_samples),
-    });
-    let ask = async |shard: &u32| {
-        let answered = reader.evaluate_part(session, *shard, &part).await;
-        session.or_missing(*shard, answered.map(Evaluated))
-    };
-    let asked = shards.iter().map(ask);
-    let mut answers = stream::iter(asked).buffered(SHARDS_AT_A_TIME);
-    let mut all = Vec::with_capacity(shards.len());
-    while let Some(answer) = answers.try_next().await? {
-        match answer {
-            Evaluated(Some(answer)) => all.push(answer),
-            Evaluated(None) => return Ok(None),
-        }
-    }
-    Ok(Some(all))
-}
 
 /// Has `node` evaluate a part over its replica of `shard`. `None` if the series have to be read instead.
 pub(crate) async fn at_node(

@@ -42,7 +42,7 @@ pub(super) fn request(spec: &PartSpec) -> EvaluatePartRequest {
 }
 
 /// Which part a request wants.
-pub(super) fn spec(request: &EvaluatePartRequest, features: Features) -> PartSpec {
+pub(crate) fn spec(request: &EvaluatePartRequest, features: Features) -> PartSpec {
     PartSpec {
         expression: request.expression,
         query_times: (

@@ -1,12 +1,12 @@
-//! Parts of queries, evaluated at the replicas that hold the series: `ask` sends a part to a replica of each shard,
-//! `serve` answers for one replica, `message` is what travels.
+//! Parts of queries, evaluated at the replicas that hold the series: `ask` sends a part to a replica,
+//! `answer` evaluates it over one, `message` is what travels.
 //!
 //! Results travel, not the samples that they are computed from. A replica must satisfy the same read level as for a
 //! read of its samples. If it fails, another one is asked.
 
+mod answer;
 mod ask;
 pub(super) mod message;
-mod serve;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -14,13 +14,12 @@ use quorate_api::{ApiError, ParsedQuery};
 use quorate_proto::ErrorCode;
 use quorate_query::part::PartSpec;
 
-pub(super) use ask::{at_node, evaluate};
-pub use serve::serve_part;
-pub(super) use serve::{ReplicaSource, here};
+pub(super) use answer::{ReplicaSource, answer, here};
+pub(super) use ask::at_node;
 
 /// Of what a part is and how it is answered: the numbers of expressions, the states of aggregations, which labels are still
 /// there, what functions make of start timestamps. A node that has another one sends samples instead.
-const VERSION: u32 = 3;
+pub(super) const VERSION: u32 = 3;
 
 /// A part that is asked of several shards.
 #[derive(Debug)]
@@ -32,6 +31,11 @@ pub(super) struct Part {
 }
 
 impl Part {
+    pub(super) fn new(query: std::sync::Arc<ParsedQuery>, spec: PartSpec) -> Part {
+        let room = AtomicU64::new(spec.max_samples);
+        Part { query, spec, room }
+    }
+
     /// Room for the answer of one replica.
     fn room(&self) -> Room<'_> {
         Room { part: self, taken: 0 }

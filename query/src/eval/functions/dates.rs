@@ -2,11 +2,11 @@
 
 use super::build;
 use crate::ast::Expr;
+use crate::ast::functions::DatePart;
 use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::vector::{Columns, Mapped, Vector, nameless};
-use crate::parse::functions::DatePart;
 use crate::value::EvalError;
 
 const SECONDS_PER_DAY: i64 = 86_400;

@@ -4,13 +4,13 @@ use std::f64::consts::LN_2;
 
 use super::{build, scalar};
 use crate::ast::Expr;
+use crate::ast::functions::{Adjustment, NumberFunction};
 use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::operator::{go_max, go_min};
 use crate::eval::scalar::Scalar;
 use crate::eval::vector::{Mapped, Vector, nameless};
-use crate::parse::functions::{Adjustment, NumberFunction};
 use crate::value::EvalError;
 
 /// The code of a function of one number.

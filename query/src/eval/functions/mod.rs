@@ -21,8 +21,8 @@ use super::range;
 use super::scalar;
 use super::select::{self, Take};
 use super::vector::{Mapped, Vector, nameless};
+use crate::ast::functions::{Evaluation, VectorFunction};
 use crate::ast::{Call, Expr};
-use crate::parse::functions::{Evaluation, VectorFunction};
 use crate::value::EvalError;
 
 /// Begins the evaluation of a call that gives an instant vector.

@@ -2,9 +2,9 @@
 
 use quorate_series::{Histogram, histogram::Bucket};
 
+use crate::ast::functions::HistogramFunction;
 use crate::eval::annotate::NanObservations;
 use crate::eval::kahan::Sum;
-use crate::parse::functions::HistogramFunction;
 
 /// The code of a function of one histogram.
 pub(super) fn of_one_histogram(function: HistogramFunction) -> fn(&Histogram) -> f64 {

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
+use crate::ast::functions::Results;
 use crate::ast::{AggregateExpr, Expr, GroupInput, ValueType, VectorSelector};
-use crate::parse::functions::Results;
 
 /// A part that can be evaluated where its series are.
 #[derive(Clone, Copy, Debug)]

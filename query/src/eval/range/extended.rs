@@ -9,10 +9,10 @@ use quorate_series::{CounterResetHint, Histogram};
 
 use super::counter::Transition;
 use super::{Kernel, OnHistograms, Series, Window, histograms};
+use crate::ast::functions::{FUNCTIONS, FunctionSpec};
 use crate::ast::{Boundary, Call, Expr};
 use crate::eval::annotate;
 use crate::eval::column::Cell;
-use crate::parse::functions::{FUNCTIONS, FunctionSpec};
 use crate::value::EvalError;
 
 /// The modifier of a call's range selector.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use quorate_series::{CounterResetHint, Histogram, Labels, Needs, SampleColumns};
 
+use crate::ast::functions::{FunctionSpec, StartTimeUse};
 use crate::ast::{Boundary, Expr};
 use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
@@ -12,7 +13,6 @@ use crate::eval::memory::Charge;
 use crate::eval::select::{Selected, is_stale};
 use crate::eval::vector::{Columns, Unlabelled};
 use crate::eval::{build, repeats};
-use crate::parse::functions::{FunctionSpec, StartTimeUse};
 use crate::source::SelectHints;
 use crate::value::EvalError;
 

@@ -12,13 +12,13 @@ use super::over_time::{self, Largest, Simple, SimpleHistograms, Smallest};
 use super::regression::{Deriv, DoubleExponentialSmoothing, PredictLinear};
 use super::spread::{self, MedianAbsoluteDeviation, Quantile};
 use super::{CounterNames, InputLabels, Kernel, RangeVector, Rolling, Window};
+use crate::ast::functions::{Results, WindowFunction};
 use crate::ast::{Call, ValueType};
 use crate::eval::context::Context;
 use crate::eval::format::fixed_six;
 use crate::eval::grid::Grid;
 use crate::eval::scalar::{self, Scalar};
 use crate::eval::vector::{Vector, nameless};
-use crate::parse::functions::{Results, WindowFunction};
 use crate::value::EvalError;
 
 /// Evaluates a function of a range vector.

@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
+use crate::ast::functions::SelectorUse;
 use crate::ast::{Expr, ValueType};
 use crate::eval::part::{Part, address};
-use crate::parse::functions::SelectorUse;
 
 /// An expression that several places of a query ask for.
 #[derive(Clone, Copy, Debug)]

@@ -13,9 +13,8 @@ use crate::codec::histograms::{HistogramsEncoder, column_len};
 use crate::codec::values::ValuesEncoder;
 use crate::disk::meta_row::{Generation, Level};
 use crate::disk::rows::{CF_CHUNKS, ReplicaKey, SlabKey, SlabKind};
-use crate::disk::sst::SstFile;
+use crate::disk::sst::{Destination, SstFile};
 use crate::error::StorageError;
-use crate::shard::Shard;
 
 /// Rows of timestamps wait in memory up to this size, so that they come last in the file of the slabs.
 /// Beyond it they get a file of their own.
@@ -62,10 +61,10 @@ struct Slabs {
 }
 
 impl Slabs {
-    fn new(shard: &Shard, number: u64, kind: SlabKind, name: &str) -> Self {
+    fn new(to: Destination<'_>, number: u64, kind: SlabKind, name: &str) -> Self {
         Self {
             kind,
-            file: SstFile::new(shard, CF_CHUNKS, &format!("{number}-{name}")),
+            file: SstFile::new(to, CF_CHUNKS, &format!("{number}-{name}")),
             open: SlabBuilder::default(),
             key: Vec::new(),
         }
@@ -100,12 +99,12 @@ pub(crate) struct GenerationWriter {
 }
 
 impl GenerationWriter {
-    pub(crate) fn new(shard: &Shard, number: u64, level: Level) -> Self {
+    pub(crate) fn new(to: Destination<'_>, number: u64, level: Level) -> Self {
         Self {
-            key: shard.key,
-            values: Slabs::new(shard, number, SlabKind::Values, "slabs"),
-            histograms: Slabs::new(shard, number, SlabKind::Histograms, "histograms"),
-            times_file: SstFile::new(shard, CF_CHUNKS, &format!("{number}-times")),
+            key: to.key,
+            values: Slabs::new(to, number, SlabKind::Values, "slabs"),
+            histograms: Slabs::new(to, number, SlabKind::Histograms, "histograms"),
+            times_file: SstFile::new(to, CF_CHUNKS, &format!("{number}-times")),
             waiting: Vec::new(),
             waiting_bytes: 0,
             times: TimesBuilder::default(),

@@ -16,7 +16,7 @@ use crate::head::chunk::ChunkError;
 use crate::head::histogram_head::encoded;
 use crate::head::series::SeriesTable;
 use crate::index::activity::Activity;
-use crate::read::changes::Changes;
+use crate::shard::changes::Changes;
 
 impl PartRun<'_> {
     /// Decides the deltas of a part. Returns how many sums it stored, which `outcome` doesn't count.

@@ -12,9 +12,10 @@ use crate::disk::flushed::{activity_range, state_range};
 use crate::disk::meta_row::ShardMeta;
 use crate::disk::recover::{load_extras, scan, unlisted};
 use crate::disk::rows::{Db, trailing_span};
-use crate::disk::series_rows::{SeriesState, decode_states};
+use crate::disk::series_rows::decode_states;
 use crate::disk::slab::metric_number;
 use crate::error::StorageError;
+use crate::head::series::SeriesState;
 use crate::index::activity::{self, span_of};
 use crate::index::metrics::Metrics;
 

@@ -14,17 +14,19 @@ use roaring::RoaringBitmap;
 
 use crate::disk::flushed::{Flushed, activity_range, cf, chunk_range, extras_range, state_range};
 use crate::disk::meta_row::{Generation, Level, ShardMeta};
+use crate::disk::recover::delete_range;
 use crate::disk::rows::{CF_SERIES, CF_SHARD_META, synced};
-use crate::disk::series_rows::{SeriesState, StateBlocks, encode_labels_row};
+use crate::disk::series_rows::{StateBlocks, encode_labels_row};
 use crate::disk::slab::{BUCKET_MS, GenerationWriter, WrittenGeneration, metric_number};
 use crate::disk::sst::SstFile;
 use crate::disk::tombstones::Tombstones;
 use crate::error::StorageError;
 use crate::head::chunk::{self, Chunk};
 use crate::head::histogram_chunk;
+use crate::head::series::SeriesState;
 use crate::index::activity::Activity;
 use crate::index::metrics::Metrics;
-use crate::shard::{Frozen, Gate, LogPosition, Shard, State, delete_range};
+use crate::shard::{Frozen, Gate, LogPosition, Shard, State};
 
 /// A row to write together with the log's next synced batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -286,22 +288,22 @@ impl Shard {
         let generations = written.iter().map(|written| written.generation);
         sealed.meta.generations.extend(generations);
         // Labels and states in files of their own, so that those of all flushes have disjoint ranges.
-        let mut labels = SstFile::new(self, CF_SERIES, &format!("{number}-labels"));
+        let mut labels = SstFile::new(self.destination(), CF_SERIES, &format!("{number}-labels"));
         for (id, tenant, series) in &sealed.new_series {
             labels.put(
                 &self.key.labels(sealed.meta.epoch, *id),
                 &encode_labels_row(tenant, series),
             )?;
         }
-        let mut states = SstFile::new(self, CF_SERIES, &format!("{number}-states"));
+        let mut states = SstFile::new(self.destination(), CF_SERIES, &format!("{number}-states"));
         for (block, row) in StateBlocks::new(&sealed.states).enumerate() {
             states.put(&self.key.state(sealed.meta.epoch, number, block as u64), &row)?;
         }
-        let mut activity = SstFile::new(self, CF_SERIES, &format!("{number}-activity"));
+        let mut activity = SstFile::new(self.destination(), CF_SERIES, &format!("{number}-activity"));
         for (span, row) in sealed.activity.rows() {
             activity.put(&self.key.activity(sealed.meta.epoch, number, span), &row)?;
         }
-        let mut extras = SstFile::new(self, CF_SERIES, &format!("{number}-extras"));
+        let mut extras = SstFile::new(self.destination(), CF_SERIES, &format!("{number}-extras"));
         for (row, bytes) in (0..).zip(&sealed.extras) {
             extras.put(&self.key.extras(sealed.meta.epoch, number, row), bytes)?;
         }
@@ -351,9 +353,9 @@ impl Shard {
             while let Some(first) = timestamps.get(from) {
                 let bucket = first.div_euclid(BUCKET_MS);
                 let length = timestamps[from..].partition_point(|t| t.div_euclid(BUCKET_MS) == bucket);
-                let writer = writers
-                    .entry(bucket)
-                    .or_insert_with(|| GenerationWriter::new(self, buckets.number(bucket), Level::Flush));
+                let writer = writers.entry(bucket).or_insert_with(|| {
+                    GenerationWriter::new(self.destination(), buckets.number(bucket), Level::Flush)
+                });
                 writer.series(
                     metric,
                     *id,
@@ -384,7 +386,9 @@ impl Shard {
                 let to = from + timestamps[from..].partition_point(|t| t.div_euclid(BUCKET_MS) == bucket);
                 writers
                     .entry(bucket)
-                    .or_insert_with(|| GenerationWriter::new(self, buckets.number(bucket), Level::Flush))
+                    .or_insert_with(|| {
+                        GenerationWriter::new(self.destination(), buckets.number(bucket), Level::Flush)
+                    })
                     .histogram_series(metric, *id, &timestamps[from..to], &histograms[from..to])?;
                 from = to;
             }

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 
-use crate::disk::meta_row::Clock;
-use crate::entry::MAX_TENANT_BYTES;
+use crate::limits::MAX_TENANT_BYTES;
+use crate::limits::clock::Clock;
 
 /// How long samples of tenants are kept, in milliseconds of the log's time. Tenants that are not listed have the
 /// common retention.

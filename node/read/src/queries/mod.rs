@@ -1,6 +1,10 @@
 //! Answers PromQL and metadata questions: parse, open a session at the promised level, evaluate on a
 //! thread of its own, report.
 
+mod extras;
+mod raw;
+mod raw_parts;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -21,13 +25,11 @@ use quorate_series::{Labels, MatchOp, Matcher, Metadata, Needs, SeriesExemplars}
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-use super::activity::{Activity, Turn, aborted, on_a_thread};
+use super::activity::{Activity, Turn, aborted, eval_error, on_a_thread};
 use super::cache::{AnswerCache, Asked};
-use super::extras;
 use super::pinning::shards_of;
-use super::raw;
-use super::reader::{Reader, ShardQuery};
-use super::session::{Level, Session};
+use super::reader::Reader;
+use super::session::{Level, Session, ShardQuery};
 use super::source::ClusterSource;
 
 /// Settings of queries on this node.
@@ -178,7 +180,8 @@ impl Queries {
         let (tenant, level) = (caller.tenant.clone(), self.level(read));
         let shards = touched.into_iter().collect();
         let session = Session::begin(
-            &self.reader,
+            self.reader.indexes(),
+            self.reader.received_bytes(),
             tenant,
             level,
             read.partial_response,
@@ -446,19 +449,4 @@ fn strings(found: BTreeSet<&str>, params: &MetaParams, from: &Answer<Vec<Labels>
 
 fn every_series() -> Result<Matcher, ApiError> {
     Matcher::new(MatchOp::Ne, "__name__", "").map_err(|e| ApiError::new(ErrorCode::Internal, e.to_string()))
-}
-
-pub(super) fn eval_error(error: EvalError) -> ApiError {
-    let code = match &error {
-        EvalError::Execution(_) => ErrorCode::Execution,
-        EvalError::Limit { .. } => ErrorCode::QueryLimit,
-        EvalError::Aborted(Abort::Timeout) => ErrorCode::Timeout,
-        EvalError::Aborted(Abort::Canceled) => ErrorCode::Canceled,
-        EvalError::BadRequest(_) => ErrorCode::BadData,
-        EvalError::Source(source) => match source.get::<ApiError>() {
-            Some(known) => return known.clone(),
-            None => ErrorCode::Internal,
-        },
-    };
-    ApiError::new(code, error.to_string())
 }

@@ -15,10 +15,10 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::activity::{Turn, aborted, on_a_thread};
-use super::queries::{Queries, eval_error};
+use super::Queries;
 use super::raw_parts::Parts;
-use super::source::ClusterSource;
+use crate::activity::{Turn, aborted, eval_error, on_a_thread};
+use crate::source::ClusterSource;
 
 /// Parts of a stream that wait for a slow taker.
 const PARTS_AHEAD: usize = 4;

@@ -19,12 +19,13 @@ use std::sync::Arc;
 use quorate_fault::{crash_point, mutant};
 use roaring::RoaringBitmap;
 
-use crate::disk::flush::PendingFlush;
 use crate::disk::flushed::{Flushed, chunk_range};
 use crate::disk::meta_row::{Generation, ShardMeta};
+use crate::disk::recover::delete_range;
 use crate::disk::slab::{GenerationWriter, WrittenGeneration};
 use crate::error::StorageError;
-use crate::shard::{Gate, Shard, delete_range};
+use crate::shard::flush::PendingFlush;
+use crate::shard::{Gate, Shard};
 use merge::Inputs;
 use plan::Plan;
 
@@ -115,7 +116,7 @@ impl Shard {
             shorter: &shorter,
             generations: &merged.inputs,
         };
-        let writer = GenerationWriter::new(self, number, plan.level);
+        let writer = GenerationWriter::new(self.destination(), number, plan.level);
         let Some(mut written) = merge::merge(&inputs, writer, pace)? else {
             return Ok(None);
         };

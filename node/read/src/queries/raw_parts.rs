@@ -7,7 +7,7 @@ use quorate_query::value::Abort;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
-use super::activity::aborted;
+use crate::activity::aborted;
 
 /// Collects series, and sends them when there are enough for a part. Blocks while too many parts wait.
 pub(super) struct Parts {

@@ -1,6 +1,13 @@
 //! The limits that decide what apply stores. They travel in the log, so every replica uses the same.
 
+pub(crate) mod clock;
+pub(crate) mod quota;
+pub(crate) mod retention;
+
 use quorate_series::varint::{Reader, put_u64};
+
+/// The longest tenant name, in bytes.
+pub const MAX_TENANT_BYTES: usize = 128;
 
 /// Limits of a shard. Before the log holds an entry that sets them, [`Limits::default`] counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

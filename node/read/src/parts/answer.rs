@@ -1,0 +1,98 @@
+//! The answering side: a part evaluated over the series of one replica.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use quorate_api::{ApiError, ShardRead};
+use quorate_query::eval_part;
+use quorate_query::part::{PartAnswer, PartEnd, PartSeries, PartSpec};
+use quorate_query::source::{SelectRequest, SeriesCursor, Source, SourceError};
+use quorate_query::value::{Abort, EvalError};
+use quorate_replica::ShardReplica;
+use quorate_storage::SelectLimits;
+
+use super::{ParsedQuery, Part};
+use crate::activity::{eval_error, until};
+use crate::freshness::Freshness;
+use crate::local::{self, LocalCursor, Selection};
+use crate::session::{Level, Session};
+
+/// The series of one replica that is fresh enough.
+pub(crate) struct ReplicaSource {
+    pub(crate) replica: Arc<ShardReplica>,
+    pub(crate) freshness: Arc<Freshness>,
+    pub(crate) level: Level,
+    /// This node.
+    pub(crate) node: u64,
+    pub(crate) tenant: Arc<str>,
+    pub(crate) limits: SelectLimits,
+    /// What was read, once something was.
+    pub(crate) read: Mutex<Option<ShardRead>>,
+}
+
+impl Source for ReplicaSource {
+    fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
+        let selection = Selection {
+            tenant: &self.tenant,
+            matchers: request.matchers,
+            start_ms: request.start_ms,
+            end_ms: request.end_ms,
+            needs: request.hints.needs,
+            limits: &self.limits,
+        };
+        let (mut series, read) =
+            local::select(&self.replica, &self.freshness, self.level, self.node, selection)
+                .map_err(SourceError::new)?;
+        *self.read.lock() = Some(read);
+        if request.hints.needs.labels.is_none() {
+            series.sort_by(|a, b| a.labels.cmp(&b.labels));
+        }
+        let cursor = |series| Box::new(LocalCursor::new(series)) as Box<dyn SeriesCursor>;
+        Ok(series.into_iter().map(cursor).collect())
+    }
+}
+
+/// Evaluates a part over one replica. `None` if it can't answer alone.
+pub(crate) fn answer(
+    source: &ReplicaSource,
+    query: &ParsedQuery,
+    spec: &PartSpec,
+    abort: &(dyn Fn() -> Option<Abort> + Sync),
+    emit: &mut dyn FnMut(PartSeries) -> Result<(), EvalError>,
+) -> Result<Option<(PartEnd, ShardRead)>, ApiError> {
+    let Some(end) = eval_part(&query.expr, spec, source, abort, emit).map_err(eval_error)? else {
+        return Ok(None);
+    };
+    let read = *source.read.lock();
+    // A part that looks at no time at all selects nothing.
+    Ok(read.map(|read| (end, read)))
+}
+
+/// Evaluates a part over a replica of this node. `None` if its series have to be read.
+pub(crate) async fn here(
+    session: &Session,
+    source: ReplicaSource,
+    part: &Arc<Part>,
+) -> Result<Option<PartAnswer>, ApiError> {
+    let part = part.clone();
+    let answered = until(session.deadline, move |abort| {
+        let mut series = Vec::new();
+        let mut room = part.room();
+        let mut keep = |one: PartSeries| {
+            let numbers = one.steps.len() * one.columns.len().max(1);
+            room.take(numbers as u64)
+                .map_err(|error| EvalError::Source(SourceError::new(error)))?;
+            series.push(one);
+            Ok(())
+        };
+        let answered = answer(&source, &part.query, &part.spec, abort, &mut keep)?;
+        if answered.is_some() {
+            room.keep();
+        }
+        Ok(answered.map(|(end, read)| (PartAnswer { series, end }, read)))
+    });
+    Ok(answered.await?.map(|(answer, read)| {
+        session.note(read);
+        answer
+    }))
+}

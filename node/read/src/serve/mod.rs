@@ -1,0 +1,11 @@
+//! Answers to other nodes that read the replicas here.
+
+mod changes;
+mod extras;
+mod part;
+mod shard;
+
+pub use changes::serve_changes;
+pub use extras::serve_extras;
+pub use part::serve_part;
+pub use shard::serve_shard;

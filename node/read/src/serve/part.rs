@@ -1,0 +1,94 @@
+//! A part of another node's query, evaluated over a replica.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use quorate_api::{ApiError, ParsedQuery, parsing};
+use quorate_proto::internal::{EvaluatePartRequest, EvaluatePartResponse};
+use quorate_proto::{ErrorCode, status};
+use quorate_query::Features;
+use quorate_query::value::{Abort, EvalError};
+use tokio::sync::mpsc;
+use tonic::Status;
+
+use crate::ask::level_asked;
+use crate::parts::message::{self, Writer};
+use crate::parts::{VERSION, answer};
+use crate::reader::Reader;
+
+/// Answers a peer that asks for a part, in messages of bounded size.
+pub async fn serve_part(
+    reader: Arc<Reader>,
+    request: EvaluatePartRequest,
+    out: mpsc::Sender<Result<EvaluatePartResponse, Status>>,
+) {
+    if let Err(e) = serve(reader, request, &out).await {
+        // The asker may have gone.
+        let _ = out.send(Err(status(e.code, e.message))).await;
+    }
+}
+
+async fn serve(
+    reader: Arc<Reader>,
+    mut request: EvaluatePartRequest,
+    out: &mpsc::Sender<Result<EvaluatePartResponse, Status>>,
+) -> Result<(), ApiError> {
+    let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
+    let names: Vec<&str> = request.features.iter().map(String::as_str).collect();
+    let (true, Ok(features)) = (request.version == VERSION, Features::from_names(&names)) else {
+        let _ = out.send(Ok(gather())).await;
+        return Ok(());
+    };
+    let spec = message::spec(&request, features);
+    let turn = reader.turn_of_a_part(deadline).await?;
+    let text = std::mem::take(&mut request.query);
+    let query = parsing::parse(parsing::is_quick(&text), move || {
+        ParsedQuery::parse(text, features).map_err(|e| ApiError::new(ErrorCode::BadData, e.to_string()))
+    })
+    .await?;
+    let level = level_asked(request.max_staleness_ms, request.min_applied);
+    let tenant = request.tenant.as_str().into();
+    let source = reader
+        .replica_source(request.shard, tenant, level, request.min_applied, deadline)
+        .await?;
+    let out = out.clone();
+    let work = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        let abort = || match () {
+            () if out.is_closed() => Some(Abort::Canceled),
+            () if Instant::now() >= deadline => Some(Abort::Timeout),
+            () => None,
+        };
+        let mut writer = Writer::default();
+        let mut send = |series| match writer.push(series) {
+            None => Ok(()),
+            // Its asker may have gone.
+            Some(full) => out
+                .blocking_send(Ok(full))
+                .map_err(|_| EvalError::Aborted(Abort::Canceled)),
+        };
+        let last = match answer(&source, &query, &spec, &abort, &mut send)? {
+            None => gather(),
+            Some((end, read)) => EvaluatePartResponse {
+                applied_before: read.applied_before,
+                applied_after: read.applied_after,
+                staleness_ms: read.staleness_ms,
+                ..writer.end(end)
+            },
+        };
+        // An asker that has gone needs no answer.
+        let _ = out.blocking_send(Ok(last));
+        Ok(())
+    });
+    work.await
+        .map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
+}
+
+/// Says that the series have to be read.
+fn gather() -> EvaluatePartResponse {
+    EvaluatePartResponse {
+        last: true,
+        gather: true,
+        ..EvaluatePartResponse::default()
+    }
+}

@@ -1,0 +1,96 @@
+//! Series of a replica, for another node.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use quorate_api::{ApiError, matcher_from_proto};
+use quorate_proto::internal::{ReadShardRequest, ReadShardResponse};
+use quorate_proto::{ErrorCode, status};
+use quorate_series::{Needs, SampleColumns};
+use tokio::sync::mpsc;
+use tonic::Status;
+
+use crate::ask::level_asked;
+use crate::columns::Packer;
+use crate::local::{self, Selection, storage_error};
+use crate::reader::Reader;
+use crate::remote::shard_series;
+
+/// Samples after which a message is closed.
+const SAMPLES_PER_MESSAGE: usize = 64 * 1024;
+/// Samples that take about as much memory as one native histogram.
+const SAMPLES_PER_HISTOGRAM: usize = 10;
+/// Series after which a message is closed.
+const SERIES_PER_MESSAGE: usize = 4 * 1024;
+
+/// Answers a peer's read, in messages of bounded size.
+pub async fn serve_shard(
+    reader: Arc<Reader>,
+    node: u64,
+    request: ReadShardRequest,
+    out: mpsc::Sender<Result<ReadShardResponse, Status>>,
+) {
+    if let Err(e) = serve(reader, node, request, &out).await {
+        // The asker may have gone.
+        let _ = out.send(Err(status(e.code, e.message))).await;
+    }
+}
+
+async fn serve(
+    reader: Arc<Reader>,
+    node: u64,
+    request: ReadShardRequest,
+    out: &mpsc::Sender<Result<ReadShardResponse, Status>>,
+) -> Result<(), ApiError> {
+    let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
+    let matchers = request
+        .matchers
+        .iter()
+        .map(matcher_from_proto)
+        .collect::<Result<Vec<_>, _>>()?;
+    let level = level_asked(request.max_staleness_ms, request.min_applied);
+    let replica = reader
+        .fresh_replica(request.shard, level, request.min_applied, deadline)
+        .await?;
+    let out = out.clone();
+    let work = tokio::task::spawn_blocking(move || -> Result<(), ApiError> {
+        let selection = Selection {
+            tenant: &request.tenant,
+            matchers: &matchers,
+            start_ms: request.start_ms,
+            end_ms: request.end_ms,
+            needs: Needs::default(),
+            limits: reader.limits(),
+        };
+        let (selected, read) = local::select(&replica, reader.freshness(), level, node, selection)?;
+        let mut packer = Packer::default();
+        let mut message = ReadShardResponse::default();
+        let mut samples = 0;
+        for series in selected {
+            let mut columns = SampleColumns::default();
+            if request.samples {
+                series.samples(&mut columns).map_err(|e| storage_error(&e))?;
+            }
+            samples += columns.timestamps.len();
+            samples += columns.histograms.len() * SAMPLES_PER_HISTOGRAM;
+            message
+                .series
+                .push(shard_series(&mut packer, &series.labels, &columns));
+            if samples >= SAMPLES_PER_MESSAGE || message.series.len() >= SERIES_PER_MESSAGE {
+                samples = 0;
+                if out.blocking_send(Ok(std::mem::take(&mut message))).is_err() {
+                    return Ok(());
+                }
+            }
+        }
+        message.last = true;
+        message.applied_before = read.applied_before;
+        message.applied_after = read.applied_after;
+        message.staleness_ms = read.staleness_ms;
+        // An asker that has gone needs no answer.
+        let _ = out.blocking_send(Ok(message));
+        Ok(())
+    });
+    work.await
+        .map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
+}

@@ -1,0 +1,51 @@
+//! Applying exemplars and metadata.
+
+use std::ops::RangeInclusive;
+
+use crate::entry::{PartOutcome, PartView, SeriesRef, UNREGISTERED};
+use crate::extras::exemplars::{ExemplarVerdict, StoredExemplar};
+use crate::shard::State;
+
+/// Applies exemplars and metadata of a part whose series are registered. Those that are not kept are only counted:
+/// exemplars are an addition to samples, and metadata comes again. `time` holds the timestamps that may be stored.
+pub(super) fn apply_extras(
+    state: &mut State,
+    part: &PartView<'_>,
+    time: &RangeInclusive<i64>,
+    outcome: &mut PartOutcome,
+) {
+    let limits = state.clock.limits();
+    let tenant = state.table.tenant(part.tenant);
+    let extras = &mut state.extras;
+    for exemplar in &part.exemplars {
+        let id = match SeriesRef::of(exemplar.series) {
+            SeriesRef::Id(id) => id,
+            SeriesRef::Ordinal(ordinal) => outcome.new_ids[ordinal],
+        };
+        let verdict = if id == UNREGISTERED {
+            ExemplarVerdict::NoSeries
+        } else if tenant.is_none() || state.table.tenant_of(id) != tenant {
+            outcome.unknown_ids.push(id);
+            continue;
+        } else if time.contains(&exemplar.timestamp_ms) {
+            let exemplar = StoredExemplar {
+                series: id,
+                ..exemplar.clone()
+            };
+            let most = limits.max_exemplars_per_shard;
+            extras.exemplars.push(part.tenant, exemplar, most)
+        } else {
+            ExemplarVerdict::OutOfBounds
+        };
+        extras.counts.count(verdict);
+    }
+    for row in &part.metadata {
+        match extras
+            .metadata
+            .set(part.tenant, row, limits.max_metadata_per_shard)
+        {
+            true => extras.counts.metadata += 1,
+            false => extras.counts.dropped_metadata += 1,
+        }
+    }
+}

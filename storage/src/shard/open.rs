@@ -1,0 +1,192 @@
+//! Opening a replica: its meta row says what counts, everything else of it is deleted.
+
+use std::sync::Arc;
+
+use roaring::RoaringBitmap;
+
+use crate::disk::flushed::{Flushed, RowRange, cf, label_range, state_range};
+use crate::disk::lookups::LookupCache;
+use crate::disk::meta_row::ShardMeta;
+use crate::disk::recover::{delete_unlisted, load_activity, load_extras, scan};
+use crate::disk::rows::{self, CF_SHARD_META, Db, ReplicaKey};
+use crate::disk::series_rows::{BLOCK_SERIES, decode_labels_row, decode_states};
+use crate::disk::slab::metric_number;
+use crate::entry::Columns;
+use crate::error::StorageError;
+use crate::extras::Extras;
+use crate::head::series::SeriesTable;
+use crate::index::activity::Activity;
+use crate::index::metrics::Metrics;
+use crate::limits::clock::Clock;
+use crate::limits::quota::Quotas;
+use crate::limits::retention::Retentions;
+use crate::shard::State;
+use crate::shard::changes::Changes;
+
+/// Reads the meta row, deletes unlisted rows, and loads the state at the durable position.
+pub(crate) fn open(db: &Db, key: ReplicaKey) -> Result<State, StorageError> {
+    let meta_cf = cf(db, key.shard, CF_SHARD_META)?;
+    let row = db
+        .get_cf(&meta_cf, key.prefix())
+        .map_err(StorageError::rocks(key.shard, "reading the meta row"))?;
+    let Some(row) = row else {
+        delete_unlisted(db, key, None)?;
+        return Ok(empty_state());
+    };
+    let meta =
+        ShardMeta::decode(&row).map_err(|detail| StorageError::corrupt(key.shard, "the meta row", detail))?;
+    delete_unlisted(db, key, Some(&meta))?;
+    load(db, key, meta)
+}
+
+fn empty_state() -> State {
+    State {
+        applied: None,
+        membership: None,
+        clock: Clock::START,
+        table: SeriesTable::default(),
+        activity: Activity::default(),
+        changes: Changes::after(0),
+        extras: Extras::default(),
+        frozen: None,
+        flushed: Arc::new(Flushed::nothing()),
+        head_samples: 0,
+        head_bytes: 0,
+        next_generation: 1,
+        next_epoch: 1,
+        columns: Columns::default(),
+        lookups: LookupCache::default(),
+        tombstones: Arc::default(),
+        vacant: RoaringBitmap::new(),
+        quotas: Quotas::default(),
+        retentions: Retentions::default(),
+        tenant_cuts_due_ms: i64::MIN,
+        retired: RoaringBitmap::new(),
+        retired_series: 0,
+        with_histograms: RoaringBitmap::new(),
+    }
+}
+
+/// Builds the state that a meta row describes, with an empty head.
+pub(crate) fn load(db: &Db, key: ReplicaKey, meta: ShardMeta) -> Result<State, StorageError> {
+    let activity = load_activity(db, key, &meta)?;
+    let live = activity.live();
+    if live.len() != meta.series {
+        let detail = format!("{} series were expected, {} found", meta.series, live.len());
+        return Err(StorageError::corrupt(key.shard, "the activity rows", &detail));
+    }
+    let loaded = load_labels(db, key, &meta, &live)?;
+    let mut table = loaded.table;
+    load_states(db, key, &meta, &live, &mut table)?;
+    Ok(State {
+        applied: Some(meta.position),
+        changes: Changes::after(meta.position.index),
+        membership: meta.membership.clone(),
+        clock: meta.clock,
+        tombstones: Arc::new(meta.tombstones.clone()),
+        vacant: meta.vacant.clone(),
+        quotas: meta.quotas.clone(),
+        with_histograms: meta.with_histograms.clone(),
+        retentions: meta.retentions.clone(),
+        extras: load_extras(db, key, &meta)?,
+        table,
+        activity,
+        retired: loaded.retired,
+        next_generation: meta.next_generation,
+        next_epoch: meta.epoch + 1,
+        flushed: Arc::new(Flushed::of(
+            key,
+            meta,
+            Arc::new(loaded.metrics),
+            &Flushed::nothing(),
+        )),
+        ..empty_state()
+    })
+}
+
+/// What label rows say.
+#[derive(Default)]
+struct Loaded {
+    table: SeriesTable,
+    metrics: Metrics,
+    /// Series that have rows and are retired.
+    retired: RoaringBitmap,
+}
+
+fn load_labels(
+    db: &Db,
+    key: ReplicaKey,
+    meta: &ShardMeta,
+    live: &RoaringBitmap,
+) -> Result<Loaded, StorageError> {
+    let mut loaded = Loaded::default();
+    let mut expected = live.iter();
+    let range = RowRange {
+        to: key.labels(meta.epoch, meta.next_id),
+        ..label_range(key, meta.epoch)
+    };
+    scan(db, key.shard, &range, |row_key, value| {
+        let id = rows::trailing_u64(row_key).unwrap_or(0);
+        let damaged =
+            |detail: &str| StorageError::corrupt(key.shard, format!("the label row of series {id}"), detail);
+        let short = u32::try_from(id).map_err(|_| damaged("no series can have this id"))?;
+        if !live.contains(short) {
+            loaded.retired.insert(short);
+            return Ok(());
+        }
+        if expected.next() != Some(short) {
+            return Err(damaged("a row before it is missing"));
+        }
+        let (tenant, labels) = decode_labels_row(value).map_err(damaged)?;
+        loaded.table.skip_to(id);
+        let registered = loaded.table.register(tenant, labels.as_bytes());
+        match registered {
+            Some(new) if new == id => {}
+            Some(_) => return Err(damaged("another series has the same labels")),
+            None => return Err(damaged("there are too many series")),
+        }
+        loaded.metrics.set(id, metric_number(tenant, &labels));
+        Ok(())
+    })?;
+    if expected.next().is_some() {
+        let detail = format!(
+            "{} series were expected, {} found",
+            live.len(),
+            loaded.table.len()
+        );
+        return Err(StorageError::corrupt(key.shard, "the label rows", &detail));
+    }
+    loaded.table.skip_to(meta.next_id);
+    Ok(loaded)
+}
+
+fn load_states(
+    db: &Db,
+    key: ReplicaKey,
+    meta: &ShardMeta,
+    live: &RoaringBitmap,
+    table: &mut SeriesTable,
+) -> Result<(), StorageError> {
+    let range = state_range(key, meta.epoch, meta.state_generation);
+    let mut found = 0;
+    let mut ids = live.iter();
+    scan(db, key.shard, &range, |row_key, value| {
+        let block = rows::trailing_u64(row_key).unwrap_or(u64::MAX);
+        let damaged = |detail: &str| StorageError::corrupt(key.shard, format!("state row {block}"), detail);
+        if block.checked_mul(BLOCK_SERIES as u64) != Some(found) {
+            return Err(damaged("a row before it is missing"));
+        }
+        for state in decode_states(value).map_err(damaged)? {
+            if !ids.next().is_some_and(|id| table.restore(u64::from(id), state)) {
+                return Err(damaged("it holds more series than were registered"));
+            }
+            found += 1;
+        }
+        Ok(())
+    })?;
+    if found != live.len() {
+        let detail = format!("{} series were expected, {found} found", live.len());
+        return Err(StorageError::corrupt(key.shard, "the state rows", &detail));
+    }
+    Ok(())
+}
