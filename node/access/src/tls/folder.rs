@@ -11,7 +11,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::{CipherSuite, ClientConfig, RootCertStore, ServerConfig};
 use tokio_util::sync::CancellationToken;
 
 use super::{Holder, expiry};
@@ -102,8 +102,13 @@ impl Loaded {
         let revoked =
             CertificateRevocationListDer::pem_slice_iter(&files.revoked).collect::<Result<Vec<_>, _>>();
         let revoked = revoked.with_context(|| format!("{REVOKED} can't be read"))?;
+        let mut provider = rustls::crypto::aws_lc_rs::default_provider();
+        // The fastest one first, as Go and browsers have it.
+        provider
+            .cipher_suites
+            .sort_by_key(|one| one.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
         let secured = Secured {
-            provider: Arc::new(rustls::crypto::aws_lc_rs::default_provider()),
+            provider: Arc::new(provider),
             roots: Arc::new(roots),
             revoked,
             chain,

@@ -8,7 +8,7 @@ use std::task::{Context, Poll};
 
 use quorate_api::{Clock as _, Scope, SystemClock};
 use rustls::pki_types::{CertificateDer, UnixTime};
-use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
+use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
 use tokio_util::sync::WaitForCancellationFutureOwned;
@@ -162,6 +162,13 @@ impl AsyncRead for Socket {
             // As if the other side had closed it.
             return Poll::Ready(Ok(()));
         }
+        // HTTP/2 asks several times for each message. Mostly there is nothing, and rustls takes long to find that out.
+        if let Stream::Encrypted(stream) = &mut self.stream
+            && let (below, session) = stream.get_mut()
+            && session.wants_read()
+        {
+            std::task::ready!(Pin::new(below).poll_fill_buf(context))?;
+        }
         either!(self, poll_read, context, buffer)
     }
 }
@@ -187,7 +194,10 @@ impl AsyncWrite for Socket {
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        either!(self, poll_flush, context)
+        match &self.stream {
+            Stream::Encrypted(stream) if !stream.get_ref().1.wants_write() => Poll::Ready(Ok(())),
+            _ => either!(self, poll_flush, context),
+        }
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
