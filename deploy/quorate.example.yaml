@@ -17,6 +17,13 @@ http_listen: 127.0.0.1:7400
 # Where gRPC is served, to clients and to the other nodes.
 grpc_listen: 127.0.0.1:7401
 
+# Further addresses that serve all that `http_listen` does, with the same certificates and credentials: a list, or
+# separated by commas. OpenTelemetry's usual port is 4318, OpenTSDB's 4242.
+http_also_listen: ""
+
+# The same for `grpc_listen`. OpenTelemetry's usual port is 4317.
+grpc_also_listen: ""
+
 # Where others reach this node's HTTP, as host:port. Empty: what `peers` says, else `http_listen`.
 http_advertise: ""
 
@@ -202,6 +209,45 @@ sockets:
   zabbix_items: agent.ping,system.uptime,system.cpu.load[all,avg1],vm.memory.size[pavailable],vfs.fs.size[/,pused]
   # How often the agents check them.
   zabbix_interval: 1m
+
+# Groups that are pushed as to a Pushgateway. Give all nodes the same.
+pushgateway:
+  # How often each group is written again. Keep it below half of read.lookback.
+  interval: 1m
+  # A group ends when nothing was pushed to it for so long. 0: only when it is deleted.
+  ttl: 0s
+
+# Topics of Kafka that the cluster reads. Give all nodes the same.
+kafka:
+  # Brokers that are asked for the others, as host:port: a list, or separated by commas.
+  brokers: ""
+  # What is read, as TOPIC=FORMAT or TOPIC=FORMAT@TENANT: a list, or separated by commas. Formats: remote_write, otlp,
+  # otlp_json, influx, graphite, opentsdb, collectd, text, json_lines.
+  topics: ""
+  # Where a partition without a stored offset begins: earliest or latest.
+  start: earliest
+  # Raise it to forget the stored offsets.
+  generation: 0
+  # How often an offset is stored. After a takeover, the messages since then are read again.
+  commit_interval: 5s
+  # Most partitions that this node reads, each by a connection of its own. Further ones wait.
+  max_partitions: 256
+  # Connections to brokers are encrypted.
+  tls: false
+  # The authorities of the brokers' certificates. Empty: those of the system.
+  tls_ca_file: ""
+  # The certificate that this node shows, if brokers want one…
+  tls_cert_file: ""
+  # …and its key.
+  tls_key_file: ""
+  # The name in the brokers' certificates. Empty: each one's host.
+  tls_server_name: ""
+  # How this node logs in: none, PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512.
+  sasl_mechanism: none
+  # As whom.
+  sasl_username: ""
+  # The file with the password. Like the certificates, it is read for each connection.
+  sasl_password_file: ""
 
 # Queries.
 read:

@@ -136,6 +136,13 @@ struct Fixed {
 }
 
 impl Histograms {
+    /// Of all histograms, with their spans and bounds.
+    pub(crate) fn buckets(&self) -> usize {
+        let negative = self.negative_spans.len() + self.negative_deltas.len() + self.negative_counts.len();
+        let positive = self.positive_spans.len() + self.positive_deltas.len() + self.positive_counts.len();
+        negative + positive + self.custom_values.len()
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.entries.len()
     }

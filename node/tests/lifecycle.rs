@@ -159,6 +159,21 @@ impl AccessApi for Hollow {
     }
 }
 
+impl quorate_api::PushgatewayApi for Hollow {
+    fn change<'a>(
+        &'a self,
+        _: &'a Caller,
+        _: quorate_api::GroupingKey,
+        _: Option<quorate_api::GroupPush<'a>>,
+    ) -> BoxFuture<'a, Result<quorate_api::WriteReport, ApiError>> {
+        Box::pin(async { Ok(Default::default()) })
+    }
+
+    fn groups<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<Vec<quorate_api::PushedGroup>, ApiError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+}
+
 impl quorate_api::ScrapeApi for Hollow {
     fn apply(&self, _: String, _: String, _: Change) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
         Box::pin(async { Ok(Vec::new()) })
@@ -190,6 +205,7 @@ impl Core for Hollow {
         });
         Apis {
             write: own.clone(),
+            pushgateway: own.clone(),
             query: own.clone(),
             admin: own.clone(),
             pending: Arc::new(Vec::new),

@@ -35,7 +35,7 @@ pub struct DevArgs {
     /// Don't collect this machine's metrics.
     #[arg(long)]
     no_collector: bool,
-    /// Print one line of JSON when the cluster is up, and nothing else.
+    /// Print one line of JSON when the cluster is up, and nothing else. OpenTelemetry's ports 4317 and 4318 stay closed.
     #[arg(long)]
     json: bool,
     /// The first node's HTTP port; the others follow. Default: free ones.
@@ -85,13 +85,17 @@ async fn cluster(args: DevArgs) -> anyhow::Result<()> {
     let dir = args.dir.map_or_else(default_dir, Ok)?;
     let directory = Directory::open(&dir)?;
     let nodes = directory.node_count(args.nodes, DEFAULT_NODES)?;
-    let addresses = ports::choose(nodes, args.http_port, args.grpc_port)?;
+    let mut addresses = ports::choose(nodes, args.http_port, args.grpc_port)?;
+    // Programs start many clusters at once, which would race for these ports.
+    if !args.json {
+        ports::add_if_free(&mut addresses, &ports::OTLP);
+    }
     let mut supervisor = Supervisor::start(directory, &addresses)?;
     let outcome = match supervisor.wait_ready().await {
         Ok(Some(progress)) => {
             let text = match args.json {
                 true => serde_json::to_string(supervisor.cluster())? + "\n",
-                false => show::overview(supervisor.path(), supervisor.cluster(), &progress),
+                false => show::overview(supervisor.path(), supervisor.cluster(), &progress, &addresses),
             };
             serve(&mut supervisor, &text, !args.no_collector).await
         }

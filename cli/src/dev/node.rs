@@ -65,8 +65,11 @@ pub(super) fn configuration(id: u64, own: &Addresses, data_dir: &Path, nodes: &[
         own.http, own.grpc
     );
     for (peer, addresses) in (1..).zip(nodes) {
-        let Addresses { http, grpc } = addresses;
+        let Addresses { http, grpc, .. } = addresses;
         text.push_str(&format!("  - id: {peer}\n    grpc: {grpc}\n    http: {http}\n"));
+    }
+    for (protocol, address) in &own.also {
+        text.push_str(&format!("{protocol}_also_listen: {address}\n"));
     }
     text
 }
@@ -201,6 +204,7 @@ mod tests {
             .map(|node| Addresses {
                 http: address(100 + node),
                 grpc: address(200 + node),
+                also: Vec::new(),
             })
             .collect()
     }

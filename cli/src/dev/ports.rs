@@ -4,11 +4,32 @@ use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::{Context as _, ensure};
 
-/// A node's two addresses on loopback, as `host:port`.
+/// A node's addresses on loopback, as `host:port`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Addresses {
     pub(super) http: String,
     pub(super) grpc: String,
+    /// Further addresses, each with its protocol: `http` or `grpc`.
+    pub(super) also: Vec<(&'static str, String)>,
+}
+
+/// Where OpenTelemetry's SDKs send unless they are told otherwise.
+pub(super) const OTLP: [(&str, u16); 2] = [("grpc", 4317), ("http", 4318)];
+
+/// Gives the first node those of the `wanted` ports that are free.
+pub(super) fn add_if_free(nodes: &mut [Addresses], wanted: &[(&'static str, u16)]) {
+    for (protocol, port) in wanted {
+        let address = format!("127.0.0.1:{port}");
+        let is_ours = nodes
+            .iter()
+            .any(|node| node.http == address || node.grpc == address);
+        if !is_ours
+            && TcpListener::bind(&address).is_ok()
+            && let Some(first) = nodes.first_mut()
+        {
+            first.also.push((protocol, address));
+        }
+    }
 }
 
 /// Addresses for `nodes` nodes: from the given first ports on, else free ones.
@@ -45,7 +66,11 @@ pub(super) fn choose(
     Ok(http
         .into_iter()
         .zip(grpc)
-        .map(|(http, grpc)| Addresses { http, grpc })
+        .map(|(http, grpc)| Addresses {
+            http,
+            grpc,
+            also: Vec::new(),
+        })
         .collect())
 }
 
@@ -54,6 +79,17 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+
+    #[test]
+    fn a_taken_port_is_left_out() {
+        let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut nodes = choose(1, None, None).unwrap();
+        add_if_free(
+            &mut nodes,
+            &[("grpc", taken.local_addr().unwrap().port()), ("http", 0)],
+        );
+        assert_eq!(nodes[0].also, [("http", "127.0.0.1:0".into())]);
+    }
 
     #[test]
     fn free_ports_are_distinct() {

@@ -6,6 +6,7 @@ use std::path::Path;
 use comfy_table::{Table, presets};
 
 use super::directory::{ClusterFile, default_dir};
+use super::ports::Addresses;
 use super::ready::Progress;
 use crate::print;
 
@@ -41,7 +42,12 @@ impl LiveLine {
 }
 
 /// The running cluster and what one can do with it.
-pub(super) fn overview(dir: &Path, cluster: &ClusterFile, progress: &Progress) -> String {
+pub(super) fn overview(
+    dir: &Path,
+    cluster: &ClusterFile,
+    progress: &Progress,
+    addresses: &[Addresses],
+) -> String {
     let mut table = Table::new();
     table.load_style(presets::UTF8_FULL_CONDENSED);
     table.set_header(["node", "pid", "HTTP", "gRPC", "leads"]);
@@ -77,6 +83,9 @@ pub(super) fn overview(dir: &Path, cluster: &ClusterFile, progress: &Progress) -
     };
     let quorate = program();
     text.push_str(&format!("  {:<12} http://{}/\n", "in a browser", first.http));
+    for (protocol, address) in addresses.iter().flat_map(|node| &node.also) {
+        text.push_str(&format!("  OTLP by {protocol} http://{address}\n"));
+    }
     for (what, command) in [
         (
             "query",
@@ -166,7 +175,7 @@ mod tests {
             leaders: [(0, 1), (1, 2), (2, 1)].into(),
             ..Progress::default()
         };
-        let text = overview(Path::new("/it's here"), &cluster, &progress);
+        let text = overview(Path::new("/it's here"), &cluster, &progress, &[]);
         for part in [
             "meta 2",
             "kill -9 102",

@@ -212,7 +212,17 @@ impl Scenario {
 
 /// Planted bugs that no scenario shows, each with the test that fails by it and its file.
 #[cfg(test)]
-const TESTED: [(&str, &str, &str); 7] = [
+const TESTED: [(&str, &str, &str); 9] = [
+    (
+        "offset_before_samples",
+        "node/tests/push/kafka.rs",
+        "every_message_is_stored_once_when_its_reader_is_killed",
+    ),
+    (
+        "push_overwrites_push",
+        "node/tests/push/pushgateway.rs",
+        "groups_outlive_a_node_and_end_when_they_should",
+    ),
     (
         "stale_markers_at_handover",
         "jepsen-like-tests/tests/takeover.rs",

@@ -17,7 +17,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use quorate_api::ApiError;
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -111,13 +111,13 @@ impl Connections {
         })
     }
 
-    /// The next connection of `listener`. Failures to accept, such as too many open files, are waited out.
-    pub async fn accept(self: &Arc<Self>, listener: &TcpListener) -> (TcpStream, Connection) {
+    /// The next connection at any entrance. Failures to accept, such as too many open files, are waited out.
+    pub async fn accept(self: &Arc<Self>, entrances: &crate::Entrances) -> (TcpStream, Connection) {
         let mut complained: Option<Instant> = None;
         loop {
             self.room().await;
-            let error = match listener.accept().await {
-                Ok((stream, _)) => {
+            let error = match entrances.accept().await {
+                Ok(stream) => {
                     if let Err(error) = stream.set_nodelay(true) {
                         tracing::debug!(%error, "can't set TCP_NODELAY");
                     }

@@ -40,7 +40,7 @@ impl Descriptors {
 
     fn share(limit: u64, config: &Config) -> Descriptors {
         let peers = (config.cluster_nodes().len() as u64).saturating_sub(1) * OF_A_PEER;
-        let fixed = OWN + peers + 2 * SPARE as u64 + config.sockets.most_open();
+        let fixed = OWN + peers + 2 * SPARE as u64 + config.sockets.most_open() + config.kafka.most_open();
         let (http, grpc) = (
             u64::from(config.http_max_connections),
             u64::from(config.grpc_max_connections),

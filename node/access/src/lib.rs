@@ -4,6 +4,7 @@
 mod connections;
 mod control;
 mod descriptors;
+mod entrances;
 mod guesses;
 mod listeners;
 mod oidc;
@@ -16,6 +17,7 @@ mod web;
 pub use connections::{Asker, Busy, Connection, Connections, Sending};
 pub use control::{ADMIN, AccessControl, Presented, Standing, Tokens, Users};
 pub use descriptors::{Descriptors, raise_limit};
+pub use entrances::Entrances;
 pub use listeners::{GrpcPort, Listeners};
 pub use oidc::Provider;
 pub use passwords::hash_password;

@@ -10,15 +10,15 @@ use quorate_config::{Config, flag};
 use quorate_metrics::Metrics;
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::{Connection, Connections, Descriptors, Tls};
+use crate::{Connection, Connections, Descriptors, Entrances, Tls};
 
 /// The bound ports.
 #[derive(Debug)]
 pub struct Listeners {
     /// For HTTP.
-    pub http: TcpListener,
+    pub http: Entrances,
     /// For gRPC.
-    pub grpc: TcpListener,
+    pub grpc: Entrances,
     /// Where `http` listens.
     pub http_address: SocketAddr,
     /// Where `grpc` listens.
@@ -33,12 +33,24 @@ impl Listeners {
     pub async fn bind(config: &Config) -> anyhow::Result<Listeners> {
         let mut problems = Vec::new();
         let mut bound = Vec::new();
-        for (key, address) in [
+        let first = [
             ("http_listen", config.http_listen),
             ("grpc_listen", config.grpc_listen),
-        ] {
+        ];
+        let own = config
+            .http_also_listen
+            .0
+            .iter()
+            .filter(|address| Some(**address) != config.shared_opentsdb_address());
+        let http = own.map(|address| ("http_also_listen", *address));
+        let grpc = config
+            .grpc_also_listen
+            .0
+            .iter()
+            .map(|address| ("grpc_also_listen", *address));
+        for (key, address) in first.into_iter().chain(http).chain(grpc) {
             match TcpListener::bind(address).await {
-                Ok(listener) => bound.push(listener),
+                Ok(listener) => bound.push((key, listener)),
                 Err(error) => problems.push(format!(
                     "can't listen on {address} ({key}, {}): {error}",
                     flag(key)
@@ -47,8 +59,17 @@ impl Listeners {
         }
         ensure!(problems.is_empty(), problems.join("\n"));
         let mut bound = bound.into_iter();
-        let (http, grpc) = bound.next().zip(bound.next()).context("two ports were bound")?;
+        let ((_, http), (_, grpc)) = bound.next().zip(bound.next()).context("two ports were bound")?;
         let (http_address, grpc_address) = (http.local_addr()?, grpc.local_addr()?);
+        let (mut http, mut grpc) = (Entrances::from(http), Entrances::from(grpc));
+        for (key, listener) in bound {
+            let address = listener.local_addr()?;
+            tracing::info!(key, %address, "listening");
+            match key {
+                "http_also_listen" => http.add(listener),
+                _ => grpc.add(listener),
+            }
+        }
         Ok(Listeners {
             http,
             grpc,
@@ -60,21 +81,26 @@ impl Listeners {
 
 /// The port of gRPC with its connections.
 pub struct GrpcPort {
-    listener: TcpListener,
+    entrances: Entrances,
     connections: Arc<Connections>,
     tls: Arc<Tls>,
 }
 
 impl GrpcPort {
     /// Bounded as the configuration says.
-    pub fn new(listener: TcpListener, tls: Arc<Tls>, config: &Config, metrics: &Metrics) -> GrpcPort {
+    pub fn new(
+        entrances: impl Into<Entrances>,
+        tls: Arc<Tls>,
+        config: &Config,
+        metrics: &Metrics,
+    ) -> GrpcPort {
         let open = Gauge::default();
         metrics.register(|registry| {
             registry.register("quorate_grpc_connections", "Open gRPC connections", open.clone());
         });
         let most = Descriptors::of(config).grpc;
         GrpcPort {
-            listener,
+            entrances: entrances.into(),
             connections: Connections::new("grpc", "grpc_max_connections", most, open, metrics),
             tls,
         }
@@ -87,7 +113,7 @@ impl GrpcPort {
 
     /// The next connection.
     pub async fn accept(&self) -> (TcpStream, Connection) {
-        self.connections.accept(&self.listener).await
+        self.connections.accept(&self.entrances).await
     }
 }
 

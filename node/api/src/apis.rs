@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
-use crate::{AccessApi, AdminApi, ClusterApi, QueryApi, ScrapeApi, WatchApi, WriteApi};
+use crate::{AccessApi, AdminApi, ClusterApi, PushgatewayApi, QueryApi, ScrapeApi, WatchApi, WriteApi};
 
 /// What the node offers to frontends.
 #[derive(Clone)]
 pub struct Apis {
     /// The way in.
     pub write: Arc<dyn WriteApi>,
+    /// The way in for groups that stay.
+    pub pushgateway: Arc<dyn PushgatewayApi>,
     /// The way out.
     pub query: Arc<dyn QueryApi>,
     /// Administration of what is stored.

@@ -16,10 +16,12 @@ mod limits;
 mod matcher;
 mod overview;
 pub mod parsing;
+mod pushgateway;
 mod query;
 mod readiness;
 mod rule_queries;
 mod scraping;
+mod unpack;
 mod watching;
 mod worker;
 mod write;
@@ -44,6 +46,7 @@ pub use inflight::{BytesInFlight, Charge};
 pub use limits::{LIMITS, Limit};
 pub use matcher::{matcher_from_proto, matcher_to_proto};
 pub use overview::{NodeReport, Overview, ReplicaReport};
+pub use pushgateway::{GroupPush, GroupingKey, PushedGroup, PushgatewayApi};
 pub use query::{
     Answer, ExemplarParams, InstantParams, MetaParams, MetadataParams, QueryApi, QueryCost, RangeParams,
     RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport, SAMPLES_PER_PART, ShardRead,
@@ -51,6 +54,7 @@ pub use query::{
 pub use readiness::Readiness;
 pub use rule_queries::{ParsedQuery, RuleAnswer, RuleQueries, RuleQuery};
 pub use scraping::ScrapeApi;
+pub use unpack::Encoding;
 pub use watching::{
     NotifySource, Tested, ToldAlert, WatchAnswer, WatchApi, WatchRequest, WatchedGroup, WatchedRule,
 };

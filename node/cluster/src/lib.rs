@@ -7,6 +7,7 @@ mod callers;
 mod clock_anchor;
 mod control_links;
 mod departures;
+mod document_store;
 mod exchange;
 mod formation;
 pub mod framed;
@@ -27,6 +28,7 @@ mod view;
 
 pub use announce::announce;
 pub use callers::Callers;
+pub use document_store::DocumentStore;
 pub use exchange::{Exchange, Exchanges};
 pub use formation::{Binding, bind_peers, form, hello, say_goodbye};
 pub use gather::{Frames, Gather};

@@ -194,7 +194,23 @@ impl Checker<'_> {
             self.require(&[listen, advertise, "peers"], told || !address.ip().is_unspecified(), || {
                 format!("expected {advertise}, or this node in peers, to say where others reach it, since {address} is every address")
             });
-            let by_file = listen == "http_listen" && config.web_config_file.is_some();
+        }
+        let first = [
+            ("http_listen", &config.http_listen),
+            ("grpc_listen", &config.grpc_listen),
+        ];
+        let http = config
+            .http_also_listen
+            .0
+            .iter()
+            .map(|address| ("http_also_listen", address));
+        let grpc = config
+            .grpc_also_listen
+            .0
+            .iter()
+            .map(|address| ("grpc_also_listen", address));
+        for (listen, address) in first.into_iter().chain(http).chain(grpc) {
+            let by_file = listen.starts_with("http") && config.web_config_file.is_some();
             let secured = config.certificates_dir.is_some() || by_file;
             self.require(&[listen, "insecure"], secured || config.insecure || address.ip().is_loopback(), || {
                 format!(

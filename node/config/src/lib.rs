@@ -10,6 +10,7 @@ mod args;
 mod check;
 pub mod duration;
 mod example;
+mod kafka;
 mod load;
 mod peers;
 mod push;
@@ -28,13 +29,14 @@ use quorate_query::Features;
 pub use args::ServerArgs;
 pub use args::{read_file, report};
 pub use example::{effective, example};
+pub use kafka::{KafkaConfig, KafkaTopic, MessageFormat};
 pub use load::{Environment, Loaded, Mistake, Origin, Sources, environment_variable, flag, load};
 pub use peers::{Peer, Peers};
-pub use push::{Names, Networks, OtlpConfig, SocketProtocol, SocketsConfig};
+pub use push::{List, Names, OtlpConfig, PushgatewayConfig, SocketProtocol, SocketsConfig};
 use slot::section;
 pub use values::{
-    Balance, ByteSize, HostPort, LogFilter, LogFormat, OriginPattern, QueryFeatures, ReadBalance,
-    TranslationStrategy,
+    Balance, ByteSize, HostPort, KafkaStart, LogFilter, LogFormat, OriginPattern, QueryFeatures, ReadBalance,
+    SaslMechanism, TranslationStrategy,
 };
 
 const fn loopback(port: u16) -> SocketAddr {
@@ -56,6 +58,11 @@ section! {
         pub http_listen: SocketAddr = loopback(7400),
         /// Where gRPC is served, to clients and to the other nodes.
         pub grpc_listen: SocketAddr = loopback(7401),
+        /// Further addresses that serve all that `http_listen` does, with the same certificates and credentials: a list, or
+        /// separated by commas. OpenTelemetry's usual port is 4318, OpenTSDB's 4242.
+        pub http_also_listen: List<SocketAddr> = List(Vec::new()),
+        /// The same for `grpc_listen`. OpenTelemetry's usual port is 4317.
+        pub grpc_also_listen: List<SocketAddr> = List(Vec::new()),
         /// Where others reach this node's HTTP, as host:port. Empty: what `peers` says, else `http_listen`.
         pub http_advertise: Option<HostPort> = None,
         /// Where others reach this node's gRPC, as host:port. Empty: what `peers` says, else `grpc_listen`.
@@ -113,6 +120,10 @@ section! {
         /// Protocols with ports of their own. They have no credentials and no encryption, and are off unless they have an
         /// address.
         pub sockets: SocketsConfig = SocketsConfig::default(),
+        /// Groups that are pushed as to a Pushgateway. Give all nodes the same.
+        pub pushgateway: PushgatewayConfig = PushgatewayConfig::default(),
+        /// Topics of Kafka that the cluster reads. Give all nodes the same.
+        pub kafka: KafkaConfig = KafkaConfig::default(),
         /// Queries.
         pub read: ReadConfig = ReadConfig::default(),
         /// Limits that all replicas of a shard must apply alike, so they are kept in the replicated log.

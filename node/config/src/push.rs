@@ -47,7 +47,7 @@ section! {
         /// The same for Zabbix's senders and active agents, by TCP: 10051.
         pub zabbix_listen: Option<SocketAddr> = None,
         /// Networks that may send beside this machine's loopback, such as 10.0.0.0/8: a list, or separated by commas.
-        pub allow_from: Networks = Networks::default(),
+        pub allow_from: List<IpNet> = List(Vec::new()),
         /// The tenant that gets the samples.
         pub tenant: String = "default".into(),
         /// Most connections at a time, on all these ports together. Further ones are closed at once.
@@ -66,6 +66,16 @@ section! {
         pub zabbix_items: Names = Names(ZABBIX_ITEMS.map(String::from).into()),
         /// How often the agents check them.
         pub zabbix_interval: Duration = Duration::from_secs(60),
+    }
+}
+
+section! {
+    /// Groups that are pushed as to a Pushgateway.
+    pub struct PushgatewayConfig {
+        /// How often each group is written again. Keep it below half of read.lookback.
+        pub interval: Duration = Duration::from_secs(60),
+        /// A group ends when nothing was pushed to it for so long. 0: only when it is deleted.
+        pub ttl: Duration = Duration::ZERO,
     }
 }
 
@@ -130,6 +140,13 @@ impl SocketsConfig {
 }
 
 impl Config {
+    /// The address that takes both OpenTSDB's lines and HTTP, as OpenTSDB does.
+    pub fn shared_opentsdb_address(&self) -> Option<SocketAddr> {
+        self.sockets
+            .opentsdb_listen
+            .filter(|address| self.http_also_listen.0.contains(address))
+    }
+
     /// How pushed series are named.
     pub fn naming(&self) -> Naming {
         use TranslationStrategy::*;
@@ -155,11 +172,18 @@ impl Config {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Names(pub Vec<String>);
 
-/// A list of networks or single addresses.
+/// A list of values. In one text, commas separate them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Networks(pub Vec<IpNet>);
+pub struct List<T>(pub Vec<T>);
 
-leaf!(Option<SocketAddr>, Names, Networks);
+/// A value in a [`List`].
+pub(super) trait Listed: Sized + ToString {
+    const EXPECTED: &'static str;
+
+    fn read(text: &str) -> Result<Self, String>;
+}
+
+leaf!(Option<SocketAddr>, Names, List<IpNet>, List<SocketAddr>);
 
 impl Slot for Option<SocketAddr> {
     fn set(&mut self, text: &str) -> Result<(), String> {
@@ -191,22 +215,35 @@ impl Slot for Names {
     }
 }
 
-impl Slot for Networks {
+impl Listed for IpNet {
+    const EXPECTED: &'static str = "networks like 10.0.0.0/8 or fd00::/8";
+
+    fn read(text: &str) -> Result<Self, String> {
+        let single = |_| text.parse::<IpAddr>().map(IpNet::from);
+        text.parse()
+            .or_else(single)
+            .map_err(|_| wrong(Self::EXPECTED, text))
+    }
+}
+
+impl Listed for SocketAddr {
+    const EXPECTED: &'static str = "IP addresses and ports like 0.0.0.0:4318";
+
+    fn read(text: &str) -> Result<Self, String> {
+        text.parse().map_err(|_| wrong(Self::EXPECTED, text))
+    }
+}
+
+impl<T: Listed> Slot for List<T> {
     fn set(&mut self, text: &str) -> Result<(), String> {
-        let network = |text: &str| {
-            let single = |_| text.parse::<IpAddr>().map(IpNet::from);
-            text.parse()
-                .or_else(single)
-                .map_err(|_| wrong(self.expected(), text))
-        };
-        self.0 = items(text).map(network).collect::<Result<_, _>>()?;
+        self.0 = items(text).map(T::read).collect::<Result<_, _>>()?;
         Ok(())
     }
     fn show(&self) -> String {
-        self.0.iter().map(IpNet::to_string).collect::<Vec<_>>().join(",")
+        self.0.iter().map(T::to_string).collect::<Vec<_>>().join(",")
     }
     fn expected(&self) -> &'static str {
-        "networks like 10.0.0.0/8 or fd00::/8"
+        T::EXPECTED
     }
     fn set_node(&mut self, node: &Node, problems: &mut Vec<Problem>) {
         problems.extend(set_list(self, node).err());

@@ -207,6 +207,27 @@ fn each_contradiction_is_named_with_its_line() {
         ),
         (
             ONE,
+            "grpc_also_listen: [127.0.0.1:1, 0.0.0.0:4317]\n",
+            "q.yaml:3:1: grpc_also_listen: expected certificates_dir",
+        ),
+        (
+            ONE,
+            "kafka: {topics: a=influx}\n",
+            "q.yaml:3:9: kafka.topics: expected kafka.brokers",
+        ),
+        (
+            ONE,
+            "kafka: {topics: a=avro}\n",
+            "q.yaml:3:17: kafka.topics: expected one of remote_write",
+        ),
+        (ONE, "kafka: {tls_ca_file: a}\n", "kafka.tls: expected true"),
+        (
+            ONE,
+            "kafka: {sasl_mechanism: SCRAM-SHA-256}\n",
+            "q.yaml:3:9: kafka.sasl_mechanism: expected a mechanism with",
+        ),
+        (
+            ONE,
             "grpc_advertise: 0.0.0.0:80\n",
             "q.yaml:3:17: grpc_advertise: expected an address that others can dial",
         ),

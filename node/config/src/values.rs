@@ -17,6 +17,8 @@ leaf!(
     ReadLevel,
     LogFormat,
     TranslationStrategy,
+    KafkaStart,
+    SaslMechanism,
     LogFilter,
     QueryFeatures,
     OriginPattern
@@ -259,6 +261,28 @@ choice! {
     Suffixes = "NoUTF8EscapingWithSuffixes",
     /// `http.duration`
     Nothing = "NoTranslation",
+}
+
+choice! {
+    /// An end of a partition of Kafka.
+    KafkaStart, "earliest or latest",
+    /// Its oldest message.
+    Earliest = "earliest",
+    /// The next message that comes.
+    Latest = "latest",
+}
+
+choice! {
+    /// How a node logs in to Kafka.
+    SaslMechanism, "none, PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512",
+    /// Not at all, or by its certificate.
+    None = "none",
+    /// It sends the password.
+    Plain = "PLAIN",
+    /// It proves that it knows the password.
+    ScramSha256 = "SCRAM-SHA-256",
+    /// The same with a longer hash.
+    ScramSha512 = "SCRAM-SHA-512",
 }
 
 named!(ReadLevel, "linearizable, bounded or local");

@@ -17,10 +17,10 @@ use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use quorate_access::{Asker, Connection, Connections, Protocol, Remote, Sending, Tls};
+use quorate_access::{Asker, Connection, Connections, Entrances, Protocol, Remote, Sending, Tls};
 use quorate_api::ApiError;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -35,7 +35,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves `app` on `listener` until `stop`, then lets each connection finish the request it is at.
 /// Returns when the last is closed; drop the future to close them at once.
-pub async fn serve(listener: TcpListener, tls: Arc<Tls>, app: App, stop: CancellationToken) {
+pub async fn serve(listener: Entrances, tls: Arc<Tls>, app: App, stop: CancellationToken) {
     let router = TowerToHyperService::new(app.router());
     let port = Connections::new(
         "http",

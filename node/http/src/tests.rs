@@ -91,6 +91,7 @@ fn server_with(change: impl FnOnce(&mut Config)) -> Server {
     let fake = &server.fake;
     server.backend.open(Apis {
         write: fake.clone(),
+        pushgateway: fake.clone(),
         query: fake.clone(),
         admin: fake.clone(),
         pending,
@@ -125,7 +126,7 @@ fn server_behind(backend: Arc<Backend>, change: impl FnOnce(&mut Config)) -> Ser
         access.clone(),
     );
     runtime.spawn(serve(
-        listener,
+        listener.into(),
         Arc::new(Tls::none()),
         app.clone(),
         CancellationToken::new(),

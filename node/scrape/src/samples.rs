@@ -198,7 +198,7 @@ impl Sampler {
             .job
             .metric_relabelling
             .apply(&mut labels)
-            .then(|| labels.build());
+            .then(|| self.target.with_external_labels(labels.build()));
         // A target can't speak for its scraper.
         let labels = labels.filter(|labels| !labels.is_empty() && !self.report.contains(labels));
         labels

@@ -111,6 +111,11 @@ impl Scraper {
         &self.shared.metrics
     }
 
+    /// Whether there is no job, and no removed target waits for its stale markers.
+    pub fn is_idle(&self) -> bool {
+        Arc::strong_count(&self.shared) == 1
+    }
+
     /// Ends all scraping for good, without stale markers: the targets are still there.
     pub fn stop(&self) {
         self.stop.cancel();

@@ -112,7 +112,7 @@ impl Slots {
 
     /// Scrapes whenever this node owns the target, until it is removed.
     pub(crate) async fn run(mut self) {
-        let name = (self.place.tenant.clone(), self.target.labels.clone());
+        let name = (self.place.tenant.clone(), self.place.claim.clone());
         *self.shared.namesakes.lock().entry(name.clone()).or_default() += 1;
         loop {
             let term = tokio::select! {

@@ -23,6 +23,8 @@ pub(crate) struct Target {
     pub shown_url: String,
     /// What its series get.
     pub labels: Labels,
+    /// What they get last, unless they have such a label.
+    external_labels: Labels,
     pub interval_ms: i64,
     pub timeout_ms: i64,
 }
@@ -111,6 +113,7 @@ impl Target {
             url: with_query(&base, pairs.clone()),
             shown_url: with_query(&base, pairs.map(|(name, value)| (name, shown(name, value)))),
             labels: labels.filter(|name| !name.starts_with(b"__")),
+            external_labels: job.settings.external_labels.clone(),
             interval_ms,
             timeout_ms,
         }))
@@ -129,7 +132,18 @@ impl Target {
 
     /// The series of this name that has only the target's labels.
     pub(crate) fn series(&self, name: &str) -> Labels {
-        LabelsBuilder::from(&self.labels).set(NAME, name).build()
+        self.with_external_labels(LabelsBuilder::from(&self.labels).set(NAME, name).build())
+    }
+
+    pub(crate) fn with_external_labels(&self, series: Labels) -> Labels {
+        if self.external_labels.is_empty() || series.is_empty() {
+            return series;
+        }
+        let mut all = LabelsBuilder::from(&self.external_labels);
+        for (name, value) in &series {
+            all.set(name, value);
+        }
+        all.build()
     }
 
     /// Whether a series says that it is from here. `honor_labels` and relabelling can make others.

@@ -19,7 +19,8 @@ use std::time::Duration;
 use quorate_api::{Clock, WriteApi};
 use quorate_config::{Config, SocketProtocol};
 use quorate_metrics::Metrics;
-use tokio::net::{TcpListener, UdpSocket};
+use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -39,6 +40,8 @@ struct Port {
     address: SocketAddr,
     tcp: TcpListener,
     udp: Option<UdpSocket>,
+    /// Where its connections go that speak HTTP.
+    http: Option<mpsc::Sender<TcpStream>>,
 }
 
 impl Sockets {
@@ -57,6 +60,17 @@ impl Sockets {
         Ok(Sockets { config, ports })
     }
 
+    /// Has OpenTSDB's port pass on the connections that speak HTTP.
+    pub fn pass_http_to(&mut self, server: mpsc::Sender<TcpStream>) {
+        if let Some(port) = self
+            .ports
+            .iter_mut()
+            .find(|port| port.protocol == SocketProtocol::OpenTsdb)
+        {
+            port.http = Some(server);
+        }
+    }
+
     /// Has `write` store what comes, until `stop`.
     pub async fn serve(
         self,
@@ -69,7 +83,7 @@ impl Sockets {
         let mut readers = JoinSet::new();
         for port in self.ports {
             door.socket_metrics.listening(port.protocol, port.address);
-            readers.spawn(accept(door.clone(), port.protocol, port.tcp));
+            readers.spawn(accept(door.clone(), port.protocol, port.tcp, port.http));
             if let Some(udp) = port.udp {
                 readers.spawn(lines::datagrams(door.clone(), port.protocol, udp));
             }
@@ -103,6 +117,7 @@ impl Port {
                 address,
                 tcp,
                 udp,
+                http: None,
             });
         }
     }
@@ -110,7 +125,12 @@ impl Port {
 
 /// Serves the connections of a port. Unlike those of HTTP, idle ones aren't closed to make room: their senders would
 /// notice it only after they have lost samples.
-async fn accept(door: Arc<Door>, protocol: SocketProtocol, listener: TcpListener) {
+async fn accept(
+    door: Arc<Door>,
+    protocol: SocketProtocol,
+    listener: TcpListener,
+    http: Option<mpsc::Sender<TcpStream>>,
+) {
     let mut connections = JoinSet::new();
     while let Some(accepted) = door.stop.run_until_cancelled(listener.accept()).await {
         while connections.try_join_next().is_some() {}
@@ -125,8 +145,19 @@ async fn accept(door: Arc<Door>, protocol: SocketProtocol, listener: TcpListener
             );
             continue;
         };
-        let door = door.clone();
+        let (door, http) = (door.clone(), http.clone());
         connections.spawn(async move {
+            if let Some(http) = http {
+                let mut first = [0];
+                if door.unless_idle(stream.peek(&mut first)).await.is_none() {
+                    return;
+                }
+                // A method, or a handshake of TLS. OpenTSDB's commands are in lower case.
+                if matches!(first, [b'A'..=b'Z' | 0x16]) {
+                    let _stopped = http.send(stream).await;
+                    return;
+                }
+            }
             door.socket_metrics.connections.inc();
             let ended = match protocol {
                 SocketProtocol::GraphitePickle => frames::pickles(&door, stream).await,

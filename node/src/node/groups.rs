@@ -6,7 +6,9 @@ use anyhow::Context as _;
 use quorate_cluster as cluster;
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::meta::MetaState;
-use quorate_cluster::{Binding, CurrentView, Db, Gate, Identity, Leaders, MetaReplica, Peers, Transport};
+use quorate_cluster::{
+    Binding, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaReplica, Peers, Transport,
+};
 use quorate_config::Config;
 use quorate_raft_log::{GroupConfig, Hooks, RocksDevice};
 use quorate_replica::{RaftLog, Shards};
@@ -33,6 +35,14 @@ pub(super) struct Groups {
 }
 
 impl Groups {
+    pub(super) fn documents(&self) -> DocumentStore {
+        DocumentStore {
+            view: self.view.clone(),
+            peers: self.peers.clone(),
+            meta: self.meta.clone(),
+        }
+    }
+
     /// Opens the database, the log and the meta group. The states of that group say which other replicas to open.
     pub(super) async fn open(
         config: &Config,

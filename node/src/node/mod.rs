@@ -20,6 +20,7 @@ use quorate_cluster::{
 use quorate_config::Config;
 use quorate_grpc::{Frontend, PublicGate};
 use quorate_metrics::Metrics;
+use quorate_pushgateway::Pushgateway;
 use quorate_raft_log::GroupConfig;
 use quorate_read::{Freshness, Queries, ReadIndexes, Reader};
 use quorate_replica::{CompactionStats, FlushPolicy, flush_and_purge, run_flushes};
@@ -42,6 +43,7 @@ struct Node {
     reader: Arc<Reader>,
     queries: Queries,
     write: Arc<WriteFrontend>,
+    pushgateway: Arc<Pushgateway>,
     commands: Arc<ShardCommands>,
     admin: Arc<Admin>,
     reconciler: Arc<Reconciler>,
@@ -177,6 +179,15 @@ impl Node {
         metrics.register(|registry| node.queries.register(registry));
         metrics.register(|registry| node.watch.metrics().register(registry));
         metrics.register(|registry| node.scraping.scraper.metrics().register(registry));
+        let kafka = quorate_kafka::consume(
+            config.clone(),
+            node.groups.documents(),
+            node.groups.leaders.clone(),
+            node.write.clone(),
+            cells.clock.clone(),
+            metrics.clone(),
+        );
+        essential(tasks, "kafka", kafka);
         if !config.own_metrics_interval.is_zero() {
             let own_metrics = OwnMetrics {
                 metrics: metrics.clone(),
@@ -263,9 +274,12 @@ impl Node {
             last: Default::default(),
         });
         let write = Arc::new(WriteFrontend::new(write, metrics.clone(), memory.clone()));
+        let (documents, clock) = (groups.documents(), cells.clock.clone());
+        let pushgateway = Pushgateway::new(&config.pushgateway, documents, write.clone(), clock, metrics);
         let queries = Queries::new(reader.clone(), settings::query_limits(config));
         Node {
             scraping: scraping(config, &groups, &write, &queries),
+            pushgateway: Arc::new(pushgateway),
             write,
             admin,
             commands,
@@ -367,6 +381,7 @@ impl Node {
         essential(tasks, "rules", rules);
         essential(tasks, "rule flushes", watch.run_flushes());
         essential(tasks, "scraping", self.scraping.clone().run());
+        essential(tasks, "pushed groups", self.pushgateway.clone().run());
         essential(tasks, "meta flushes", cluster::run_meta_flushes(meta, log));
         essential(tasks, "memory watch", watch_memory(memory, stop.clone()));
         let (dir, reserve) = (config.data_dir.clone(), config.disk_reserve_bytes.0);
@@ -424,6 +439,7 @@ impl Core for Node {
         let audit = self.groups.audit();
         Apis {
             write: self.write.clone(),
+            pushgateway: self.pushgateway.clone(),
             query: Arc::new(self.queries.clone()),
             admin: self.admin.clone(),
             pending: self.pending.clone(),

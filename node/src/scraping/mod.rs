@@ -26,7 +26,7 @@ use crate::cluster_api::Audit;
 
 pub(crate) use ground::ClusterGround;
 
-/// How often leaders and configurations are looked at.
+/// How often leaders and configurations are looked at, while something is scraped.
 const ROUND: Duration = Duration::from_millis(100);
 /// Longest wait for another node, and for this one to hear of its own change.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -72,6 +72,9 @@ impl Scraping {
     pub(crate) async fn run(self: Arc<Self>) {
         let mut known = Arc::<ScrapeTexts>::default();
         loop {
+            if known.is_empty() && self.scraper.is_idle() {
+                self.ground.view.until(|view| !view.scraping.is_empty()).await;
+            }
             self.ground.look_at_leaders();
             if let Some(view) = self
                 .ground

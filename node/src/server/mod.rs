@@ -57,8 +57,11 @@ where
     let mut signals = Signals::install().context("can't listen to signals")?;
     let tls = Arc::new(Tls::open(&config)?);
     let provider = Provider::open(&config)?;
-    let listeners = Listeners::bind(&config).await?;
-    let sockets = Sockets::bind(config.clone()).await?;
+    let mut listeners = Listeners::bind(&config).await?;
+    let mut sockets = Sockets::bind(config.clone()).await?;
+    if config.shared_opentsdb_address().is_some() {
+        sockets.pass_http_to(listeners.http.share());
+    }
     log_start(&config, &listeners);
 
     let tasks = Tasks::new();

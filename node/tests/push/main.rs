@@ -2,11 +2,14 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod kafka;
+mod pushgateway;
+mod script;
 #[path = "../support/mod.rs"]
 mod support;
 
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, BufReader};
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
@@ -141,6 +144,60 @@ fn nothing_is_lost_or_counted_twice_when_a_node_is_killed() {
         }
         assert_nothing_refused(cluster.http(node));
     }
+}
+
+#[test]
+fn further_addresses_serve_the_same_to_the_same_people() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = [
+        ("QUORATE_GRPC_ALSO_LISTEN", "127.0.0.1:0"),
+        ("QUORATE_HTTP_ALSO_LISTEN", "127.0.0.1:0,127.0.0.2:0"),
+        ("QUORATE_SOCKETS_OPENTSDB_LISTEN", "127.0.0.2:0"),
+        ("QUORATE_LOG_FORMAT", "json"),
+        ("QUORATE_LOG_LEVEL", "info"),
+    ];
+    let cluster = Cluster::start_with(dir.path(), 1, &settings);
+    let [grpc, http, opentsdb] = ["grpc_also_listen", "http_also_listen", "opentsdb_listen"].map(|key| {
+        wait_for(key, || {
+            let log = std::fs::read_to_string(dir.path().join("node-1/log")).unwrap();
+            let (_, rest) = log.split_once(&format!(r#"{key}","address":""#))?;
+            Some(rest.split_once('"')?.0.to_owned())
+        })
+    });
+    let first_ms = now_ms();
+    let put = |address: &str, ms: i64| {
+        let point = format!(r#"{{"metric":"a","timestamp":{},"value":1}}"#, first_ms + ms);
+        support::agent()
+            .post(format!("http://{address}/api/put"))
+            .send(point)
+            .unwrap()
+            .status()
+            .as_u16()
+    };
+    writeln!(
+        std::net::TcpStream::connect(&opentsdb).unwrap(),
+        "put a {first_ms} 1"
+    )
+    .unwrap();
+    value(&http, "a", 1.0);
+    assert_eq!([put(&http, 1), put(&opentsdb, 2)], [204; 2]);
+    assert_eq!(value(cluster.http(0), "sum_over_time(a[1h])", 0.0), 3.0);
+    let made = support::quorate()
+        .args([
+            "access",
+            "token",
+            "create",
+            "ann",
+            "--role",
+            "admin@*",
+            "--endpoint",
+            &grpc,
+        ])
+        .output()
+        .unwrap();
+    assert!(made.status.success(), "{made:?}");
+    wait_for("the token", || (put(cluster.http(0), 0) == 401).then_some(()));
+    assert_eq!([put(&http, 3), put(&opentsdb, 3)], [401; 2]);
 }
 
 /// A program that ends with the test, or by itself if the test is killed.

@@ -70,6 +70,19 @@ pub struct DocumentChange {
     pub expected: Option<u64>,
 }
 
+impl DocumentChange {
+    /// Fails if no table would take it, so that it needn't go through the log.
+    pub fn check_size(&self) -> Result<(), String> {
+        match Documents::default().change(DocumentChange {
+            expected: None,
+            ..self.clone()
+        }) {
+            DocumentOutcome::Full(why) => Err(why),
+            _ => Ok(()),
+        }
+    }
+}
+
 /// What became of a [`DocumentChange`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DocumentOutcome {

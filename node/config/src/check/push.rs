@@ -1,10 +1,11 @@
-//! Relations between the keys of `otlp` and `sockets`.
+//! Relations between the keys of `otlp`, `sockets`, `pushgateway` and `kafka`.
 
 use std::time::Duration;
 
 use quorate_api::check_tenant;
 
 use super::{ByteSize, Checker, Config};
+use crate::SaslMechanism;
 
 impl Checker<'_> {
     pub(super) fn push(&mut self, config: &Config) {
@@ -46,9 +47,53 @@ impl Checker<'_> {
             ("sockets.hold_timeout", sockets.hold_timeout),
             ("sockets.statsd_flush_interval", sockets.statsd_flush_interval),
             ("sockets.zabbix_interval", sockets.zabbix_interval),
+            ("pushgateway.interval", config.pushgateway.interval),
+            ("kafka.commit_interval", config.kafka.commit_interval),
         ] {
             self.at_least(key, &time, Duration::from_secs(1));
             self.at_most(key, &time, Duration::from_secs(86_400));
         }
+        self.kafka(config);
+    }
+
+    fn kafka(&mut self, config: &Config) {
+        let (kafka, topics) = (&config.kafka, &config.kafka.topics.0);
+        let repeats =
+            (1..topics.len()).any(|at| topics[..at].iter().any(|topic| topic.name == topics[at].name));
+        let names_tls =
+            kafka.tls_ca_file.is_some() || kafka.tls_cert_file.is_some() || !kafka.tls_server_name.is_empty();
+        let login = [
+            !kafka.sasl_username.is_empty(),
+            kafka.sasl_password_file.is_some(),
+        ];
+        let mut expect =
+            |keys: &[&str], holds, what: &str| self.require(keys, holds, || format!("expected {what}"));
+        expect(
+            &["kafka.topics", "kafka.brokers"],
+            topics.is_empty() || !kafka.brokers.0.is_empty(),
+            "kafka.brokers too",
+        );
+        expect(&["kafka.topics"], !repeats, "each topic once");
+        expect(
+            &["kafka.tls"],
+            kafka.tls || !names_tls,
+            "true, since other keys of TLS are given",
+        );
+        expect(
+            &["kafka.tls_cert_file", "kafka.tls_key_file"],
+            kafka.tls_cert_file.is_some() == kafka.tls_key_file.is_some(),
+            "a certificate with its key, or neither",
+        );
+        expect(
+            &["kafka.sasl_mechanism"],
+            login == [kafka.sasl_mechanism != SaslMechanism::None; 2],
+            "a mechanism with kafka.sasl_username and kafka.sasl_password_file, or none of the three",
+        );
+        self.advise(
+            &["kafka.sasl_mechanism", "kafka.tls"],
+            kafka.tls || kafka.sasl_mechanism != SaslMechanism::Plain,
+            || "without kafka.tls, others can read the password".into(),
+        );
+        self.at_least("kafka.max_partitions", &kafka.max_partitions, 1);
     }
 }

@@ -282,6 +282,21 @@ impl QueryApi for Fake {
     }
 }
 
+impl quorate_api::PushgatewayApi for Fake {
+    fn change<'a>(
+        &'a self,
+        _: &'a Caller,
+        _: quorate_api::GroupingKey,
+        _: Option<quorate_api::GroupPush<'a>>,
+    ) -> BoxFuture<'a, Result<quorate_api::WriteReport, ApiError>> {
+        Box::pin(async { Ok(Default::default()) })
+    }
+
+    fn groups<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<Vec<quorate_api::PushedGroup>, ApiError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+}
+
 impl quorate_api::ScrapeApi for Fake {
     fn apply(
         &self,

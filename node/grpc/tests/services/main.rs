@@ -84,6 +84,7 @@ impl Served {
         let fake = served.fake.clone();
         let apis = Apis {
             write: fake.clone(),
+            pushgateway: fake.clone(),
             query: fake.clone(),
             admin: fake.clone(),
             cluster: fake.clone(),

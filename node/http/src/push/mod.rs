@@ -1,22 +1,21 @@
 //! The routes that agents push to, beside remote write. `docs/PROTOCOLS.md` is their manual.
 
 mod greetings;
+mod groups;
 mod replies;
-mod unpack;
 
 use axum::extract::{Request, State};
 use axum::middleware::map_request;
 use axum::response::Response;
 use axum::routing::post;
-use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue, Uri};
-use quorate_api::{ApiError, Charge, off_worker};
+use quorate_api::{ApiError, Charge, Encoding, off_worker};
 use quorate_ingest::push::{Context, Decoded, Format};
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
 
 use self::replies::{Dialect, Reply};
-use self::unpack::Encoding;
 use super::write::{self, Decoder, LARGE_BODY_BYTES};
 use super::{App, Routes, WRITE};
 
@@ -50,7 +49,7 @@ impl App {
                 self.observed(format.protocol(), WRITE, post(handler).put(handler)),
             );
         }
-        Routes(routes.finish().route_layer(map_request(find_token)))
+        Routes(routes.finish().route_layer(map_request(find_token))).merge(groups::routes(self))
     }
 }
 
@@ -85,7 +84,7 @@ async fn push(app: App, format: Format, dialect: Dialect, request: Request) -> R
     let format = by_content_type(format, request.headers());
     let is_json = format != Ok(Format::Otlp);
     let mut decoded = Decoded::default();
-    let push = format.and_then(|format| Ok((format, Encoding::of(request.headers())?)));
+    let push = format.and_then(|format| Ok((format, encoding(request.headers())?)));
     let push = push.map(|(format, encoding)| Push {
         app: &app,
         format,
@@ -105,6 +104,23 @@ async fn push(app: App, format: Format, dialect: Dialect, request: Request) -> R
     match outcome {
         Ok(report) => reply.resolved(&report),
         Err(error) => reply.failed(&error),
+    }
+}
+
+fn encoding(headers: &HeaderMap) -> Result<Option<Encoding>, ApiError> {
+    let name = headers
+        .get(CONTENT_ENCODING)
+        .map(|value| String::from_utf8_lossy(value.as_bytes()));
+    match name.unwrap_or_default().to_ascii_lowercase().as_str() {
+        "" | "identity" => Ok(None),
+        "gzip" => Ok(Some(Encoding::Gzip)),
+        "deflate" => Ok(Some(Encoding::Deflate)),
+        // The second is the name in Datadog's API.
+        "zstd" | "zstd1" => Ok(Some(Encoding::Zstd)),
+        other => {
+            let what = format!("expected Content-Encoding gzip, deflate or zstd, or none; found {other}");
+            Err(ApiError::new(ErrorCode::UnsupportedMedia, what))
+        }
     }
 }
 

@@ -274,6 +274,23 @@ impl QueryApi for Fake {
     }
 }
 
+impl quorate_api::PushgatewayApi for Fake {
+    fn change<'a>(
+        &'a self,
+        _: &'a Caller,
+        key: quorate_api::GroupingKey,
+        _: Option<quorate_api::GroupPush<'a>>,
+    ) -> BoxFuture<'a, Result<quorate_api::WriteReport, ApiError>> {
+        self.asked.lock().push(format!("{key:?}"));
+        let outcome = self.write_outcome.lock().clone();
+        Box::pin(async { outcome.failure.map_or(Ok(outcome.report), Err) })
+    }
+
+    fn groups<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<Vec<quorate_api::PushedGroup>, ApiError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+}
+
 impl quorate_api::ScrapeApi for Fake {
     fn apply(
         &self,

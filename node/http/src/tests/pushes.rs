@@ -131,6 +131,43 @@ fn no_sender_drops_what_could_still_be_stored() {
 }
 
 #[test]
+fn a_group_is_named_by_its_path_and_answered_as_by_a_pushgateway() {
+    let server = server();
+    let send = |path: &str| server.post(&format!("/metrics/{path}"), &[], b"a 7");
+    for (path, key) in [
+        ("job/a%20b/job/c/", r#"{"job": "a b"}"#),
+        (
+            "job@base64/YS9i/c@base64/=/d@base64/w6Q=",
+            r#"{"c": "", "d": "ä", "job": "a/b"}"#,
+        ),
+    ] {
+        assert_eq!(send(path).status, 200);
+        assert_eq!(server.fake.asked.lock().pop().unwrap(), key);
+    }
+    for path in [
+        "job/a/b",
+        "job@base64/=",
+        "job@base64/!",
+        "job/%ff",
+        "job/a/__name__/b",
+        "job/a?ttl=soon",
+    ] {
+        assert_eq!(send(path).status, 400, "{path}");
+    }
+    assert!(server.fake.asked.lock().is_empty());
+    server.fake.write_outcome.lock().report = partly_refused();
+    assert_eq!(send("job/a").status, 400);
+    for code in ErrorCode::ALL.iter().filter(|code| code.retryable()) {
+        server.fake.write_outcome.lock().failure = Some(ApiError::new(*code, "later"));
+        let reply = send("job/a");
+        assert!(
+            reply.status == 503 && reply.header("retry-after") == "1",
+            "{code:?}"
+        );
+    }
+}
+
+#[test]
 fn collectd_never_resends_so_its_request_is_held() {
     let server = server();
     server.fake.write_outcome.lock().failure =

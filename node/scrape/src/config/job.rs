@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_series::Labels;
 use quorate_yaml::{Fields, Value};
 
 use super::Protocol;
@@ -19,6 +20,8 @@ pub(crate) struct Settings {
     protocols: Vec<Protocol>,
     validation_scheme: Option<&'static str>,
     escaping_scheme: Option<&'static str>,
+    /// Only `global` has this key.
+    pub external_labels: Labels,
     pub body_size_limit: Option<usize>,
     pub sample_limit: Option<usize>,
     pub target_limit: Option<usize>,

@@ -6,6 +6,7 @@ mod protocol;
 use std::sync::Arc;
 
 use quorate_outgoing::MaskedUrl;
+use quorate_series::LabelsBuilder;
 use quorate_yaml::{Fields, Mistake, Mistakes, Node, Value};
 
 pub(crate) use job::Job;
@@ -102,7 +103,17 @@ impl ScrapeConfig {
     fn read_global(&mut self, mut fields: Fields<'_>) {
         self.global_text = plain_text(fields.node);
         self.global = Settings::default().read(&mut fields);
-        self.ignore(&mut fields, "external_labels", "`relabel_configs` adds labels");
+        let mut external = LabelsBuilder::new();
+        for (name, value) in fields.map("external_labels") {
+            // The first two say which target a series is from. Each node has another environment.
+            if ["job", "instance", "__name__", ""].contains(&&*name) || value.contains('$') {
+                fields.mistake(format!(
+                    "`external_labels`: {name:?} can't be job, instance or __name__, and no $ is expanded"
+                ));
+            }
+            external.set(&name, &value);
+        }
+        self.global.external_labels = external.build();
         self.ignore_failure_log(&mut fields);
         for of_queries in ["evaluation_interval", "rule_query_offset", "query_log_file"] {
             fields.take(of_queries);

@@ -54,6 +54,35 @@ fn series_that_go_get_one_marker() {
 }
 
 #[test]
+fn external_labels_fill_in_what_a_series_lacks() {
+    let reading = Reading {
+        folder: "/".into(),
+        allowed: None,
+        checks_logins: false,
+    };
+    let read = |labels| {
+        ScrapeConfig::read(
+            &format!("global: {{external_labels: {labels}}}\nscrape_configs: [{{job_name: j}}]"),
+            &reading,
+        )
+    };
+    let job = read("{site: x}").unwrap().jobs.remove(0);
+    let page = Page {
+        body: "a 1\nb{site=\"own\"} 1\nup 0".into(),
+        is_gzip: false,
+        format: PageFormat::Text,
+        max_bytes: 100,
+    };
+    let mut sampler = Sampler::new(job.clone(), target(&job));
+    let mut scrape = sampler.read(Ok(page), 9, &Default::default(), &OPTIONS);
+    sampler.add_report(&mut scrape, 9);
+    let stored = decode(&scrape.samples.all().concat());
+    let sites: Vec<_> = stored.iter().map(|it| it.labels.get("site").unwrap()).collect();
+    assert_eq!(sites, ["x", "own", "x", "x", "x", "x"]);
+    assert!(read("{job: x}").is_err() && read("{site: $SITE}").is_err());
+}
+
+#[test]
 fn a_page_over_a_limit_counts_as_empty() {
     for (keys, page, said) in [
         ("sample_limit: 1", "a 1\nb 1", "sample_limit exceeded: 2 > 1"),

@@ -3,51 +3,39 @@
 use std::io::{self, Read};
 
 use flate2::bufread::{MultiGzDecoder, ZlibDecoder};
-use http::HeaderMap;
-use http::header::CONTENT_ENCODING;
-use quorate_api::{ApiError, Charge, off_worker};
 use quorate_proto::ErrorCode;
 use zstd_safe::{DCtx, InBuffer, OutBuffer};
 
-use crate::write::LARGE_BODY_BYTES;
+use crate::{ApiError, Charge, off_worker};
 
+/// More is unpacked where nobody waits.
+const LARGE_BODY_BYTES: usize = 256 << 10;
 /// How much is unpacked at a time.
 const STEP_BYTES: u64 = 64 << 10;
 
+/// How a body is compressed.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Encoding {
+pub enum Encoding {
+    /// One or more members of gzip.
     Gzip,
+    /// zlib, as HTTP names it.
     Deflate,
+    /// Frames of Zstandard.
     Zstd,
+    /// A frame of LZ4.
+    Lz4,
+    /// Snappy's format for streams, not the block of remote write.
+    SnappyFrames,
 }
 
 impl Encoding {
-    pub(super) fn of(headers: &HeaderMap) -> Result<Option<Encoding>, ApiError> {
-        let name = headers
-            .get(CONTENT_ENCODING)
-            .map(|value| String::from_utf8_lossy(value.as_bytes()));
-        match name.unwrap_or_default().to_ascii_lowercase().as_str() {
-            "" | "identity" => Ok(None),
-            "gzip" => Ok(Some(Encoding::Gzip)),
-            "deflate" => Ok(Some(Encoding::Deflate)),
-            // The second is the name in Datadog's API.
-            "zstd" | "zstd1" => Ok(Some(Encoding::Zstd)),
-            other => {
-                let what = format!("expected Content-Encoding gzip, deflate or zstd, or none; found {other}");
-                Err(ApiError::new(ErrorCode::UnsupportedMedia, what))
-            }
-        }
-    }
-
-    pub(super) fn unpack(
-        self,
-        body: &[u8],
-        max_bytes: usize,
-        charge: &mut Charge,
-    ) -> Result<Vec<u8>, ApiError> {
+    /// Fails beyond `max_bytes`. What is unpacked is added to `charge`.
+    pub fn unpack(self, body: &[u8], max_bytes: usize, charge: &mut Charge) -> Result<Vec<u8>, ApiError> {
         let mut reader: Box<dyn Read> = match self {
             Encoding::Gzip => Box::new(MultiGzDecoder::new(body)),
             Encoding::Deflate => Box::new(ZlibDecoder::new(body)),
+            Encoding::Lz4 => Box::new(lz4_flex::frame::FrameDecoder::new(body)),
+            Encoding::SnappyFrames => Box::new(snap::read::FrameDecoder::new(body)),
             Encoding::Zstd => Box::new(Zstd {
                 context: DCtx::create(),
                 rest: body,

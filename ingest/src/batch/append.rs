@@ -1,0 +1,131 @@
+//! Many small requests as one batch: a write costs about the same for one sample as for thousands.
+
+use super::{Batch, Entry};
+use crate::extras::MetadataEntry;
+use crate::refused::refuse;
+use crate::starts::Start;
+
+/// Beyond these, gathering more saves nothing.
+const GATHERED_ITEMS: usize = 50_000;
+const GATHERED_BYTES: usize = 4 << 20;
+
+impl Batch {
+    /// Adds all that `other` holds, unless both together would be large. An empty batch takes any. Says whether it did.
+    #[must_use]
+    pub fn append(&mut self, other: &Batch) -> bool {
+        self.forget_stale_bytes();
+        let items = |batch: &Batch| batch.len() + batch.samples() + batch.exemplars() + batch.metadata.len();
+        let bytes = |batch: &Batch| batch.bytes.len() + batch.histograms.buckets() * size_of::<f64>();
+        if items(self) > 0
+            && (items(self) + items(other) > GATHERED_ITEMS || bytes(self) + bytes(other) > GATHERED_BYTES)
+        {
+            return false;
+        }
+        let first = self.len() as u32;
+        for series in other.iter() {
+            let labels = self.bytes.len()..self.bytes.len() + series.raw_labels().len();
+            let (samples, exemplars, histograms) =
+                (self.timestamps.len(), self.exemplars.len(), self.histograms.len());
+            self.bytes.extend_from_slice(series.raw_labels());
+            self.timestamps.extend_from_slice(series.timestamps());
+            self.values.extend_from_slice(series.values());
+            self.exemplars.extend(
+                series
+                    .exemplars()
+                    .map(|exemplar| exemplar.copy_to(&mut self.bytes)),
+            );
+            series
+                .histograms()
+                .for_each(|histogram| self.histograms.push(&histogram));
+            self.entries.push(Entry::new(
+                labels,
+                samples..self.timestamps.len(),
+                exemplars..self.exemplars.len(),
+                histograms..self.histograms.len(),
+            ));
+        }
+        self.metadata.extend(
+            other
+                .metadata()
+                .map(|sent| MetadataEntry::push(&sent, &mut self.bytes)),
+        );
+        self.metadata_repeats |= other.metadata_repeats;
+        self.starts.extend(other.starts.iter().map(|start| Start {
+            series: first + start.series,
+            ..*start
+        }));
+        self.deltas
+            .extend(other.deltas.iter().map(|position| first + position));
+        for refused in &other.refused {
+            refuse(&mut self.refused, refused.first.reason, refused.samples, || {
+                refused.first.detail.clone()
+            });
+        }
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::DecodeLimits;
+    use crate::push::{Context, Format, Naming};
+
+    fn decoded(format: Format, body: &str) -> Batch {
+        let context = Context {
+            now_ms: 1,
+            limits: &DecodeLimits::DEFAULT,
+            naming: &Naming::default(),
+            parameters: &[],
+        };
+        let mut batch = Batch::new();
+        format.decode(body.as_bytes(), &context, &mut batch).unwrap();
+        batch
+    }
+
+    #[test]
+    fn appended_requests_are_as_one_request() {
+        let point = r#""timeUnixNano":9000000,"startTimeUnixNano":2000000,"exemplars":[{"timeUnixNano":8000000,"asInt":3,"spanId":"0102030405060708"}]"#;
+        let metrics = [("sum", 2), ("exponentialHistogram", 1), ("sum", 1), ("exponentialHistogram", 2)].map(|(kind, temporality)| {
+            format!(r#"{{"name":"{kind}{temporality}","{kind}":{{"aggregationTemporality":{temporality},"isMonotonic":true,"dataPoints":[{{{point},"asInt":7,"count":2,"positive":{{"bucketCounts":[2]}}}}]}}}}"#)
+        });
+        let request = |metrics: &str| {
+            decoded(
+                Format::OtlpJson,
+                &format!(r#"{{"resourceMetrics":[{{"scopeMetrics":[{{"metrics":[{metrics}]}}]}}]}}"#),
+            )
+        };
+        let shown = |batch: &Batch| {
+            let series = batch.iter().map(|it| {
+                (
+                    it.raw_labels(),
+                    it.timestamps(),
+                    it.values(),
+                    Vec::from_iter(it.exemplars()),
+                    Vec::from_iter(it.histograms()),
+                )
+            });
+            format!(
+                "{:?}",
+                (
+                    Vec::from_iter(series),
+                    Vec::from_iter(batch.metadata()),
+                    &batch.starts,
+                    &batch.deltas
+                )
+            )
+        };
+        let mut all = Batch::new();
+        assert!(metrics.iter().all(|metric| all.append(&request(metric))));
+        assert_eq!((all.samples(), all.exemplars(), all.deltas.len()), (4, 4, 2));
+        assert_eq!(shown(&all), shown(&request(&metrics.join(","))));
+    }
+
+    #[test]
+    fn a_large_request_stays_alone() {
+        let large = decoded(Format::Graphite, &"a 1\nwrong\n".repeat(GATHERED_ITEMS));
+        let mut all = Batch::new();
+        assert!(all.append(&large) && !all.append(&decoded(Format::Graphite, "b 1")));
+        assert_eq!((all.len(), all.refused()), (large.len(), large.refused()));
+    }
+}

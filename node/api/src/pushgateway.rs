@@ -1,0 +1,52 @@
+//! Groups of metrics that stay until they are deleted, as in Prometheus's Pushgateway.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::BoxFuture;
+use quorate_ingest::PageFormat;
+
+use crate::{ApiError, Caller, WriteReport};
+
+/// The labels that name a group. All its series have them.
+pub type GroupingKey = BTreeMap<String, String>;
+
+/// Metrics for a group.
+#[derive(Debug, Clone, Copy)]
+pub struct GroupPush<'a> {
+    /// As a target would show them.
+    pub page: &'a [u8],
+    /// How they are written.
+    pub format: PageFormat,
+    /// Whether the group keeps its metrics of other names.
+    pub keeps_others: bool,
+    /// How long the group stays without another push; 0 is for ever. `None`: as the configuration says.
+    pub ttl_ms: Option<i64>,
+}
+
+/// A group in a list. Times are ms since the Unix epoch, 0 for never.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PushedGroup {
+    /// Which one.
+    pub key: GroupingKey,
+    /// The last push that was taken.
+    pub pushed_ms: i64,
+    /// The last push that contradicted itself or the group.
+    pub failed_ms: i64,
+    /// The names of its metrics, and when each was pushed.
+    pub families: Vec<(String, i64)>,
+}
+
+/// The groups of tenants.
+pub trait PushgatewayApi: Send + Sync {
+    /// Changes a group, or deletes it if there is no `push`, and stores the samples that follow from it. Clients don't
+    /// resend, so it tries until the caller's deadline.
+    fn change<'a>(
+        &'a self,
+        caller: &'a Caller,
+        key: GroupingKey,
+        push: Option<GroupPush<'a>>,
+    ) -> BoxFuture<'a, Result<WriteReport, ApiError>>;
+
+    /// A tenant's groups, with every change that was acknowledged.
+    fn groups<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, Result<Vec<PushedGroup>, ApiError>>;
+}

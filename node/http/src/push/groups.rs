@@ -1,0 +1,178 @@
+//! The API of Prometheus's Pushgateway.
+
+use std::time::Instant;
+
+use axum::extract::{FromRequestParts as _, Path, Request, State};
+use axum::response::Response;
+use axum::routing::{get, put};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
+use http::request::Parts;
+use http::{Method, StatusCode};
+use quorate_api::{ApiError, Caller, Encoding, GroupPush, GroupingKey, PushedGroup, WriteReport, off_worker};
+use quorate_config::duration;
+use quorate_ingest::PageFormat;
+use quorate_proto::ErrorCode;
+use quorate_series::show_time_ms;
+use serde_json::{Value, json};
+
+use super::{encoding, parameters};
+use crate::write::{plain, refused};
+use crate::{App, READ, Routes, WRITE, body, query, tenant};
+
+pub(super) fn routes(app: &App) -> Routes {
+    let changes = || app.observed("pushgateway", WRITE, put(change).post(change).delete(change));
+    Routes::new()
+        .route("/metrics/job/{*key}", changes())
+        .route("/metrics/job@base64/{*key}", changes())
+        .route(
+            "/api/v1/metrics",
+            app.observed("pushgateway_groups", READ, get(list)),
+        )
+}
+
+async fn change(State(app): State<App>, request: Request) -> Response {
+    // Clients take no other status for a success, not even 204.
+    let done = match *request.method() {
+        Method::DELETE => StatusCode::ACCEPTED,
+        _ => StatusCode::OK,
+    };
+    match receive(&app, request).await.map(|report| report.refusals()) {
+        Ok(Some(why)) if done == StatusCode::OK => plain(StatusCode::BAD_REQUEST, why),
+        // A series that was refused needs no stale marker.
+        Ok(_) => plain(done, String::new()),
+        Err(error) => refused(&error),
+    }
+}
+
+async fn receive(app: &App, request: Request) -> Result<WriteReport, ApiError> {
+    let (mut head, body) = request.into_parts();
+    let (body, mut charge) = body::read_charged(
+        &head.headers,
+        body,
+        app.limits.write_body,
+        app.metrics.bytes_in_flight(),
+    )
+    .await?;
+    let bad = |what: String| ApiError::new(ErrorCode::BadData, what);
+    let rest = Path::<String>::from_request_parts(&mut head, &())
+        .await
+        .map_err(|_| bad("the path is not UTF-8".into()))?;
+    let job = head.uri.path().split('/').nth(2).unwrap_or_default();
+    let key = grouping_key(&format!("{job}/{}", rest.0)).map_err(bad)?;
+    let apis = app.backend.apis()?;
+    let caller = Caller {
+        tenant: tenant(&head.extensions)?,
+        deadline: Instant::now() + app.limits.write_timeout,
+    };
+    if head.method == Method::DELETE {
+        return apis.pushgateway.change(&caller, key, None).await;
+    }
+    let encoding = match head.headers.get(CONTENT_ENCODING) {
+        Some(name) if name == "snappy" => Some(Encoding::SnappyFrames),
+        _ => encoding(&head.headers)?,
+    };
+    let max_bytes = apis.write.decode_limits(&caller.tenant).max_decompressed_bytes;
+    let unpacked = encoding
+        .map(|encoding| encoding.unpack(&body, max_bytes, &mut charge))
+        .transpose()?;
+    let push = GroupPush {
+        page: unpacked.as_deref().unwrap_or(&body),
+        format: page_format(&head),
+        keeps_others: head.method == Method::POST,
+        ttl_ms: ttl_ms(&head).map_err(bad)?,
+    };
+    apis.pushgateway.change(&caller, key, Some(push)).await
+}
+
+/// Of `job/JOB/NAME/VALUE…`.
+fn grouping_key(path: &str) -> Result<GroupingKey, String> {
+    let (mut key, mut parts) = (GroupingKey::new(), path.split('/'));
+    while let Some(name) = parts.next() {
+        let value = parts.next().ok_or_else(|| format!("the path has no value for `{name:.100}`; write one that is empty or has a slash as NAME@base64/VALUE"))?;
+        let (name, value) = match name.strip_suffix("@base64") {
+            None => (name, value.to_owned()),
+            Some(name) => {
+                let bytes = URL_SAFE_NO_PAD.decode(value.trim_end_matches('=')).ok();
+                let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
+                (
+                    name,
+                    text.ok_or_else(|| format!("the value of `{name:.100}` is not UTF-8 in base64url"))?,
+                )
+            }
+        };
+        if name.is_empty() || name.starts_with("__") {
+            return Err(format!("a label in the path can't be named `{name:.100}`"));
+        }
+        if name == "job" && value.is_empty() {
+            return Err("the job needs a name".into());
+        }
+        // As in the Pushgateway: the first job counts, and the last of any other label.
+        if name != "job" || key.is_empty() {
+            key.insert(name.into(), value);
+        }
+    }
+    Ok(key)
+}
+
+/// Text unless the header says otherwise: curl calls it a form.
+fn page_format(head: &Parts) -> PageFormat {
+    let media = head
+        .headers
+        .get(CONTENT_TYPE)
+        .and_then(|value| value.to_str().ok()?.split(';').next());
+    match media.unwrap_or_default().trim() {
+        "application/vnd.google.protobuf" => PageFormat::Protobuf {
+            native_histograms: true,
+            classic_too: true,
+        },
+        "application/openmetrics-text" => PageFormat::OpenMetrics,
+        _ => PageFormat::Text,
+    }
+}
+
+fn ttl_ms(head: &Parts) -> Result<Option<i64>, String> {
+    let Some((_, text)) = parameters(&head.uri).into_iter().find(|(name, _)| name == "ttl") else {
+        return Ok(None);
+    };
+    let ms = duration::parse(&text).and_then(|ttl| i64::try_from(ttl.as_millis()).ok());
+    ms.map(Some)
+        .ok_or_else(|| format!("expected a ttl like 90m or 2d, found `{text:.100}`"))
+}
+
+async fn list(State(app): State<App>, head: Parts) -> Response {
+    let groups = async {
+        app.backend
+            .apis()?
+            .pushgateway
+            .groups(&tenant(&head.extensions)?)
+            .await
+    };
+    match groups.await {
+        Ok(groups) => query::constant(off_worker(!groups.is_empty(), || {
+            let groups: Vec<_> = groups.iter().map(|group| show(group).to_string()).collect();
+            format!("[{}]", groups.join(","))
+        })),
+        Err(error) => query::failure(&error),
+    }
+}
+
+/// In the Pushgateway's shape. The values of pushed metrics are left to queries.
+fn show(group: &PushedGroup) -> Value {
+    let families = group
+        .families
+        .iter()
+        .map(|(name, ms)| (name, json!({"time_stamp": show_time_ms(*ms)})));
+    let mut shown: Value = families.collect();
+    for (name, ms) in [
+        ("push_time_seconds", group.pushed_ms),
+        ("push_failure_time_seconds", group.failed_ms),
+    ] {
+        let sample = json!({"labels": group.key, "value": (ms as f64 / 1_000.0).to_string()});
+        shown[name] = json!({"time_stamp": show_time_ms(ms), "type": "GAUGE", "metrics": [sample]});
+    }
+    shown["labels"] = json!(group.key);
+    shown["last_push_successful"] = json!(group.pushed_ms > group.failed_ms);
+    shown
+}

@@ -1,0 +1,109 @@
+//! A connection to one broker, with one request at a time. After an error it must not be used again.
+
+use std::io;
+use std::time::Duration;
+
+use bytes::{BufMut as _, Bytes};
+use quorate_api::{BytesInFlight, Charge};
+use quorate_config::{HostPort, KafkaConfig};
+use quorate_outgoing::{TlsConfig, encrypt};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::wire::put_text;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+/// A broker sends at least one whole batch, whatever was asked for. By default it takes none above 1 MiB.
+const MAX_ANSWER_BYTES: u32 = 64 << 20;
+const HINT: &str =
+    "if this stays, check kafka.tls and kafka.sasl_mechanism, and that it is Kafka 2.1 or newer";
+
+/// Key and version of a request.
+pub(super) struct Api(pub i16, pub i16);
+
+trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
+impl<S: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for S {}
+
+pub(crate) struct Connection {
+    stream: Box<dyn Stream>,
+    requests: u32,
+    budget: BytesInFlight,
+}
+
+impl Connection {
+    pub(super) async fn open(
+        broker: &HostPort,
+        config: &KafkaConfig,
+        budget: BytesInFlight,
+    ) -> io::Result<Connection> {
+        let plain = timeout(CONNECT_TIMEOUT, TcpStream::connect((&*broker.host, broker.port))).await??;
+        plain.set_nodelay(true)?;
+        let tls = TlsConfig {
+            ca_file: config.tls_ca_file.clone(),
+            cert_file: config.tls_cert_file.clone(),
+            key_file: config.tls_key_file.clone(),
+            server_name: Some(config.tls_server_name.clone()),
+            ..TlsConfig::default()
+        };
+        // Errors name the keys as they are in Prometheus's files.
+        let with_our_keys =
+            |error: io::Error| io::Error::other(error.to_string().replace("tls_config.", "kafka.tls_"));
+        let stream: Box<dyn Stream> = match config.tls {
+            true => Box::new(
+                timeout(CONNECT_TIMEOUT, encrypt(plain, &broker.host, &tls))
+                    .await?
+                    .map_err(with_our_keys)?,
+            ),
+            false => Box::new(plain),
+        };
+        Ok(Connection {
+            stream,
+            requests: 0,
+            budget,
+        })
+    }
+
+    /// The body of the answer, and the charge for its memory.
+    pub(super) async fn ask(&mut self, Api(key, version): Api, body: &[u8]) -> io::Result<(Bytes, Charge)> {
+        self.requests = self.requests.wrapping_add(1);
+        let mut head = Vec::new();
+        head.put_i16(key);
+        head.put_i16(version);
+        head.put_u32(self.requests);
+        put_text(&mut head, "quorate");
+        let length = ((head.len() + body.len()) as u32).to_be_bytes();
+        let answer = timeout(
+            REQUEST_TIMEOUT,
+            self.exchange(&[&length[..], &head, body].concat()),
+        )
+        .await?;
+        answer.map_err(|error| match error.kind() {
+            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => {
+                io::Error::other(format!("the broker hung up; {HINT}"))
+            }
+            _ => error,
+        })
+    }
+
+    async fn exchange(&mut self, request: &[u8]) -> io::Result<(Bytes, Charge)> {
+        self.stream.write_all(request).await?;
+        self.stream.flush().await?;
+        let length = self.stream.read_u32().await?.saturating_sub(4);
+        if self.stream.read_u32().await? != self.requests {
+            return Err(io::Error::other(format!(
+                "the answer isn't to our request; {HINT}"
+            )));
+        }
+        if length > MAX_ANSWER_BYTES {
+            return Err(io::Error::other(format!(
+                "an answer has {length} bytes, more than {MAX_ANSWER_BYTES}"
+            )));
+        }
+        let charge = self.budget.charge(length.into()).map_err(io::Error::other)?;
+        let mut answer = vec![0; length as usize];
+        self.stream.read_exact(&mut answer).await?;
+        Ok((answer.into(), charge))
+    }
+}

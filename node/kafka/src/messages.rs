@@ -1,0 +1,98 @@
+//! From many messages to one batch. Each is decoded alone, so a wrong one never costs the others.
+
+use quorate_api::{ApiError, BytesInFlight, Encoding};
+use quorate_config::MessageFormat;
+use quorate_ingest::push::Context;
+use quorate_ingest::{Batch, decode_snappy_write_request, decode_write_request};
+
+use crate::client::RecordReader;
+
+/// What became of the messages of a batch.
+#[derive(Default)]
+pub(crate) struct Tally {
+    pub messages: u64,
+    pub skipped_values: u64,
+    pub unreadable: u64,
+    pub first_unreadable: Option<String>,
+}
+
+pub(crate) struct Gatherer<'a> {
+    pub format: MessageFormat,
+    pub context: Context<'a>,
+    pub budget: &'a BytesInFlight,
+    pub all: &'a mut Batch,
+    pub one: Batch,
+    pub tally: &'a mut Tally,
+}
+
+impl Gatherer<'_> {
+    /// Returns how many values are no numbers.
+    fn decode(&mut self, time_ms: i64, value: &[u8]) -> Result<u64, ApiError> {
+        // No format begins like these.
+        let encoding = match value {
+            [0x1f, 0x8b, ..] => Some(Encoding::Gzip),
+            [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Encoding::Zstd),
+            _ => None,
+        };
+        let limits = self.context.limits;
+        let unpacked = encoding
+            .map(|encoding| {
+                encoding.unpack(value, limits.max_decompressed_bytes, &mut self.budget.charge(0)?)
+            })
+            .transpose()?;
+        match (self.format, unpacked.as_deref()) {
+            (MessageFormat::RemoteWrite, None) => decode_snappy_write_request(value, limits, &mut self.one)?,
+            (MessageFormat::RemoteWrite, Some(plain)) => decode_write_request(plain, limits, &mut self.one)?,
+            (MessageFormat::Push(format), plain) => {
+                // By the node's clock, a message that is read again would give new samples.
+                let now_ms = if time_ms < 0 { self.context.now_ms } else { time_ms };
+                let context = Context {
+                    now_ms,
+                    ..self.context
+                };
+                return Ok(format
+                    .decode(plain.unwrap_or(value), &context, &mut self.one)?
+                    .skipped);
+            }
+        }
+        Ok(0)
+    }
+}
+
+impl RecordReader for Gatherer<'_> {
+    fn message(&mut self, offset: i64, time_ms: i64, value: &[u8]) -> Result<bool, ApiError> {
+        // In a compacted topic, it deletes a key.
+        if value.is_empty() {
+            return Ok(true);
+        }
+        match self.decode(time_ms, value) {
+            Ok(skipped) => {
+                if !self.all.append(&self.one) {
+                    return Ok(false);
+                }
+                self.tally.skipped_values += skipped;
+                match self
+                    .one
+                    .refused()
+                    .first()
+                    .filter(|_| self.one.is_empty())
+                    .cloned()
+                {
+                    Some(refused) => self.unreadable(offset, 1, &refused.first.detail),
+                    None => self.tally.messages += 1,
+                }
+            }
+            Err(error) if error.code.retryable() => return Err(error),
+            Err(error) => self.unreadable(offset, 1, &error.message),
+        }
+        Ok(true)
+    }
+
+    fn unreadable(&mut self, offset: i64, messages: u64, why: &str) {
+        self.tally.messages += messages;
+        self.tally.unreadable += messages;
+        self.tally
+            .first_unreadable
+            .get_or_insert_with(|| format!("offset {offset}: {why}"));
+    }
+}

@@ -1,0 +1,108 @@
+//! What operators see. Producers are told nothing, so what goes wrong is counted and logged.
+
+use std::collections::HashMap;
+use std::fmt::Display;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use quorate_metrics::Metrics;
+
+/// Shortest time between two like lines about one topic.
+const LOG_PAUSE: Duration = Duration::from_secs(60);
+
+type Label = (&'static str, String);
+
+fn labels(topic: &str, partition: i32) -> [Label; 2] {
+    [("topic", topic.into()), ("partition", partition.to_string())]
+}
+
+#[derive(Default)]
+pub(crate) struct ByTopic(Family<[Label; 1], Counter>);
+
+impl ByTopic {
+    pub(crate) fn add(&self, topic: &str, count: u64) {
+        self.0.get_or_create(&[("topic", topic.into())]).inc_by(count);
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct KafkaMetrics {
+    pub messages: ByTopic,
+    pub unreadable: ByTopic,
+    pub resets: ByTopic,
+    failures: ByTopic,
+    lag: Family<[Label; 2], Gauge>,
+    committed: Family<[Label; 2], Gauge>,
+    logged: Mutex<HashMap<(String, &'static str), Instant>>,
+}
+
+impl KafkaMetrics {
+    pub(crate) fn new<'a>(of_node: &Metrics, topics: impl Iterator<Item = &'a str> + Clone) -> KafkaMetrics {
+        let metrics = KafkaMetrics::default();
+        of_node.register(|registry| {
+            let registry = registry.sub_registry_with_prefix("quorate_kafka");
+            registry.register(
+                "lag_messages",
+                "Messages that wait in a partition which this node reads",
+                metrics.lag.clone(),
+            );
+            registry.register(
+                "committed_offset",
+                "Where the next reader of such a partition would begin",
+                metrics.committed.clone(),
+            );
+            for (name, help, counter) in [
+                ("messages", "Messages that were read", &metrics.messages),
+                (
+                    "unreadable_messages",
+                    "Messages that were passed over",
+                    &metrics.unreadable,
+                ),
+                (
+                    "offset_resets",
+                    "Times that Kafka no longer had the next message",
+                    &metrics.resets,
+                ),
+                (
+                    "failures",
+                    "Attempts to read or store that failed and are repeated",
+                    &metrics.failures,
+                ),
+            ] {
+                registry.register(name, help, counter.0.clone());
+                // So that `increase` sees the first one.
+                topics.clone().for_each(|topic| counter.add(topic, 0));
+            }
+        });
+        metrics
+    }
+
+    pub(crate) fn set_progress(&self, topic: &str, partition: i32, lag: i64, committed: i64) {
+        self.lag.get_or_create(&labels(topic, partition)).set(lag.max(0));
+        self.committed
+            .get_or_create(&labels(topic, partition))
+            .set(committed);
+    }
+
+    /// This node no longer reads the partition.
+    pub(crate) fn forget(&self, topic: &str, partition: i32) {
+        self.lag.remove(&labels(topic, partition));
+        self.committed.remove(&labels(topic, partition));
+    }
+
+    pub(crate) fn failed(&self, topic: &str, partition: Option<i32>, why: impl Display) {
+        self.failures.add(topic, 1);
+        self.log(topic, partition, "a topic of Kafka has to wait", why);
+    }
+
+    pub(crate) fn log(&self, topic: &str, partition: Option<i32>, what: &'static str, why: impl Display) {
+        let (key, mut logged) = ((topic.to_owned(), what), self.logged.lock());
+        if logged.get(&key).is_none_or(|then| then.elapsed() >= LOG_PAUSE) {
+            logged.insert(key, Instant::now());
+            tracing::warn!(topic, partition, %why, "{what}");
+        }
+    }
+}

@@ -1,0 +1,267 @@
+//! Reads one partition: fetches, stores the samples, and only then moves the offset (KFK-1).
+
+use std::convert::Infallible;
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use quorate_api::{Caller, Clock, WriteApi, off_worker};
+use quorate_cluster::DocumentStore;
+use quorate_cluster::meta::{DocumentChange, DocumentKind, DocumentOutcome};
+use quorate_config::{Config, KafkaStart, KafkaTopic};
+use quorate_fault::mutant;
+use quorate_ingest::Batch;
+use quorate_ingest::push::{Context, Naming};
+use quorate_metrics::Metrics;
+use tokio::sync::Semaphore;
+use tokio::time::sleep;
+
+use crate::client::{Brokers, Connection, Fetched, Records};
+use crate::messages::{Gatherer, Tally};
+use crate::metrics::KafkaMetrics;
+use crate::offset::Offset;
+
+/// Under which writes are counted.
+const PROTOCOL: &str = "kafka";
+/// After a failure.
+const PAUSE: Duration = Duration::from_secs(1);
+/// The pause doubles up to this while connections fail.
+const LONGEST_PAUSE: Duration = Duration::from_secs(8);
+
+/// What the partitions of a node share.
+pub(crate) struct Shared {
+    pub config: Arc<Config>,
+    pub naming: Naming,
+    pub brokers: Brokers,
+    pub documents: DocumentStore,
+    pub write: Arc<dyn WriteApi>,
+    pub clock: Arc<dyn Clock>,
+    pub of_node: Arc<Metrics>,
+    pub metrics: KafkaMetrics,
+    /// One for each partition that decodes or stores.
+    pub turns: Semaphore,
+}
+
+pub(crate) struct Partition {
+    shared: Arc<Shared>,
+    topic: KafkaTopic,
+    number: i32,
+    offset: Offset,
+    /// Of the document. `None`: it has to be read.
+    revision: Option<u64>,
+    /// The last offset that was stored, and when.
+    committed: (i64, Instant),
+    pause: Duration,
+}
+
+impl Partition {
+    pub(crate) fn new(shared: Arc<Shared>, topic: KafkaTopic, number: i32) -> Partition {
+        Partition {
+            shared,
+            topic,
+            number,
+            offset: Offset::default(),
+            revision: None,
+            committed: (0, Instant::now()),
+            pause: PAUSE,
+        }
+    }
+
+    /// Reads until it is dropped, which is safe at any point.
+    pub(crate) async fn run(mut self) {
+        loop {
+            let Err(error) = self.read().await;
+            self.shared
+                .metrics
+                .failed(&self.topic.name, Some(self.number), error);
+            sleep(self.pause).await;
+            self.pause = LONGEST_PAUSE.min(self.pause * 2);
+        }
+    }
+
+    /// By one connection.
+    async fn read(&mut self) -> io::Result<Infallible> {
+        let (shared, topic, number) = (self.shared.clone(), self.topic.name.clone(), self.number);
+        let mut layout = shared.brokers.layout(&topic).await?;
+        let leader = layout
+            .leaders
+            .remove(&number)
+            .flatten()
+            .ok_or_else(|| io::Error::other("the partition has no leader"))?;
+        let mut connection = shared.brokers.connect(&leader).await?;
+        loop {
+            if self.revision.is_none() || self.offset.cluster_id != layout.cluster_id {
+                self.find_offset(&mut connection, &layout.cluster_id).await?;
+                continue;
+            }
+            let stored = match connection.fetch(&topic, number, self.offset.next).await? {
+                Fetched::Records {
+                    records,
+                    end,
+                    charge: _charge,
+                } => self.store_all(&records, end).await,
+                Fetched::Throttled => Err(io::Error::other("the broker's quota for this client is used up")),
+                Fetched::OutOfRange => {
+                    let earliest = connection.offset(&topic, number, KafkaStart::Earliest).await?;
+                    let missing = std::mem::replace(&mut self.offset.next, earliest);
+                    shared.metrics.resets.add(&topic, 1);
+                    self.log(
+                        "Kafka doesn't have the next message",
+                        format!("going on at offset {earliest}, not {missing}"),
+                    );
+                    sleep(PAUSE).await;
+                    Ok(())
+                }
+            };
+            let (committed, since) = self.committed;
+            if self.offset.next != committed && since.elapsed() >= shared.config.kafka.commit_interval {
+                self.commit(self.revision).await?;
+            }
+            self.pause = PAUSE;
+            // The messages wait in Kafka, not in our memory.
+            if let Err(error) = stored {
+                shared.metrics.failed(&topic, Some(number), error);
+                sleep(PAUSE).await;
+            }
+        }
+    }
+
+    async fn find_offset(&mut self, connection: &mut Connection, cluster_id: &str) -> io::Result<()> {
+        let config = &self.shared.config.kafka;
+        let documents = self.shared.documents.latest().await.map_err(io::Error::other)?;
+        let document = documents.get(DocumentKind::KafkaOffset, &self.topic.tenant, &self.name());
+        let revision = Some(document.map_or(0, |document| document.revision));
+        let stored = document
+            .map(|document| Offset::decode(&document.body))
+            .transpose()?;
+        if let Some(offset) = stored.filter(|offset| offset.counts_for(cluster_id, config.generation)) {
+            (self.committed.0, self.offset, self.revision) = (offset.next, offset, revision);
+            return Ok(());
+        }
+        let next = connection
+            .offset(&self.topic.name, self.number, config.start)
+            .await?;
+        self.offset = Offset {
+            cluster_id: cluster_id.into(),
+            generation: config.generation,
+            next,
+        };
+        // At once: for the next reader, `latest` would be later.
+        self.revision = None;
+        self.commit(revision).await
+    }
+
+    async fn commit(&mut self, expected: Option<u64>) -> io::Result<()> {
+        let change = DocumentChange {
+            kind: DocumentKind::KafkaOffset,
+            tenant: self.topic.tenant.clone(),
+            name: self.name(),
+            body: Some(self.offset.encode()?),
+            expected,
+        };
+        self.revision = match self
+            .shared
+            .documents
+            .set(change)
+            .await
+            .map_err(io::Error::other)?
+        {
+            DocumentOutcome::Stored(revision) => Some(revision),
+            // Another node has read it too, during a takeover.
+            DocumentOutcome::Conflict(_) => None,
+            DocumentOutcome::Full(why) => return Err(io::Error::other(why)),
+        };
+        self.committed = (self.offset.next, Instant::now());
+        Ok(())
+    }
+
+    async fn store_all(&mut self, records: &Records, end: i64) -> io::Result<()> {
+        let mut are_left = !records.is_empty();
+        loop {
+            self.shared.metrics.set_progress(
+                &self.topic.name,
+                self.number,
+                end.saturating_sub(self.offset.next),
+                self.committed.0,
+            );
+            if !are_left {
+                return Ok(());
+            }
+            are_left = self.store_some(records).await?;
+        }
+    }
+
+    /// Stores as many messages as fit into one write. Says whether some are left.
+    async fn store_some(&mut self, records: &Records) -> io::Result<bool> {
+        let shared = self.shared.clone();
+        let _turn = shared.turns.acquire().await;
+        let (limits, budget) = (
+            &shared.write.decode_limits(&self.topic.tenant),
+            shared.of_node.bytes_in_flight(),
+        );
+        let mut batch = shared.write.batch().map_err(io::Error::other)?;
+        let (mut next, mut tally) = (self.offset.next, Tally::default());
+        let are_left = off_worker(true, || {
+            let context = Context {
+                now_ms: shared.clock.now_ms(),
+                limits,
+                naming: &shared.naming,
+                parameters: &[],
+            };
+            let mut gatherer = Gatherer {
+                format: self.topic.format,
+                context,
+                budget,
+                all: &mut batch,
+                one: Batch::new(),
+                tally: &mut tally,
+            };
+            records.read(&mut next, limits.max_decompressed_bytes, budget, &mut gatherer)
+        });
+        if next == self.offset.next {
+            return are_left.and(Err(io::Error::other(format!(
+                "the broker sends no whole batch at offset {next}"
+            ))));
+        }
+        if mutant!("offset_before_samples") {
+            self.offset.next = next;
+            self.commit(self.revision).await?;
+        }
+        let _charge = budget
+            .charge(batch.retained_bytes() as u64)
+            .map_err(io::Error::other)?;
+        let caller = Caller {
+            tenant: self.topic.tenant.as_str().into(),
+            deadline: Instant::now() + shared.config.write.request_timeout,
+        };
+        let outcome = shared.write.store(PROTOCOL, &caller, &batch).await;
+        if let Some(failure) = outcome.failure {
+            return Err(io::Error::other(failure));
+        }
+        self.offset.next = next;
+        shared.of_node.count_skipped(PROTOCOL, tally.skipped_values);
+        shared.metrics.messages.add(&self.topic.name, tally.messages);
+        shared.metrics.unreadable.add(&self.topic.name, tally.unreadable);
+        if let Some(why) = tally.first_unreadable.or_else(|| outcome.report.refusals()) {
+            self.log("not all that came from Kafka is stored", why);
+        }
+        are_left
+    }
+
+    /// Of its document.
+    fn name(&self) -> String {
+        format!("{}/{}", self.topic.name, self.number)
+    }
+
+    fn log(&self, what: &'static str, why: String) {
+        self.shared
+            .metrics
+            .log(&self.topic.name, Some(self.number), what, why);
+    }
+}
+
+impl Drop for Partition {
+    fn drop(&mut self) {
+        self.shared.metrics.forget(&self.topic.name, self.number);
+    }
+}

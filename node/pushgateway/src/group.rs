@@ -1,0 +1,186 @@
+//! A group: its bytes, how changes make the next one, and its samples.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_api::{ApiError, GroupingKey};
+use quorate_cluster::framed;
+use quorate_cluster::meta::DocumentBody;
+use quorate_ingest::{Batch, DecodeError, DecodeLimits, METRIC_NAME_LABEL};
+use quorate_proto::ErrorCode;
+use quorate_series::STALE_NAN_BITS;
+use serde::{Deserialize, Serialize};
+
+use crate::histogram::Histogram;
+
+const MAGIC: &[u8; 4] = b"QPGR";
+const VERSION: u8 = 1;
+/// The metrics that every group gets.
+pub(crate) const PUSH_TIMES: [&str; 2] = ["push_time_seconds", "push_failure_time_seconds"];
+
+/// A series without the labels of its group.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Series {
+    pub name: String,
+    /// Sorted.
+    pub labels: Vec<(String, String)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Value {
+    Float(f64),
+    Histogram(Box<Histogram>),
+}
+
+/// The series of one metric. A POST replaces them together.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Family {
+    pub pushed_ms: i64,
+    pub samples: Vec<(Series, Value)>,
+}
+
+pub(crate) type Families = BTreeMap<String, Family>;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Group {
+    pub key: GroupingKey,
+    /// Of the last change. It rises with each, whatever the clocks of nodes say.
+    pub time_ms: i64,
+    pub ttl_ms: Option<i64>,
+    /// None: it is deleted.
+    pub families: Families,
+    /// Series whose stale markers may not be stored yet.
+    pub ended: BTreeSet<Series>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Change<'a> {
+    Push {
+        families: &'a Families,
+        keeps_others: bool,
+        ttl_ms: Option<i64>,
+    },
+    /// A push was refused.
+    Failure,
+    Delete,
+}
+
+/// The name of a group's document.
+pub(crate) fn name(key: &GroupingKey) -> String {
+    let texts = key.iter().flat_map(|(name, value)| [name, value]);
+    texts.map(|text| format!("{}:{text}", text.len())).collect()
+}
+
+impl Group {
+    pub(crate) fn decode(body: &DocumentBody) -> Result<Group, ApiError> {
+        framed::decode(MAGIC, VERSION, &body.0).map_err(internal)
+    }
+
+    pub(crate) fn encode(&self) -> Result<DocumentBody, ApiError> {
+        Ok(DocumentBody(
+            framed::encode(MAGIC, VERSION, self).map_err(internal)?.into(),
+        ))
+    }
+
+    /// [`ErrorCode::Rejected`] if it would have a series twice.
+    pub(crate) fn after(mut self, change: Change<'_>, now_ms: i64) -> Result<Group, ApiError> {
+        self.time_ms = now_ms.max(self.time_ms + 1);
+        let mut ended = std::mem::take(&mut self.ended);
+        ended.extend(self.samples().map(|(series, _)| series.clone()));
+        let [pushed_ms, failed_ms] = self.push_times_ms();
+        match change {
+            Change::Push {
+                families,
+                keeps_others,
+                ttl_ms,
+            } => {
+                if !keeps_others {
+                    (self.families, self.ttl_ms) = Default::default();
+                }
+                self.ttl_ms = ttl_ms.or(self.ttl_ms);
+                for (name, family) in families {
+                    self.families.insert(
+                        name.clone(),
+                        Family {
+                            pushed_ms: self.time_ms,
+                            ..family.clone()
+                        },
+                    );
+                }
+                self.set_push_times([self.time_ms, failed_ms]);
+            }
+            Change::Failure => self.set_push_times([pushed_ms, self.time_ms]),
+            Change::Delete => (self.families, self.ttl_ms) = Default::default(),
+        }
+        let mut live = BTreeSet::new();
+        for (series, _) in self.samples() {
+            if !live.insert(series) {
+                let what = format!(
+                    "the group would have {:.200} twice with the same labels",
+                    series.name
+                );
+                return Err(ApiError::new(ErrorCode::Rejected, what));
+            }
+            ended.remove(series);
+        }
+        Ok(Group { ended, ..self })
+    }
+
+    /// In the order of [`PUSH_TIMES`]; 0 for never.
+    pub(crate) fn push_times_ms(&self) -> [i64; 2] {
+        PUSH_TIMES.map(|name| self.families.get(name).map_or(0, |family| family.pushed_ms))
+    }
+
+    fn set_push_times(&mut self, times_ms: [i64; 2]) {
+        for (name, pushed_ms) in PUSH_TIMES.into_iter().zip(times_ms) {
+            let series = Series {
+                name: name.into(),
+                labels: Vec::new(),
+            };
+            let samples = vec![(series, Value::Float(pushed_ms as f64 / 1_000.0))];
+            self.families.insert(name.into(), Family { pushed_ms, samples });
+        }
+    }
+
+    fn samples(&self) -> impl Iterator<Item = &(Series, Value)> {
+        self.families.values().flat_map(|family| &family.samples)
+    }
+
+    /// Replaces what `batch` holds by the group's samples at `time_ms`, and then its stale markers at its own time.
+    pub(crate) fn fill(
+        &self,
+        batch: &mut Batch,
+        time_ms: i64,
+        limits: &DecodeLimits,
+    ) -> Result<(), DecodeError> {
+        batch.clear();
+        for (series, value) in self.samples() {
+            match value {
+                Value::Float(value) => batch.push_series(self.labels(series), [(time_ms, *value)], limits)?,
+                Value::Histogram(histogram) => {
+                    batch.push_series(self.labels(series), [], limits)?;
+                    histogram.at(time_ms, |histogram| batch.push_histogram(histogram, limits))?;
+                }
+            }
+        }
+        let marker = [(self.time_ms, f64::from_bits(STALE_NAN_BITS))];
+        self.ended
+            .iter()
+            .try_for_each(|series| batch.push_series(self.labels(series), marker, limits))
+    }
+
+    fn labels<'a>(&'a self, series: &'a Series) -> impl Iterator<Item = (&'a str, &'a str)> {
+        let own = series.labels.iter().map(|(name, value)| (&**name, &**value));
+        let of_group = self.key.iter().map(|(name, value)| (&**name, &**value));
+        [(METRIC_NAME_LABEL, &*series.name)]
+            .into_iter()
+            .chain(of_group)
+            .chain(own)
+    }
+}
+
+fn internal(what: String) -> ApiError {
+    ApiError::new(
+        ErrorCode::Internal,
+        format!("the document of a pushed group: {what}"),
+    )
+}

@@ -1,0 +1,138 @@
+//! The body of a push.
+
+use std::collections::BTreeMap;
+
+use quorate_api::{ApiError, GroupPush, GroupingKey};
+use quorate_ingest::{
+    Batch, DecodeError, DecodeLimits, METRIC_TYPES, MetadataRef, PageError, PageReader, PageSample,
+    PageValue, Says, TextDescription, read_page,
+};
+use quorate_proto::ErrorCode;
+
+use crate::group::{Families, Series, Value};
+use crate::histogram::Histogram;
+
+/// Reading ends here, so that a page takes little memory. What fits into a group is far below.
+const MAX_BYTES: usize = 4 << 20;
+/// About the memory of a sample or description without its texts.
+const ITEM_BYTES: usize = 64;
+
+#[derive(Default)]
+pub(crate) struct Page {
+    pub families: Families,
+    descriptions: BTreeMap<String, Description>,
+}
+
+#[derive(Default)]
+struct Description {
+    kind: i32,
+    help: String,
+    unit: String,
+}
+
+impl Page {
+    /// [`ErrorCode::Rejected`] if it can be read, but not be kept.
+    pub(crate) fn read(push: &GroupPush<'_>, key: &GroupingKey) -> Result<Page, ApiError> {
+        let mut reader = Reader {
+            page: Page::default(),
+            key,
+            bytes: 0,
+        };
+        match read_page(push.page, push.format, &mut reader) {
+            _ if reader.bytes > MAX_BYTES => Err(ApiError::new(
+                ErrorCode::TooLarge,
+                format!("the metrics take more than {MAX_BYTES} bytes; push them to several groups"),
+            )),
+            Ok(()) => Ok(reader.page),
+            Err(PageError::Refused(why)) => Err(ApiError::new(ErrorCode::Rejected, why)),
+            Err(error) => Err(ApiError::new(ErrorCode::BadData, error.to_string())),
+        }
+    }
+
+    /// Adds the metadata.
+    pub(crate) fn describe(&self, batch: &mut Batch, limits: &DecodeLimits) -> Result<(), DecodeError> {
+        self.descriptions.iter().try_for_each(|(family, said)| {
+            let metadata = MetadataRef {
+                kind: said.kind,
+                family: family.as_bytes(),
+                help: said.help.as_bytes(),
+                unit: said.unit.as_bytes(),
+            };
+            batch.push_metadata(&metadata, limits)
+        })
+    }
+
+    fn family_of<'a>(&self, metric: &'a str) -> &'a str {
+        let (family, suffix) = metric.rsplit_once('_').unwrap_or_default();
+        let kind = self
+            .descriptions
+            .get(family)
+            .and_then(|said| METRIC_TYPES.get(said.kind as usize));
+        match (kind.copied().unwrap_or_default(), suffix) {
+            ("summary", "sum" | "count")
+            | ("histogram" | "gaugehistogram", "bucket" | "sum" | "count" | "gsum" | "gcount") => family,
+            _ => metric,
+        }
+    }
+}
+
+struct Reader<'a> {
+    page: Page,
+    key: &'a GroupingKey,
+    bytes: usize,
+}
+
+impl PageReader for Reader<'_> {
+    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError> {
+        self.bytes += ITEM_BYTES + sample.series.len();
+        if self.bytes > MAX_BYTES {
+            return Err(PageError::Refused("too large".into()));
+        }
+        let mut labels = sample
+            .labels()?
+            .into_iter()
+            .map(|(name, value)| (name.into_owned(), value.into_owned()));
+        let (_, name) = labels.next().unwrap_or_default();
+        if sample.timestamp_ms.is_some() {
+            return Err(PageError::Refused(format!(
+                "{name:.200} has a timestamp; leave it out, or send to /api/v1/import/prometheus"
+            )));
+        }
+        let mut labels: Vec<_> = labels
+            .filter(|(name, value)| !value.is_empty() && !self.key.contains_key(name))
+            .collect();
+        labels.sort();
+        let value = match sample.value {
+            PageValue::Float(value) => Value::Float(value),
+            PageValue::Histogram(sent) => {
+                let histogram = Histogram::new(sent);
+                self.bytes += histogram.numbers() * size_of::<f64>();
+                Value::Histogram(Box::new(histogram))
+            }
+        };
+        let family = self.page.family_of(&name).to_owned();
+        self.page
+            .families
+            .entry(family)
+            .or_default()
+            .samples
+            .push((Series { name, labels }, value));
+        Ok(())
+    }
+
+    fn description(&mut self, said: TextDescription<'_>) {
+        self.bytes += ITEM_BYTES + said.family.len();
+        if let Says::Help(text) | Says::Unit(text) = &said.says {
+            self.bytes += text.len();
+        }
+        if self.bytes > MAX_BYTES {
+            return;
+        }
+        let known = self.page.descriptions.entry(said.family.into()).or_default();
+        match said.says {
+            Says::Type(kind) => known.kind = kind,
+            Says::Help(help) => known.help = help.into(),
+            Says::Unit(unit) => known.unit = unit.into(),
+        }
+    }
+}

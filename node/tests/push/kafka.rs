@@ -1,0 +1,228 @@
+//! Nodes read what librdkafka has written to its mock brokers.
+
+use std::ops::Range;
+
+use quorate_proto::v1::Sample;
+use serde_json::json;
+
+use super::script::{Script, start_cluster};
+use super::support::{Cluster, get, is_missing, now_ms, quorate, remote_write_body, series, wait_for};
+use super::value;
+
+/// Of the topic `influx`, each with another compression.
+const PARTITIONS: usize = 5;
+
+/// The values of the series of a node's own metrics that begin so.
+fn metric(cluster: &Cluster, node: usize, start: &str) -> Vec<f64> {
+    let (_, text) = get(cluster.http(node), "/metrics", &[]);
+    let values = text
+        .lines()
+        .filter_map(|line| line.strip_prefix(start)?.rsplit(' ').next()?.parse().ok());
+    values.collect()
+}
+
+fn limit_rate(cluster: &Cluster, node: usize, samples: u32) {
+    let limit = format!("max_samples_per_second={samples}");
+    wait_for("a leader of the meta group", || {
+        let set = quorate()
+            .args([
+                "cluster",
+                "limits",
+                "set",
+                &limit,
+                "--endpoint",
+                cluster.grpc(node),
+            ])
+            .output();
+        set.unwrap().status.success().then_some(())
+    });
+}
+
+/// A sample of value 1, or a delta of 1, in every partition at each of these times. Influx's lines have none of their own.
+fn send(brokers: &mut Script, times_ms: Range<i64>) {
+    let mut send = |topic, partition, message: &dyn Fn(i64) -> Vec<u8>| {
+        let mut messages: Vec<_> = times_ms.clone().map(|ms| (ms, message(ms))).collect();
+        messages.insert(1, (times_ms.start, b"\xffpoison".into()));
+        brokers.ask(&json!(["send", topic, partition, messages]));
+    };
+    for partition in 0..PARTITIONS {
+        send("influx", partition, &|_| {
+            format!("line,partition={partition} value=1").into()
+        });
+    }
+    send("remote", 0, &|timestamp| {
+        remote_write_body(vec![series(
+            &[("__name__", "remote")],
+            vec![Sample {
+                timestamp,
+                value: 1.0,
+            }],
+            Vec::new(),
+        )])
+    });
+    send("otlp", 0, &|ms| {
+        let sum = json!({"aggregationTemporality": 1, "isMonotonic": true, "dataPoints": [{"timeUnixNano": ms * 1_000_000, "asInt": 1}]});
+        json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": [{"name": "delta", "sum": sum}]}]}]})
+            .to_string()
+            .into()
+    });
+}
+
+/// KFK-1.
+#[test]
+fn every_message_is_stored_once_when_its_reader_is_killed() {
+    const ROUND: i64 = 200;
+    let dir = tempfile::tempdir().unwrap();
+    let Some((mut brokers, addresses)) = Script::start("brokers.py", &["", ""]) else {
+        return;
+    };
+    let settings = [
+        ("QUORATE_KAFKA_BROKERS", &*addresses),
+        (
+            "QUORATE_KAFKA_TOPICS",
+            "influx=influx,otlp=otlp_json,remote=remote_write",
+        ),
+        // So the next reader repeats all that was stored.
+        ("QUORATE_KAFKA_COMMIT_INTERVAL", "1h"),
+    ];
+    let cluster = start_cluster(dir.path(), 3, &settings);
+    let (first_ms, mut rounds) = (now_ms() - 60_000, 0);
+    let mut send_round = |brokers: &mut Script| {
+        send(
+            brokers,
+            first_ms + rounds * ROUND..first_ms + (rounds + 1) * ROUND,
+        );
+        rounds += 1;
+    };
+    send_round(&mut brokers);
+    // The victim has fetched messages that it can't store yet.
+    limit_rate(&cluster, 0, 1);
+    // The mock keeps only some megabytes.
+    let mut room = 0..80;
+    let victim = wait_for("a node that has to wait", || {
+        if room.next().is_some() {
+            send_round(&mut brokers);
+        }
+        (0..3).find(|node| {
+            metric(&cluster, *node, "quorate_limited_samples_total")
+                .iter()
+                .sum::<f64>()
+                > 0.0
+        })
+    });
+    cluster.kill(victim);
+    let others = [1, 2].map(|step| (victim + step) % 3);
+    limit_rate(&cluster, others[0], 0);
+    brokers.ask(&json!(["lead", 2]));
+    send_round(&mut brokers);
+    let (address, sent) = (cluster.http(others[0]), rounds * ROUND);
+    let last_s = (first_ms + sent - 1) as f64 / 1_000.0;
+    for (name, series) in [("line_value", PARTITIONS), ("remote", 1), ("delta_total", 1)] {
+        value(
+            address,
+            &format!("count(timestamp({name}) >= {last_s})"),
+            series as f64,
+        );
+    }
+    for query in [
+        "min(sum_over_time(line_value[1h]))",
+        "max(sum_over_time(line_value[1h]))",
+        "sum_over_time(remote[1h])",
+        "delta_total",
+    ] {
+        assert_eq!(value(address, query, 0.0), sent as f64, "{query}");
+    }
+    let of_others = |name| others.map(|node| metric(&cluster, node, name)).concat();
+    wait_for("one reader for each partition, at its end", || {
+        (of_others("quorate_kafka_lag_messages") == [0.0; PARTITIONS + 2]).then_some(())
+    });
+    assert!(
+        of_others("quorate_kafka_unreadable_messages_total")
+            .iter()
+            .sum::<f64>()
+            >= (rounds * 7) as f64
+    );
+}
+
+#[test]
+fn a_node_logs_in_by_scram_and_goes_on_after_a_restart() {
+    logs_in_and_goes_on("SCRAM-SHA-512", false);
+}
+
+#[test]
+fn a_node_logs_in_by_password_and_passes_what_has_expired() {
+    logs_in_and_goes_on("PLAIN", true);
+}
+
+fn logs_in_and_goes_on(mechanism: &str, expires: bool) {
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name| dir.path().join(name).to_str().unwrap().to_owned();
+    if is_missing("Kafka with TLS", &["openssl"]) {
+        return;
+    }
+    let Some((mut brokers, addresses)) = Script::start("brokers.py", &[&path(""), mechanism]) else {
+        return;
+    };
+    let settings = [
+        ("QUORATE_KAFKA_BROKERS", &*addresses),
+        ("QUORATE_KAFKA_TOPICS", "influx=graphite"),
+        ("QUORATE_KAFKA_START", "latest"),
+        ("QUORATE_KAFKA_COMMIT_INTERVAL", "1s"),
+        ("QUORATE_KAFKA_TLS", "true"),
+        ("QUORATE_KAFKA_TLS_CA_FILE", &path("broker.crt")),
+        ("QUORATE_KAFKA_SASL_MECHANISM", mechanism),
+        ("QUORATE_KAFKA_SASL_USERNAME", "ann"),
+        ("QUORATE_KAFKA_SASL_PASSWORD_FILE", &path("password")),
+    ];
+    let first_ms = now_ms() - 1_000;
+    let message = |value: i64| {
+        json!([
+            "send",
+            "influx",
+            0,
+            [(first_ms + value, format!("a {value}").as_bytes())]
+        ])
+    };
+    brokers.ask(&message(1));
+    std::fs::write(path("password"), "guessed").unwrap();
+    let start = || start_cluster(&dir.path().join("cluster"), 1, &settings);
+    let (cluster, log) = (start(), || {
+        std::fs::read_to_string(path("cluster/node-1/log")).unwrap()
+    });
+    wait_for("the refusal", || log().find("the login failed"));
+    std::fs::write(path("password"), "hush\n").unwrap();
+    wait_for("all readers", || {
+        (metric(&cluster, 0, "quorate_kafka_lag_messages").len() == PARTITIONS).then_some(())
+    });
+    brokers.ask(&message(2));
+    wait_for("the offset", || {
+        metric(&cluster, 0, "quorate_kafka_committed_offset")
+            .contains(&2.0)
+            .then_some(())
+    });
+    cluster.stop();
+    brokers.ask(&message(10));
+    brokers.ask(&message(100));
+    if expires {
+        brokers.ask(&json!(["expire", "influx", 3]));
+    }
+    let cluster = start();
+    assert_eq!(
+        value(cluster.http(0), "sum_over_time(a[1h])", 100.0),
+        if expires { 102.0 } else { 112.0 }
+    );
+    wait_for("the last offset", || {
+        metric(&cluster, 0, "quorate_kafka_committed_offset")
+            .contains(&4.0)
+            .then_some(())
+    });
+    assert_eq!(
+        metric(&cluster, 0, "quorate_kafka_messages_total"),
+        [if expires { 1.0 } else { 2.0 }]
+    );
+    assert_eq!(
+        metric(&cluster, 0, "quorate_kafka_offset_resets_total")[0] > 0.0,
+        expires
+    );
+    assert!(!log().contains("hush") && !log().contains("guessed"));
+}

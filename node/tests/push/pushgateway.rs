@@ -1,0 +1,87 @@
+//! Prometheus's client pushes groups to three nodes.
+
+use serde_json::{Value, json};
+
+use super::script::{Script, start_cluster};
+use super::support::{agent, get, now_ms, wait_for};
+use super::value;
+
+fn data(address: &str, path: &str) -> Value {
+    wait_for(path, || {
+        get(address, path, &[])
+            .1
+            .parse::<Value>()
+            .unwrap()
+            .get("data")
+            .cloned()
+    })
+}
+
+/// PGW-1.
+#[test]
+fn groups_outlive_a_node_and_end_when_they_should() {
+    const METRICS: usize = 24;
+    let dir = tempfile::tempdir().unwrap();
+    let Some((mut jobs, _)) = Script::start("jobs.py", &[]) else {
+        return;
+    };
+    let settings = [
+        ("QUORATE_PUSHGATEWAY_INTERVAL", "2s"),
+        ("QUORATE_WRITE_REQUEST_TIMEOUT", "60s"),
+    ];
+    let cluster = start_cluster(dir.path(), 3, &settings);
+    let together =
+        (0..METRICS).map(|at| json!(["POST", cluster.http(at % 3), "shared", {format!("m{at}"): 1}]));
+    jobs.ask(&together.collect());
+    jobs.ask(&json!(
+        ["replaced", "deleted"].map(|job| json!(["PUT", cluster.http(0), job, {"a": 1, "b": 2}]))
+    ));
+    // The leader of the meta group writes groups again.
+    let leads = |node: &usize| {
+        get(cluster.http(*node), "/metrics", &[])
+            .1
+            .contains(&format!("quorate_group_leader_node{{group=\"0\"}} {}", node + 1))
+    };
+    let victim = wait_for("a leader", || (0..3).find(leads));
+    cluster.kill(victim);
+    let [one, other] = [1, 2].map(|step| cluster.http((victim + step) % 3));
+    // The client doesn't resend, so these wait for the elections.
+    jobs.ask(&json!([["PUT", one, "replaced", {"a": 4}], ["DELETE", other, "deleted", {}]]));
+    let post = |path: &str, body: &str| {
+        agent()
+            .post(format!("http://{one}/metrics/job/{path}"))
+            .send(body)
+            .unwrap()
+            .status()
+    };
+    assert_eq!(post("brief?ttl=1s", "brief 7\n"), 200);
+    assert_eq!(post("wrong", "a 1 1000\n"), 400);
+    let changed_s = now_ms() as f64 / 1_000.0;
+    let check = || {
+        for (query, expected) in [
+            (r#"sum({__name__=~"a|b", path="/var/tmp", instance=""})"#, 4.0),
+            (r#"absent({job="deleted"})"#, 1.0),
+            ("count(push_failure_time_seconds > push_time_seconds)", 1.0),
+            ("max_over_time(brief[1h])", 7.0),
+        ] {
+            assert_eq!(value(other, query, 0.0), expected, "{query}");
+        }
+    };
+    check();
+    let groups = wait_for("the end of a group", || {
+        Some(data(other, "/api/v1/metrics")).filter(|groups| groups[3].is_null())
+    });
+    assert_eq!(groups[1]["labels"], json!({"job": "shared", "path": "/var/tmp"}));
+    assert_eq!(
+        [0, 1, 2].map(|at| groups[at]["last_push_successful"] == true),
+        [false, true, true]
+    );
+    for name in (0..METRICS).map(|at| format!("m{at}")) {
+        assert!(groups[1][&name].is_object(), "{name} is lost");
+        value(other, &format!("timestamp({name})"), changed_s);
+    }
+    value(other, r#"absent({job="brief"})"#, 1.0);
+    value(other, "timestamp(a)", changed_s);
+    check();
+    assert_eq!(data(other, "/api/v1/metadata")["a"][0]["help"], "What a job did");
+}

@@ -1,0 +1,60 @@
+//! A Python program that does what a test tells it, and the cluster that it meets.
+
+use std::io::{BufRead as _, BufReader, Lines, Write as _};
+use std::path::Path;
+use std::process::{Child, ChildStdout, Command, Stdio};
+
+use super::file;
+use super::support::{Cluster, packages, quorate};
+
+/// It ends with the test, or with its input if the test is killed.
+pub(crate) struct Script {
+    child: Child,
+    said: Lines<BufReader<ChildStdout>>,
+}
+
+impl Script {
+    /// Also returns its first line.
+    pub(crate) fn start(name: &str, arguments: &[&str]) -> Option<(Script, String)> {
+        let mut child = Command::new("python3")
+            .arg(file("tests/push").join(name))
+            .args(arguments)
+            .env("PYTHONPATH", packages::python("push/script_requirements.txt")?)
+            .env("no_proxy", "127.0.0.1")
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let mut said = BufReader::new(child.stdout.take().unwrap()).lines();
+        let first = said.next().unwrap().unwrap();
+        Some((Script { child, said }, first))
+    }
+
+    /// Returns when the command is done.
+    pub(crate) fn ask(&mut self, command: &serde_json::Value) {
+        self.child
+            .stdin
+            .as_ref()
+            .unwrap()
+            .write_all(format!("{command}\n").as_bytes())
+            .unwrap();
+        assert_eq!(self.said.next().unwrap().unwrap(), "done");
+    }
+}
+
+impl Drop for Script {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// `QUORATE_BIN` can name a program with planted bugs.
+pub(crate) fn start_cluster(dir: &Path, nodes: usize, settings: &[(&str, &str)]) -> Cluster {
+    Cluster::start_by(
+        std::env::var_os("QUORATE_BIN").map_or_else(quorate, Command::new),
+        dir,
+        nodes,
+        settings,
+    )
+}

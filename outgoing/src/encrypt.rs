@@ -1,0 +1,37 @@
+//! TLS for protocols other than HTTP.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use rustls::pki_types::ServerName;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+
+use crate::TlsConfig;
+use crate::error::explain_io;
+use crate::tls::TlsSources;
+use crate::transport::blocking;
+
+/// Encrypts a connection to `host`, with the certificates as they are now.
+pub fn encrypt<'a>(
+    stream: TcpStream,
+    host: &'a str,
+    config: &'a TlsConfig,
+) -> BoxFuture<'a, io::Result<TlsStream<TcpStream>>> {
+    Box::pin(async move {
+        let sources = TlsSources::new(config, Path::new(""), false).map_err(io::Error::other)?;
+        let name = match &sources.server_name {
+            Some(name) => name.clone(),
+            None => ServerName::try_from(host.to_owned()).map_err(io::Error::other)?,
+        };
+        let mut ours = blocking(move || sources.build(&sources.read()?))
+            .await
+            .map_err(io::Error::other)?;
+        Arc::make_mut(&mut ours).alpn_protocols.clear();
+        let connected = TlsConnector::from(ours).connect(name, stream).await;
+        connected.map_err(|error| explain_io(error, host))
+    })
+}
