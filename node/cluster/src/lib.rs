@@ -6,6 +6,7 @@ mod append_links;
 mod callers;
 mod clock_anchor;
 mod control_links;
+mod document_store;
 mod errors;
 mod exchange;
 mod finalize;
@@ -29,6 +30,7 @@ mod view;
 
 pub use announce::announce;
 pub use callers::Callers;
+pub use document_store::DocumentStore;
 pub use errors::propose_error;
 pub use exchange::{Exchange, Exchanges};
 pub use finalize::LevelKeeper;
