@@ -47,7 +47,7 @@ package: build ## Make a Debian package of the binary, with unit and completions
 # The node and the simulation with planted bugs, which share raft-log and storage. Only our crates are built again;
 # RocksDB is the one that everything shares, because quorate-proto gives it the same features here.
 # Their load is light, so what stands above the write path isn't optimised.
-UNOPTIMISED := access cli collect grpc http node read scrape watch
+UNOPTIMISED := access cli collect grpc http kafka node pushgateway read scrape watch
 .PHONY: quorate-mutant
 quorate-mutant:
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-proto --package quorate-sim \

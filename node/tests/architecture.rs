@@ -97,8 +97,13 @@ const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "port",
+        &["proto", "raft-log", "replica", "cluster", "access", "grpc"],
+    ),
+    (
         "node",
         &[
+            "port",
             "fault",
             "series",
             "proto",
@@ -147,6 +152,7 @@ const NESTED: &[(&str, &str)] = &[
     ("collect", "node/collect"),
     ("http", "node/http"),
     ("grpc", "node/grpc"),
+    ("port", "node/port"),
     ("sockets", "node/sockets"),
     ("pushgateway", "node/pushgateway"),
     ("kafka", "node/kafka"),
@@ -177,6 +183,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "api",
             "replica",
             "cluster",
+            "port",
             "access",
             "scrape",
             "collect",
@@ -201,6 +208,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "client",
             "api",
             "cluster",
+            "port",
             "grpc",
             "watch",
             "write",
@@ -210,7 +218,7 @@ const ONLY: &[(&str, &[&str])] = &[
         ],
     ),
     ("axum", &["http"]),
-    ("hyper*", &["outgoing", "access", "http", "node"]),
+    ("hyper*", &["outgoing", "access", "http", "port"]),
     (
         "clap",
         &["config", "cli", "node", "jepsen-like-tests", "sim", "bench"],

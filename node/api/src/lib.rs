@@ -45,8 +45,8 @@ pub use error::ApiError;
 pub use inflight::{BytesInFlight, Charge};
 pub use limits::{LIMITS, Limit};
 pub use matcher::{matcher_from_proto, matcher_to_proto};
-pub use pushgateway::{GroupPush, GroupingKey, PushedGroup, PushgatewayApi};
 pub use overview::{NodeReport, ReplicaReport};
+pub use pushgateway::{GroupPush, GroupingKey, PushedGroup, PushgatewayApi};
 pub use query::{
     Answer, ExemplarParams, InstantParams, MetaParams, MetadataParams, QueryApi, QueryCost, RangeParams,
     RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport, SAMPLES_PER_PART, ShardRead,

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
+use futures_util::future::BoxFuture;
 use http::header::CONNECTION;
 use http::{HeaderValue, Request, Response};
 use hyper::body::Incoming;
@@ -35,36 +36,43 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves `app` on `listener` until `stop`, then lets each connection finish the request it is at.
 /// Returns when the last is closed; drop the future to close them at once.
-pub async fn serve(listener: Entrances, tls: Arc<Tls>, app: App, stop: CancellationToken) {
-    let router = TowerToHyperService::new(app.router());
-    let port = Connections::new(
-        "http",
-        "http_max_connections",
-        app.limits.max_connections,
-        app.metrics.connections().clone(),
-        &app.metrics,
-    );
-    let connections = TaskTracker::new();
-    // Aborts the connections when this future is dropped.
-    let abort = CancellationToken::new();
-    let _abort_on_drop = abort.clone().drop_guard();
-    loop {
-        let (stream, place) = tokio::select! {
-            () = stop.cancelled() => break,
-            accepted = port.accept(&listener) => accepted,
-        };
-        let (router, tls, stop, abort) = (router.clone(), tls.clone(), stop.clone(), abort.clone());
-        let (header_timeout, head_limits) = (app.limits.header_timeout, app.head_limits());
-        connections.spawn(async move {
+pub fn serve(
+    listener: Entrances,
+    tls: Arc<Tls>,
+    app: App,
+    stop: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let router = TowerToHyperService::new(app.router());
+        let port = Connections::new(
+            "http",
+            "http_max_connections",
+            app.limits.max_connections,
+            app.metrics.connections().clone(),
+            &app.metrics,
+        );
+        let connections = TaskTracker::new();
+        // Aborts the connections when this future is dropped.
+        let abort = CancellationToken::new();
+        let _abort_on_drop = abort.clone().drop_guard();
+        loop {
+            let (stream, place) = tokio::select! {
+                () = stop.cancelled() => break,
+                accepted = port.accept(&listener) => accepted,
+            };
+            let (router, tls, stop, abort) = (router.clone(), tls.clone(), stop.clone(), abort.clone());
+            let (header_timeout, head_limits) = (app.limits.header_timeout, app.head_limits());
+            connections.spawn(async move {
             tokio::select! {
                 () = abort.cancelled() => {}
                 () = connection(stream, &tls, Arc::new(place), router, header_timeout, head_limits, stop) => {}
             }
         });
-    }
-    drop(listener);
-    connections.close();
-    connections.wait().await;
+        }
+        drop(listener);
+        connections.close();
+        connections.wait().await;
+    })
 }
 
 async fn connection(

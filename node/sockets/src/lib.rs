@@ -16,6 +16,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use quorate_api::{Clock, WriteApi};
 use quorate_config::{Config, SocketProtocol};
 use quorate_metrics::Metrics;
@@ -72,30 +73,32 @@ impl Sockets {
     }
 
     /// Has `write` store what comes, until `stop`.
-    pub async fn serve(
+    pub fn serve(
         self,
         write: Arc<dyn WriteApi>,
         clock: Arc<dyn Clock>,
         metrics: Arc<Metrics>,
         stop: CancellationToken,
-    ) {
-        let door = Arc::new(Door::new(self.config, write, clock, metrics, stop.clone()));
-        let mut readers = JoinSet::new();
-        for port in self.ports {
-            door.socket_metrics.listening(port.protocol, port.address);
-            readers.spawn(accept(door.clone(), port.protocol, port.tcp, port.http));
-            if let Some(udp) = port.udp {
-                readers.spawn(lines::datagrams(door.clone(), port.protocol, udp));
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let door = Arc::new(Door::new(self.config, write, clock, metrics, stop.clone()));
+            let mut readers = JoinSet::new();
+            for port in self.ports {
+                door.socket_metrics.listening(port.protocol, port.address);
+                readers.spawn(accept(door.clone(), port.protocol, port.tcp, port.http));
+                if let Some(udp) = port.udp {
+                    readers.spawn(lines::datagrams(door.clone(), port.protocol, udp));
+                }
             }
-        }
-        let out_of_time = async {
-            stop.cancelled().await;
-            tokio::time::sleep(LAST_WRITES).await;
-        };
-        tokio::select! {
-            () = statsd::flush_until(&door, readers.join_all()) => {}
-            () = out_of_time => tracing::warn!("samples that came by sockets were not stored before the node stopped"),
-        }
+            let out_of_time = async {
+                stop.cancelled().await;
+                tokio::time::sleep(LAST_WRITES).await;
+            };
+            tokio::select! {
+                () = statsd::flush_until(&door, readers.join_all()) => {}
+                () = out_of_time => tracing::warn!("samples that came by sockets were not stored before the node stopped"),
+            }
+        })
     }
 }
 

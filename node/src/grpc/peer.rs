@@ -19,8 +19,8 @@ use quorate_proto::internal::{
 use quorate_proto::{ErrorCode, status};
 use quorate_read::{Reader, serve_changes, serve_extras, serve_part, serve_shard};
 use quorate_watch::Watch;
-use quorate_write::{Batchers, ShardCommands, serve_forwarded};
-use tokio::sync::{Semaphore, mpsc};
+use quorate_write::{Batchers, ShardCommands, serve_forwards};
+use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
@@ -29,8 +29,6 @@ use super::Cells;
 use crate::cluster_api::{Reports, own_refusals, sent};
 use crate::scraping::Scraping;
 
-/// Forwarded parts of one peer that are worked on at a time; more wait in its stream.
-const FORWARDS_IN_FLIGHT: usize = 512;
 /// Messages of a shard read that wait for a slow peer.
 const READ_QUEUE: usize = 4;
 
@@ -111,24 +109,13 @@ impl Peer for PeerService {
         request: Request<Streaming<ForwardRequest>>,
     ) -> Result<Response<Self::ForwardStream>, Status> {
         let node = self.node(request.metadata())?;
-        let mut parts = request.into_inner();
-        let (replies, out) = mpsc::channel(FORWARDS_IN_FLIGHT);
-        let turns = Arc::new(Semaphore::new(FORWARDS_IN_FLIGHT));
-        tokio::spawn(async move {
-            while let Ok(Some(part)) = parts.message().await {
-                let Ok(turn) = turns.clone().acquire_owned().await else {
-                    return;
-                };
-                let (node, replies) = (node.clone(), replies.clone());
-                tokio::spawn(async move {
-                    let reply = serve_forwarded(&node.leaders, &node.batchers, &node.view, part).await;
-                    // The peer may have gone; its part is stored all the same.
-                    let _ = replies.send(Ok(reply)).await;
-                    drop(turn);
-                });
-            }
-        });
-        Ok(Response::new(Box::pin(ReceiverStream::new(out))))
+        let (leaders, batchers, view) = (node.leaders.clone(), node.batchers.clone(), node.view.clone());
+        Ok(Response::new(serve_forwards(
+            leaders,
+            batchers,
+            view,
+            request.into_inner(),
+        )))
     }
 
     async fn command(

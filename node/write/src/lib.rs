@@ -24,4 +24,4 @@ pub use quota::Quotas;
 pub use rate::RateLimits;
 pub use receive::{WriteOptions, WritePath};
 pub use series_cache::{KnownSeries, SeriesCache};
-pub use serve::serve_forwarded;
+pub use serve::serve_forwards;

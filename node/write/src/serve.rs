@@ -4,17 +4,51 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::stream::BoxStream;
 use quorate_api::ApiError;
 use quorate_cluster::{CurrentView, Leaders};
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{ForwardRequest, ForwardResponse};
 use quorate_replica::ShardReplica;
 use quorate_storage::check_part;
+use tokio::sync::{Semaphore, mpsc};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Status, Streaming};
 
 use super::{Batchers, Committed};
 
+/// Forwarded parts of one peer that are worked on at a time; more wait in its stream.
+const FORWARDS_IN_FLIGHT: usize = 512;
+
+/// Commits the parts of a peer's stream. Replies come in any order.
+pub fn serve_forwards(
+    leaders: Arc<Leaders>,
+    batchers: Arc<Batchers>,
+    view: Arc<CurrentView>,
+    mut parts: Streaming<ForwardRequest>,
+) -> BoxStream<'static, Result<ForwardResponse, Status>> {
+    let (replies, out) = mpsc::channel(FORWARDS_IN_FLIGHT);
+    let turns = Arc::new(Semaphore::new(FORWARDS_IN_FLIGHT));
+    tokio::spawn(async move {
+        while let Ok(Some(part)) = parts.message().await {
+            let Ok(turn) = turns.clone().acquire_owned().await else {
+                return;
+            };
+            let (leaders, batchers, view, replies) =
+                (leaders.clone(), batchers.clone(), view.clone(), replies.clone());
+            tokio::spawn(async move {
+                let reply = serve_forwarded(&leaders, &batchers, &view, part).await;
+                // The peer may have gone; its part is stored all the same.
+                let _ = replies.send(Ok(reply)).await;
+                drop(turn);
+            });
+        }
+    });
+    Box::pin(ReceiverStream::new(out))
+}
+
 /// Commits one forwarded part. An error says why not, and which node leads.
-pub async fn serve_forwarded(
+async fn serve_forwarded(
     leaders: &Leaders,
     batchers: &Batchers,
     view: &CurrentView,

@@ -9,7 +9,7 @@ use tonic::transport::Uri;
 use tower::service_fn;
 
 /// Makes connections of [`quorate_cluster::Peers`].
-pub(crate) fn connect(tls: Arc<Tls>) -> Connect {
+pub fn connect(tls: Arc<Tls>) -> Connect {
     Box::new(move |endpoint, node, address| {
         let (tls, address) = (tls.clone(), Arc::<str>::from(address));
         endpoint.connect_with_connector_lazy(service_fn(move |_: Uri| {

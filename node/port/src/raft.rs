@@ -31,7 +31,7 @@ use tonic::{Request, Response, Status, Streaming};
 const CONTROLS: usize = 1_024;
 
 /// The service, once the log is open.
-pub(super) struct RaftService {
+pub struct RaftService {
     /// Knows callers.
     pub peers: Arc<Peers>,
     /// Empty until the node is bound to a cluster.
@@ -186,7 +186,7 @@ impl Appends {
 }
 
 /// Answers a peer's control messages, each as soon as it can be.
-pub(super) struct ControlAnswers {
+pub struct ControlAnswers {
     log: RaftLog,
     requests: Streaming<ControlRequests>,
     ended: bool,

@@ -1,0 +1,66 @@
+//! The gRPC port of a node: its connections, who may call what, and Raft's messages. Every sample passes here several
+//! times, so it is optimised apart from the services that a node adds.
+
+mod connections;
+mod dial;
+mod guard;
+mod raft;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use quorate_access::{AccessControl, GrpcPort};
+use quorate_cluster::{
+    CONNECTION_WINDOW_BYTES, Callers, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, STREAM_WINDOW_BYTES,
+};
+use quorate_grpc::Admission;
+use quorate_proto::internal::raft_server::RaftServer;
+use tokio_util::sync::CancellationToken;
+use tonic::service::Routes;
+use tonic::transport::{Error, Server};
+
+pub use dial::connect;
+pub use raft::RaftService;
+
+/// How long a stopping server waits for open connections.
+const DRAIN: Duration = Duration::from_millis(200);
+
+/// Serves Raft and the other `services` on `port` until cancelled.
+pub fn serve(
+    port: GrpcPort,
+    raft: RaftService,
+    services: Routes,
+    access: Arc<AccessControl>,
+    stop: CancellationToken,
+) -> BoxFuture<'static, Result<(), Error>> {
+    Box::pin(async move {
+        let guard = guard::Guard {
+            tls: port.tls().clone(),
+            callers: Arc::new(Callers::new(raft.peers.clone())),
+        };
+        let raft = RaftServer::new(raft)
+            .max_decoding_message_size(MAX_MESSAGE_BYTES)
+            .max_encoding_message_size(MAX_MESSAGE_BYTES);
+        let server = Server::builder()
+            .layer(connections::Crowd)
+            .layer(guard)
+            .layer(Admission(access))
+            .initial_stream_window_size(STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+            .max_frame_size(MAX_FRAME_BYTES)
+            .http2_keepalive_interval(Some(Duration::from_secs(10)))
+            .http2_keepalive_timeout(Some(Duration::from_secs(10)))
+            .add_routes(services.add_service(raft))
+            .serve_with_incoming_shutdown(connections::incoming(port), stop.clone().cancelled_owned());
+        // Streams of peers end when the peers notice, which nobody has to wait for.
+        let cut_off = async {
+            stop.cancelled().await;
+            tokio::time::sleep(DRAIN).await;
+        };
+        tokio::select! {
+            served = server => served,
+            () = cut_off => Ok(()),
+        }
+    })
+}
