@@ -167,6 +167,11 @@ bench-rules: ## Measure the CPU time of 10,000 rules over 100,000 series, beside
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))rules" $(ARGS)
 
+.PHONY: bench-disk
+bench-disk: ## Measure flushed samples: their bytes, and how fast they are merged and scanned
+	@scripts/setup.sh build
+	@$(CARGO) run $(LOCKED) --package quorate-storage --example disk_bench -- $(ARGS)
+
 .PHONY: bench-layers
 bench-layers: ## Measure each layer alone, in samples a second: make bench-layers ARGS=head
 	@scripts/setup.sh build

@@ -15,6 +15,8 @@ use crate::measure;
 
 /// How long a server may take to show what it acknowledged.
 const VISIBLE: Duration = Duration::from_secs(60);
+/// Longer than the month that a dashboard may show.
+const RETENTION: &str = "45d";
 const START: Duration = Duration::from_secs(120);
 const STOP: Duration = Duration::from_secs(60);
 /// Bytes of an answer at most.
@@ -164,6 +166,7 @@ impl Product {
                 }
                 // Room for those that `dev` begins with.
                 command.env("QUORATE_ALERTING_MAX_RULES", "1000000");
+                command.env("QUORATE_LIMITS_RETENTION", RETENTION);
                 command
                     .args(["dev", "--nodes", nodes, "--no-collector", "--json", "--dir"])
                     .arg(&data);
@@ -175,10 +178,12 @@ impl Product {
                 command.arg(format!("--storage.tsdb.path={}", data.display()));
                 command.arg(format!("--web.listen-address={address}"));
                 command.arg("--web.enable-remote-write-receiver");
+                command.arg(format!("--storage.tsdb.retention.time={RETENTION}"));
             }
             Product::VictoriaMetrics => {
                 command.arg(format!("-storageDataPath={}", data.display()));
                 command.arg(format!("-httpListenAddr={address}"));
+                command.arg(format!("-retentionPeriod={RETENTION}"));
             }
         }
         more(&mut command);

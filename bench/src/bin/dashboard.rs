@@ -13,9 +13,9 @@ use quorate_bench::servers::{DataArgs, Product, Running, ask, measure_each};
 use quorate_bench::{measure, table};
 use serde::Serialize;
 
-/// Between scrapes.
-const INTERVAL_S: i64 = 15;
-/// Scrapes of a request while a day is loaded: an hour.
+/// Servers take samples that lie this far ahead.
+const AHEAD_S: i64 = 600;
+/// Scrapes of a request while the past is loaded.
 const SCRAPES_PER_REQUEST: u32 = 240;
 /// Requests that browsers have under way to one server.
 const AT_A_TIME: usize = 6;
@@ -138,13 +138,16 @@ struct Args {
     /// How much time there is, and is shown.
     #[arg(long, default_value_t = 24)]
     hours: u32,
+    /// Distance of the scrapes, seconds.
+    #[arg(long, default_value_t = 15)]
+    interval: u32,
     /// Distance of the points shown, seconds.
     #[arg(long, default_value_t = 60)]
     step: u32,
     /// How often a panel is asked for, after once to warm up.
     #[arg(long, default_value_t = 20)]
     times: usize,
-    /// How often the dashboard is refreshed, a step later each time: both ways. Servers take samples of the next ten minutes.
+    /// How often the dashboard is refreshed, a step later each time: both ways.
     #[arg(long, default_value_t = 8)]
     refreshes: u32,
     /// What to measure, in this order.
@@ -187,11 +190,13 @@ struct Timing {
 fn main() -> Result<()> {
     let args = Args::parse();
     ensure!(
-        args.series > 0 && args.times > 0 && args.step > 0,
+        args.series > 0 && args.times > 0 && args.step > 0 && args.interval > 0,
         "nothing to do"
     );
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
-    let end_s = i64::try_from(now_s)? / INTERVAL_S * INTERVAL_S;
+    let refreshed_s = i64::from(args.refreshes + 1) * i64::from(args.step.max(args.interval));
+    let end_s = i64::try_from(now_s)? - (refreshed_s - AHEAD_S).max(0);
+    let end_s = end_s / i64::from(args.interval) * i64::from(args.interval);
     let results = measure_each(&args.products, |product| measure_product(product, &args, end_s))?;
     results.iter().for_each(|timing| println!("{}", show(timing)));
     let run = Run {
@@ -255,11 +260,11 @@ fn scrapes(args: &Args, scrapes: u32, end_s: i64) -> LoadOptions {
     LoadOptions {
         series: args.series,
         scrapes,
-        interval_ms: INTERVAL_S * 1_000,
+        interval_ms: i64::from(args.interval) * 1_000,
         batch: 100,
         scrapes_per_request: SCRAPES_PER_REQUEST,
         connections: 2,
-        start_ms: (end_s - i64::from(scrapes) * INTERVAL_S) * 1_000,
+        start_ms: (end_s - i64::from(scrapes) * i64::from(args.interval)) * 1_000,
         stamps: Stamps::Target,
         churn_percent: 0,
         rate: None,
@@ -267,7 +272,7 @@ fn scrapes(args: &Args, scrapes: u32, end_s: i64) -> LoadOptions {
 }
 
 fn load(running: &Running, args: &Args, end_s: i64) -> Result<()> {
-    let scrapes_each = args.hours * 3_600 / INTERVAL_S as u32;
+    let scrapes_each = args.hours * 3_600 / args.interval;
     let load = scrapes(args, scrapes_each, end_s);
     load.send(&running.targets)?;
     running.await_samples(&load)
@@ -316,7 +321,7 @@ fn ask_all(target: &str, args: &Args, end_s: i64) -> Result<f64> {
 /// medians with what the server has kept, and without, milliseconds.
 fn refresh(running: &Running, args: &Args, mut end_s: i64) -> Result<(f64, f64)> {
     let target = running.targets.first().context("no target")?;
-    let scrapes_each = (args.step / INTERVAL_S as u32).max(1);
+    let scrapes_each = (args.step / args.interval).max(1);
     let (mut cached_ms, mut uncached_ms) = (Vec::new(), Vec::new());
     // The first one has nothing to go by.
     for refresh in 0..=args.refreshes {
@@ -332,7 +337,7 @@ fn refresh(running: &Running, args: &Args, mut end_s: i64) -> Result<(f64, f64)>
                 false => uncached_ms.push(took_ms),
             }
         }
-        end_s += i64::from(scrapes_each) * INTERVAL_S;
+        end_s += i64::from(scrapes_each) * i64::from(args.interval);
         scrapes(args, scrapes_each, end_s).send(&running.targets)?;
     }
     let median = |mut all: Vec<f64>| {

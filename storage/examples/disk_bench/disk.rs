@@ -3,7 +3,6 @@
 use std::hint::black_box;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::time::Instant;
 
 use quorate_series::{MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
@@ -21,8 +20,8 @@ const FLUSH_MS: i64 = 15 * 60_000;
 /// Samples of one entry at most.
 const ENTRY_SAMPLES: u64 = 50_000;
 
-/// Measures one set of series; `metric` is read back.
-pub(crate) fn measure(name: &str, series: &[Series], metric: &str) -> Result<(), Failure> {
+/// Measures one set of series.
+pub(crate) fn measure(name: &str, series: &[Series]) -> Result<(), Failure> {
     let dir = tempfile::tempdir()?;
     let mut options = rocksdb::Options::default();
     options.create_if_missing(true);
@@ -44,19 +43,16 @@ pub(crate) fn measure(name: &str, series: &[Series], metric: &str) -> Result<(),
         per(flush_ns)
     );
     report("flushed", &db, &shard, samples)?;
-    scan(&shard, metric)?;
-    let started = Instant::now();
+    scan(&shard)?;
+    let started_ns = cpu_ns()?;
     while let Some(merged) = shard.merge(Merge::All, &mut |_| ControlFlow::Continue(()))? {
         if let Some(pending) = shard.begin_swap(merged)? {
             make_durable(&db, &shard, pending)?;
         }
     }
-    println!(
-        "  merged in {:.1} ns/sample",
-        per(started.elapsed().as_nanos() as f64)
-    );
+    println!("  merged in {:.1} ns/sample", per(cpu_ns()? - started_ns));
     report("merged", &db, &shard, samples)?;
-    scan(&shard, metric)?;
+    scan(&shard)?;
     Ok(())
 }
 
@@ -130,9 +126,9 @@ fn write(db: &Db, shard: &Arc<Shard>, series: &[Series]) -> Result<(u64, f64), F
         rest = &rest[taken..];
         if now_ms >= last_flush + FLUSH_MS || rest.is_empty() {
             last_flush = now_ms;
-            let started = Instant::now();
+            let started_ns = cpu_ns()?;
             flush(db, shard)?;
-            flush_ns += started.elapsed().as_nanos() as f64;
+            flush_ns += cpu_ns()? - started_ns;
         }
     }
     Ok((order.len() as u64, flush_ns))
@@ -153,24 +149,30 @@ fn make_durable(db: &Db, shard: &Shard, pending: PendingFlush) -> Result<(), Fai
     Ok(shard.commit_flush(pending)?)
 }
 
-/// Reads every series of a metric, cold and warm.
-fn scan(shard: &Shard, metric: &str) -> Result<(), Failure> {
-    let matchers = [Matcher::new(MatchOp::Eq, "__name__", metric)?];
-    for round in ["cold", "warm", "warm"] {
-        let started = Instant::now();
-        let selected = shard.select("default", &matchers, i64::MIN, i64::MAX, &SelectLimits::default())?;
-        let mut columns = SampleColumns::new();
+/// Reads one metric after the other. At first the database's cache has none of their rows.
+fn scan(shard: &Shard) -> Result<(), Failure> {
+    let metrics = shard.label_values("default", "__name__", &[], i64::MIN, i64::MAX)?;
+    for round in ["cold", "warm"] {
+        let started_ns = cpu_ns()?;
         let mut read = 0;
-        for series in &selected {
-            series.samples(&mut columns)?;
-            read += black_box(&columns).len();
+        for metric in &metrics {
+            let matchers = [Matcher::new(MatchOp::Eq, "__name__", metric)?];
+            let mut columns = SampleColumns::new();
+            for series in shard.select("default", &matchers, i64::MIN, i64::MAX, &SelectLimits::default())? {
+                series.samples(&mut columns)?;
+                read += black_box(&columns).len();
+            }
         }
-        let seconds = started.elapsed().as_secs_f64();
-        println!(
-            "  scan, {round}: {} series, {read} samples, {:.1} M samples/s",
-            selected.len(),
-            read as f64 / seconds / 1e6
-        );
+        let speed = read as f64 * 1e3 / (cpu_ns()? - started_ns);
+        println!("  scan, {round}: {speed:.0} M samples/s and core");
     }
     Ok(())
+}
+
+/// CPU time of this thread, user and system.
+fn cpu_ns() -> Result<f64, Failure> {
+    // Makes the kernel bring the figure up to date.
+    std::thread::yield_now();
+    let text = std::fs::read_to_string("/proc/thread-self/schedstat")?;
+    Ok(text.split(' ').next().unwrap_or_default().parse()?)
 }

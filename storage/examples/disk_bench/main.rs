@@ -1,6 +1,6 @@
 //! Measures stored samples: what they take on disk, how fast they are encoded, decoded and scanned.
 //!
-//! `cargo run -p quorate-storage -p quorate-proto --example disk_bench -- [--recording FILE] [--thin N]`
+//! `make bench-disk ARGS="[--recording FILE] [--thin N]"`
 
 mod data;
 mod disk;
@@ -10,9 +10,6 @@ use std::time::Instant;
 
 use data::Series;
 use quorate_storage::codec::values::{ValuesDecoder, ValuesEncoder};
-
-/// A metric of many series in a recording of node_exporter.
-const RECORDED: &str = "node_scrape_collector_duration_seconds";
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let args: Vec<String> = std::env::args().collect();
@@ -25,18 +22,17 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut sets = vec![(
         "generated",
         data::generated(4_800, 2880, 1_700_006_400_000, 15_000),
-        "load_metric_7_total",
     )];
     if let Some(path) = option("--recording") {
         let text = String::from_utf8_lossy(&std::fs::read(path)?).into_owned();
-        sets.push(("recording, 1 s", data::recording(&text, 1)?, RECORDED));
-        sets.push(("recording, thinned", data::recording(&text, thin)?, RECORDED));
+        sets.push(("recording, 1 s", data::recording(&text, 1)?));
+        sets.push(("recording, thinned", data::recording(&text, thin)?));
     }
-    for (name, series, metric) in &sets {
+    for (name, series) in &sets {
         for chunk in [120, 480, 2048] {
             codec(name, series, chunk)?;
         }
-        disk::measure(name, series, metric)?;
+        disk::measure(name, series)?;
     }
     Ok(())
 }
