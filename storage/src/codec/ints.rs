@@ -8,7 +8,7 @@
 use quorate_series::varint::{Reader, put_i64, put_u64, zigzag};
 
 use super::CodecError;
-use super::bitpack::{LANES, Unpacker, pack, packed_bytes};
+use super::bitpack::{LANES, pack, packed_bytes, unpack};
 
 /// Residuals that share a width and a base.
 const BLOCK: usize = 256;
@@ -27,6 +27,8 @@ const LOW_OUTLIERS: usize = 6;
 pub struct IntsEncoder {
     /// Residuals of the orders 0, 1 and 2, as distances from their first in units.
     residuals: [Vec<i64>; 3],
+    /// The plans of their blocks.
+    plans: [Vec<Plan>; 3],
     block: Vec<u64>,
 }
 
@@ -76,8 +78,8 @@ impl IntsEncoder {
             put_u64(out, shape.unit);
         }
         if !constant {
-            for block in residuals.chunks(BLOCK) {
-                put_block(block, plan(block), &mut self.block, out);
+            for (block, plan) in residuals.chunks(BLOCK).zip(&self.plans[order]) {
+                put_block(block, *plan, &mut self.block, out);
             }
         }
     }
@@ -118,7 +120,10 @@ impl IntsEncoder {
         let bits = if unit == 0 {
             0
         } else {
-            residuals.chunks(BLOCK).map(|block| plan(block).bits).sum()
+            let plans = &mut self.plans[order];
+            plans.clear();
+            plans.extend(residuals.chunks(BLOCK).map(plan));
+            plans.iter().map(|plan| plan.bits).sum()
         };
         Shape {
             first,
@@ -308,10 +313,16 @@ pub fn decode_all(bytes: &[u8], count: usize, out: &mut Vec<i64>) -> Result<(), 
 
 /// Appends `count` values of the column at the front of `reader`.
 pub(crate) fn decode(reader: &mut Reader<'_>, count: usize, out: &mut Vec<i64>) -> Result<(), CodecError> {
-    decode_column(reader, count, out).ok_or(CodecError::Malformed)
+    decode_column(reader, count, out, |value| value).ok_or(CodecError::Malformed)
 }
 
-fn decode_column(reader: &mut Reader<'_>, count: usize, out: &mut Vec<i64>) -> Option<()> {
+/// The same with each value converted. `None` if the column is malformed.
+pub(super) fn decode_column<T: Copy + Default>(
+    reader: &mut Reader<'_>,
+    count: usize,
+    out: &mut Vec<T>,
+    convert: impl Fn(i64) -> T,
+) -> Option<()> {
     if count == 0 {
         return Some(());
     }
@@ -328,87 +339,75 @@ fn decode_column(reader: &mut Reader<'_>, count: usize, out: &mut Vec<i64>) -> O
     } else {
         1
     };
-    let from = out.len();
     out.reserve(count);
-    match order {
-        0 => {}
-        1 => out.push(start),
-        _ => out.extend([start, start.wrapping_add(step)]),
+    let (mut value, mut step) = (start.wrapping_add(step), step);
+    out.extend([start, value].into_iter().take(order).map(&convert));
+    if flags & CONSTANT != 0 && order == 0 {
+        out.resize(out.len() + count, convert(first));
+        return Some(());
     }
-    let residuals_from = out.len();
-    if flags & CONSTANT != 0 {
-        out.resize(from + count, first);
-    } else {
-        decode_blocks(reader, count - order, unit as i64, first, out)?;
-    }
-    // Sums of differences, in place. Each starts from what precedes its first.
-    match order {
-        0 => {}
-        1 => integrate(&mut out[residuals_from..], start),
-        _ => {
-            integrate(&mut out[residuals_from..], step);
-            integrate(&mut out[residuals_from..], start.wrapping_add(step));
-        }
-    }
-    Some(())
-}
-
-fn integrate(values: &mut [i64], start: i64) {
-    let mut sum = start;
-    for value in values {
-        sum = sum.wrapping_add(*value);
-        *value = sum;
-    }
-}
-
-fn decode_blocks(
-    reader: &mut Reader<'_>,
-    count: usize,
-    unit: i64,
-    first: i64,
-    out: &mut Vec<i64>,
-) -> Option<()> {
-    let mut unpacker = Unpacker::new();
-    let mut left = count;
-    while left > 0 {
-        let length = left.min(BLOCK);
-        left -= length;
-        let head = reader.u8()?;
-        let width = u32::from(head & !HAS_PATCHES);
-        let base = reader.varint_i64()?;
-        let offset = first.wrapping_add(base.wrapping_mul(unit));
-        let patches = if head & HAS_PATCHES != 0 {
-            let patches = usize::from(reader.u8()?) + 1;
-            let positions = reader.take(patches)?;
-            Some((positions, skip_varints(reader, patches)?))
+    let unit = unit as i64;
+    let mut block = [[0; LANES]; BLOCK / LANES];
+    for from in (order..count).step_by(BLOCK) {
+        let length = (count - from).min(BLOCK);
+        let base = if flags & CONSTANT == 0 {
+            decode_block(reader, length, &mut block)?
         } else {
-            None
+            0
         };
-        let from = out.len();
-        let mut packed = reader.take(packed_bytes(length, width))?;
-        for lanes_from in (0..length).step_by(LANES) {
-            let lanes = (length - lanes_from).min(LANES);
-            let values = unpacker.unpack(packed, lanes, width)?;
-            if unit == 1 {
-                out.extend(values.iter().map(|value| offset.wrapping_add(*value as i64)));
-            } else {
-                out.extend(
-                    values
-                        .iter()
-                        .map(|value| offset.wrapping_add((*value as i64).wrapping_mul(unit))),
-                );
+        let offset = first.wrapping_add(base.wrapping_mul(unit));
+        let distances = block.as_flattened()[..length].iter();
+        let residuals = distances.map(|distance| offset.wrapping_add((*distance as i64).wrapping_mul(unit)));
+        let filled = out.len();
+        out.resize(filled + length, T::default());
+        let places = out[filled..].iter_mut().zip(residuals);
+        // One pass scales, sums up and converts.
+        match order {
+            0 => places.for_each(|(place, residual)| *place = convert(residual)),
+            1 => {
+                for (place, residual) in places {
+                    value = value.wrapping_add(residual);
+                    *place = convert(value);
+                }
             }
-            packed = packed.get(packed_bytes(lanes, width)..)?;
-        }
-        if let Some((positions, mut highs)) = patches {
-            for position in positions {
-                let high = highs.varint()?.checked_shl(width)? as i64;
-                let value = out.get_mut(from + usize::from(*position))?;
-                *value = value.wrapping_add(high.wrapping_mul(unit));
+            _ => {
+                for (place, residual) in places {
+                    step = step.wrapping_add(residual);
+                    value = value.wrapping_add(step);
+                    *place = convert(value);
+                }
             }
         }
     }
     Some(())
+}
+
+/// Reads the `length` distances of a block, and returns their base.
+fn decode_block(reader: &mut Reader<'_>, length: usize, block: &mut [[u64; LANES]]) -> Option<i64> {
+    let head = reader.u8()?;
+    let width = u32::from(head & !HAS_PATCHES);
+    let base = reader.varint_i64()?;
+    let patches = if head & HAS_PATCHES != 0 {
+        usize::from(reader.u8()?) + 1
+    } else {
+        0
+    };
+    let positions = reader.take(patches)?;
+    let mut highs = skip_varints(reader, patches)?;
+    // With the bytes that follow, the last lanes need no padded copy.
+    let mut rest = *reader;
+    reader.take(packed_bytes(length, width))?;
+    unpack(
+        rest.take(rest.remaining())?,
+        width,
+        &mut block[..length.div_ceil(LANES)],
+    )?;
+    let distances = &mut block.as_flattened_mut()[..length];
+    for position in positions {
+        let distance = distances.get_mut(usize::from(*position))?;
+        *distance = distance.wrapping_add(highs.varint()?.checked_shl(width)?);
+    }
+    Some(base)
 }
 
 /// A reader at the front of `count` varints, which `reader` leaves behind.

@@ -277,7 +277,6 @@ pub(crate) fn describe_codec(codec: u8) -> String {
 /// Reads columns. It keeps its buffers, so that many columns cost no allocation.
 #[derive(Debug, Default)]
 pub struct ValuesDecoder {
-    mantissas: Vec<i64>,
     distances: Vec<i64>,
 }
 
@@ -305,8 +304,12 @@ impl ValuesDecoder {
         } else {
             Exceptions::default()
         };
-        self.mantissas.clear();
-        ints::decode(&mut reader, count, &mut self.mantissas)?;
+        let from = out.len();
+        let read = match codec {
+            CODEC_BITS => ints::decode_column(&mut reader, count, out, from_ordered),
+            _ => ints::decode_column(&mut reader, count, out, |mantissa| mantissa as f64),
+        };
+        read.ok_or(CodecError::Malformed)?;
         self.distances.clear();
         if near {
             ints::decode(&mut reader, count, &mut self.distances)?;
@@ -314,16 +317,11 @@ impl ValuesDecoder {
         if !reader.is_empty() {
             return Err(CodecError::Malformed);
         }
-        let from = out.len();
-        match codec {
-            CODEC_BITS => out.extend(self.mantissas.iter().map(|bits| from_ordered(*bits))),
-            0 => out.extend(self.mantissas.iter().map(|mantissa| *mantissa as f64)),
-            exponent => {
-                let power = POWERS[usize::from(exponent)];
-                out.extend(self.mantissas.iter().map(|mantissa| *mantissa as f64 / power));
-            }
-        }
         let decoded = out.get_mut(from..).unwrap_or_default();
+        if let 1..=EXPONENT_MAX = codec {
+            let power = POWERS[usize::from(codec)];
+            decoded.iter_mut().for_each(|value| *value /= power);
+        }
         for (value, distance) in decoded.iter_mut().zip(&self.distances) {
             *value = from_ordered(ordered(value.to_bits()).wrapping_add(*distance));
         }

@@ -73,7 +73,7 @@ const KIND_HISTOGRAMS: u8 = b'H';
 pub(crate) const KIND_TIMES: u8 = b'T';
 
 /// What the columns of a slab hold.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum SlabKind {
     Values,
     Histograms,

@@ -80,18 +80,41 @@ pub(crate) struct Column {
 pub(crate) struct Slab {
     bytes: Vec<u8>,
     columns: Vec<Column>,
+    /// Where the stretches of columns end within which ids ascend. Those of one metric do.
+    ends: Vec<usize>,
 }
 
 impl Slab {
     /// Reads the directory; the error says what does not fit.
     pub(crate) fn parse(bytes: Vec<u8>) -> Result<Self, &'static str> {
         let columns = parse_columns(&bytes)?;
-        Ok(Self { bytes, columns })
+        let is_end = |at: &usize| {
+            columns
+                .get(*at)
+                .is_none_or(|next| next.series < columns[at - 1].series)
+        };
+        let ends = (1..=columns.len()).filter(is_end).collect();
+        Ok(Self { bytes, columns, ends })
     }
 
     /// In order of metric, series and time; at least one.
     pub(crate) fn columns(&self) -> &[Column] {
         &self.columns
+    }
+
+    /// The columns of a series, and whether another series follows them.
+    pub(super) fn columns_of(&self, series: u64) -> (&[Column], bool) {
+        let mut from = 0;
+        for end in &self.ends {
+            from += self.columns[from..*end].partition_point(|column| column.series < series);
+            let rest = &self.columns[from..];
+            let count = rest.iter().take_while(|column| column.series == series).count();
+            if count > 0 {
+                return (&rest[..count], count < rest.len());
+            }
+            from = *end;
+        }
+        (&[], false)
     }
 
     /// The bytes of a column of this slab.
@@ -102,7 +125,7 @@ impl Slab {
     }
 
     pub(super) fn memory_bytes(&self) -> usize {
-        self.bytes.len() + self.columns.len() * size_of::<Column>() + 100
+        self.bytes.len() + self.columns.len() * size_of::<Column>() + self.ends.len() * 8 + 100
     }
 }
 

@@ -66,9 +66,13 @@ impl TimesCache {
 
     fn make_room(&mut self, bytes: usize) {
         if self.kept + bytes > self.budget {
-            self.rows.clear();
             self.columns.clear();
-            self.kept = 0;
+            // Rows are small beside their decoded columns, and cost much more to get again.
+            self.kept = self.rows.values().map(|row| row.memory_bytes()).sum();
+            if self.kept + bytes > self.budget / 4 * 3 {
+                self.rows.clear();
+                self.kept = 0;
+            }
         }
         self.kept += bytes;
     }

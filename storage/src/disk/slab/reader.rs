@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use hashbrown::HashMap;
 use quorate_series::SampleColumns;
 use rocksdb::{DBRawIteratorWithThreadMode, ReadOptions};
 
-use super::block::Slab;
+use super::block::{Column, Slab};
 use super::cache::TimesCache;
 use crate::codec::histograms::HistogramsDecoder;
 use crate::codec::values::ValuesDecoder;
@@ -42,7 +43,8 @@ pub(crate) struct SlabReader {
     /// Bytes that may be kept.
     budget: usize,
     kept: usize,
-    slabs: BTreeMap<Vec<u8>, Arc<Slab>>,
+    /// By generation and kind.
+    slabs: HashMap<(u64, SlabKind), BTreeMap<SlabKey, Arc<Slab>>>,
     times: TimesCache,
     decoder: ValuesDecoder,
 }
@@ -55,7 +57,7 @@ impl SlabReader {
             fill_cache,
             budget,
             kept: 0,
-            slabs: BTreeMap::new(),
+            slabs: HashMap::new(),
             times: TimesCache::new(key, budget / 2),
             decoder: ValuesDecoder::new(),
         }
@@ -134,8 +136,8 @@ impl SlabReader {
         if generation.min_ms > end_ms || generation.max_ms < start_ms {
             return Ok(());
         }
-        let mut visit_slab = |times: &mut TimesCache, slab: &Slab| {
-            for column in slab.columns().iter().filter(|c| c.series == series.series) {
+        let mut visit_slab = |times: &mut TimesCache, slab: &Slab, columns: &[Column]| {
+            for column in columns {
                 let timestamps = times.get(db, generation.number, column.times)?;
                 let outside = timestamps.last().is_none_or(|last| *last < start_ms)
                     || timestamps.first().is_none_or(|first| *first > end_ms);
@@ -151,11 +153,18 @@ impl SlabReader {
             series: series.series,
             first_ms: start_ms,
         };
+        let of = (generation.number, kind);
+        // If the series ends in a slab that is at hand and begins before the window, no other slab has more.
+        if let Some((_, slab)) = self
+            .slabs
+            .get(&of)
+            .and_then(|slabs| slabs.range(..=at).next_back())
+            && let (columns, true) = slab.columns_of(series.series)
+        {
+            return visit_slab(&mut self.times, slab, columns);
+        }
         let target = self.key.slab(generation.number, kind, at);
         let slabs_of = self.key.slabs(generation.number, kind);
-        if let Some(slab) = self.kept_whole(&slabs_of, &target, series.series) {
-            return visit_slab(&mut self.times, &slab);
-        }
         let mut rows = self.seek(db, &slabs_of, &target)?;
         while let Some((key, value)) = rows.item().filter(|(key, _)| key.starts_with(&slabs_of)) {
             let at = parse_slab_key(key).ok_or_else(|| malformed_key(self.key.shard))?;
@@ -163,32 +172,16 @@ impl SlabReader {
             if behind || (at.series == series.series && at.first_ms > end_ms) {
                 break;
             }
-            let slab = self.keep(key, value)?;
-            visit_slab(&mut self.times, &slab)?;
-            // What follows a slab whose last column is another series' holds nothing more.
-            if slab.columns().iter().any(|c| c.series == series.series)
-                && slab.columns().last().is_some_and(|c| c.series != series.series)
-            {
+            let slab = self.keep(of, at, key, value)?;
+            let (columns, is_last) = slab.columns_of(series.series);
+            visit_slab(&mut self.times, &slab, columns)?;
+            if is_last {
                 break;
             }
             rows.next();
         }
         rows.status()
             .map_err(StorageError::rocks(self.key.shard, "reading samples"))
-    }
-
-    /// The slab that holds all columns of a series from the target on, if it is at hand.
-    fn kept_whole(&self, slabs_of: &[u8], target: &Vec<u8>, series: u64) -> Option<Arc<Slab>> {
-        let (_, slab) = self
-            .slabs
-            .range::<Vec<u8>, _>(..=target)
-            .next_back()
-            .filter(|(key, _)| key.starts_with(slabs_of))?;
-        let columns = slab.columns();
-        // If the series ends in this slab, none behind it has more; the target lies behind its key.
-        let whole = columns.last().is_some_and(|last| last.series != series)
-            && columns.iter().any(|column| column.series == series);
-        whole.then(|| slab.clone())
     }
 
     /// An iterator at the last slab that begins at or before the target, else at the first behind it.
@@ -211,8 +204,14 @@ impl SlabReader {
         Ok(rows)
     }
 
-    fn keep(&mut self, key: &[u8], value: &[u8]) -> Result<Arc<Slab>, StorageError> {
-        if let Some(slab) = self.slabs.get(key) {
+    fn keep(
+        &mut self,
+        of: (u64, SlabKind),
+        at: SlabKey,
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<Arc<Slab>, StorageError> {
+        if let Some(slab) = self.slabs.get(&of).and_then(|slabs| slabs.get(&at)) {
             return Ok(slab.clone());
         }
         let slab = parse_slab(self.key.shard, key, value)?;
@@ -221,7 +220,7 @@ impl SlabReader {
             self.kept = 0;
         }
         self.kept += slab.memory_bytes();
-        self.slabs.insert(key.to_vec(), slab.clone());
+        self.slabs.entry(of).or_default().insert(at, slab.clone());
         Ok(slab)
     }
 }
@@ -235,8 +234,14 @@ fn append(
     window: Window<'_>,
     out: &mut SampleColumns,
 ) -> Result<(), String> {
-    let from = times.partition_point(|t| *t < window.start_ms);
-    let to = times.partition_point(|t| *t <= window.end_ms).max(from);
+    // Most columns lie in the window as a whole.
+    let (from, to) = match times {
+        [first, .., last] if *first >= window.start_ms && *last <= window.end_ms => (0, times.len()),
+        _ => {
+            let from = times.partition_point(|t| *t < window.start_ms);
+            (from, times.partition_point(|t| *t <= window.end_ms).max(from))
+        }
+    };
     let before = out.values.len();
     decoder
         .decode(bytes, times.len(), &mut out.values)

@@ -3,8 +3,6 @@
 //! `version varint(columns)`, the length of each column, the columns, `crc32c`. A column is
 //! `varint(samples)` and a column of integers (`codec::ints`).
 
-use std::sync::Arc;
-
 use hashbrown::HashMap;
 use quorate_series::varint::{Reader, put_u64};
 use xxhash_rust::xxh3::xxh3_64;
@@ -16,8 +14,10 @@ use crate::frame::{open_row, seal};
 const VERSION: u8 = 1;
 /// Columns of one row; the place of a column is its row's number times this plus its place there.
 pub(crate) const ROW_COLUMNS: u64 = 256;
-/// Timestamps that are remembered to find equal columns. Beyond it, columns are stored again.
-const KNOWN_TIMESTAMPS: usize = 8 << 20;
+/// Bytes of columns that are remembered to find equal ones. Beyond it, columns are stored again.
+const KNOWN_BYTES: usize = 64 << 20;
+/// About what remembering a column takes besides its bytes.
+const KNOWN_ENTRY_BYTES: usize = 80;
 const MALFORMED_COLUMN: &str = "a column of it is malformed";
 
 /// A finished row.
@@ -26,12 +26,16 @@ pub(super) struct FinishedRow {
     pub(super) bytes: Vec<u8>,
 }
 
+type PlacedColumn = (u64, Box<[u8]>);
+
 /// Gives columns their places, equal ones the same.
 #[derive(Default)]
 pub(super) struct TimesBuilder {
-    known: HashMap<u64, (u64, Arc<[i64]>)>,
-    known_timestamps: usize,
+    /// By length and hash. Encoded, so that a day of many thousand targets has room.
+    known: HashMap<(usize, u64), PlacedColumn>,
+    known_bytes: usize,
     /// The place given last, and to what: adjacent series mostly share it.
+    last: (u64, Vec<i64>),
     row: u64,
     columns: u64,
     lengths: Vec<u8>,
@@ -40,27 +44,37 @@ pub(super) struct TimesBuilder {
 }
 
 impl TimesBuilder {
-    /// The place of a column, and a row that became full by it.
+    /// The place of a column, which is not empty, and a row that became full by it.
     pub(super) fn place(&mut self, timestamps: &[i64]) -> (u64, Option<FinishedRow>) {
-        let hash = hash(timestamps);
+        if self.last.1 == timestamps {
+            return (self.last.0, None);
+        }
+        let key = (timestamps.len(), hash(timestamps));
+        self.last.1.clear();
         // Another column with the same hash takes the place of the one remembered.
-        if let Some((place, known)) = self.known.get(&hash)
-            && **known == *timestamps
+        if let Some((place, known)) = self.known.get(&key)
+            && ints::decode_all(known, timestamps.len(), &mut self.last.1).is_ok()
+            && self.last.1 == timestamps
         {
+            self.last.0 = *place;
             return (*place, None);
         }
         let place = self.row * ROW_COLUMNS + self.columns;
+        self.last.0 = place;
+        timestamps.clone_into(&mut self.last.1);
         let from = self.data.len();
         put_u64(&mut self.data, timestamps.len() as u64);
+        let encoded_from = self.data.len();
         self.encoder.encode(timestamps, &mut self.data);
         put_u64(&mut self.lengths, (self.data.len() - from) as u64);
         self.columns += 1;
-        if self.known_timestamps + timestamps.len() > KNOWN_TIMESTAMPS {
+        if self.known_bytes > KNOWN_BYTES {
             self.known.clear();
-            self.known_timestamps = 0;
+            self.known_bytes = 0;
         }
-        self.known_timestamps += timestamps.len();
-        self.known.insert(hash, (place, timestamps.into()));
+        let encoded = &self.data[encoded_from..];
+        self.known_bytes += encoded.len() + KNOWN_ENTRY_BYTES;
+        self.known.insert(key, (place, encoded.into()));
         let full = self.columns >= ROW_COLUMNS || self.data.len() >= ROW_BYTES;
         (place, if full { self.finish() } else { None })
     }
