@@ -55,6 +55,7 @@ impl SampleColumns {
     }
 
     /// The histogram at an index, if that sample is one.
+    #[inline]
     pub fn histogram(&self, index: usize) -> Option<&Arc<Histogram>> {
         if self.histograms.is_empty() {
             return None;
@@ -97,6 +98,7 @@ impl SampleColumns {
     }
 
     /// Forgets the samples and keeps the memory.
+    #[inline]
     pub fn clear(&mut self) {
         self.timestamps.clear();
         self.values.clear();
@@ -175,6 +177,7 @@ impl SampleColumns {
     }
 
     /// How many samples there are.
+    #[inline]
     pub fn len(&self) -> usize {
         self.timestamps.len()
     }

@@ -107,6 +107,7 @@ impl Labels {
     }
 
     /// The canonical bytes.
+    #[inline]
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
     }
@@ -147,6 +148,7 @@ pub struct LabelPair<'a> {
 }
 
 /// The labels of bytes that [`check_canonical`] accepts.
+#[inline]
 pub fn canonical_pairs(bytes: &[u8]) -> impl Iterator<Item = LabelPair<'_>> {
     let mut reader = Reader::new(bytes);
     std::iter::from_fn(move || {
@@ -183,7 +185,7 @@ pub fn check_canonical(bytes: &[u8]) -> Result<(), LabelError> {
         if !ascii && (std::str::from_utf8(name).is_err() || std::str::from_utf8(value).is_err()) {
             return Err(LabelError::InvalidUtf8(at));
         }
-        match previous.map(|p| p.cmp(name)) {
+        match previous.map(|p| p[0].cmp(&name[0]).then_with(|| p.cmp(name))) {
             Some(Ordering::Equal) => {
                 return Err(LabelError::DuplicateName(
                     String::from_utf8_lossy(name).into_owned(),
@@ -226,9 +228,15 @@ impl<'a> IntoIterator for &'a Labels {
 impl Ord for Labels {
     /// Prometheus's `labels.Compare`: pairwise by name, then value; a prefix comes first.
     fn cmp(&self, other: &Self) -> Ordering {
+        // Sets that are compared mostly begin alike. Labels that lie within equal bytes are skipped.
+        let words = self.0.as_chunks::<8>().0.iter().zip(other.0.as_chunks::<8>().0);
+        let equal = 8 * words.take_while(|(own, other)| own == other).count();
+        let from: usize = canonical_pairs(&self.0[..equal])
+            .map(|pair| pair.bytes.len())
+            .sum();
         // UTF-8 sorts as its bytes do.
-        let mut others = canonical_pairs(&other.0);
-        for pair in canonical_pairs(&self.0) {
+        let mut others = canonical_pairs(&other.0[from..]);
+        for pair in canonical_pairs(&self.0[from..]) {
             let Some(other) = others.next() else {
                 return Ordering::Greater;
             };

@@ -86,7 +86,15 @@ impl<'a> Reader<'a> {
             self.at += 1;
             return Some(u64::from(first));
         }
-        self.varint_long()
+        if let Some(second @ 1..0x80) = self.bytes.get(self.at + 1) {
+            self.at += 2;
+            return Some(u64::from(first & 0x7f) | u64::from(*second) << 7);
+        }
+        // On a copy, so that callers can keep the reader in registers.
+        let mut long = *self;
+        let value = long.varint_long();
+        self.at = long.at;
+        value
     }
 
     fn varint_long(&mut self) -> Option<u64> {
@@ -137,6 +145,7 @@ impl<'a> Reader<'a> {
     }
 
     /// A length-prefixed byte string.
+    #[inline]
     pub fn bytes(&mut self) -> Option<&'a [u8]> {
         let len = self.varint_usize()?;
         self.take(len)

@@ -43,12 +43,16 @@ fn put_decimal(out: &mut Vec<u8>, mantissa: i64, exponent: usize) {
     let coded = zigzag(mantissa);
     let length = (8 - coded.leading_zeros() as usize / 8).max(1);
     out.push(0x80 | (exponent as u8) << 3 | length as u8);
-    out.extend_from_slice(&coded.to_le_bytes()[..length]);
+    // A copy of a fixed length is one instruction.
+    out.extend_from_slice(&coded.to_le_bytes());
+    out.truncate(out.len() - (8 - length));
 }
 
 /// The shortest decimal form that gives back exactly these bits.
 fn decimal(value: f64) -> Option<(i64, usize)> {
-    if !value.is_finite() {
+    // Of a decimal with any exponent, this is an integer but for two roundings. Most other floats end here.
+    let scaled = value * POWERS[EXPONENT_MAX];
+    if !value.is_finite() || (scaled - scaled.round_ties_even()).abs() > scaled.abs() * (2.0 * f64::EPSILON) {
         return None;
     }
     for (exponent, power) in POWERS.iter().enumerate() {
@@ -172,6 +176,12 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn every_decimal_is_found(mantissa in -1i64 << 49..1 << 49, shift in 0..49, exponent in 0..=EXPONENT_MAX) {
+            let found = decimal((mantissa >> shift) as f64 / POWERS[exponent]);
+            prop_assert!(found.is_some_and(|(_, shortest)| shortest <= exponent));
+        }
+
         #[test]
         fn every_bit_pattern(bits: u64) {
             round_trip(f64::from_bits(bits));

@@ -1,131 +1,154 @@
-//! Memory for open chunks: blocks of a few sizes out of pages, instead of a heap allocation for each
-//! series. A full block moves to the next size; freed blocks are used again.
+//! Memory for open chunks: chains of blocks out of pages, instead of a heap allocation for each series.
+//!
+//! A chunk grows by another block and never moves. All series grow at about the same pace, so nobody would use the
+//! memory that a move leaves behind. A block says where the block before it ends;
+//! then come words of 64 bits.
 
-/// Sizes of blocks in bytes; the largest holds the longest chunk there can be.
-const SIZES: [u32; 16] = [
-    32, 48, 64, 80, 96, 128, 160, 192, 256, 320, 448, 640, 1024, 1792, 3072, 5120,
-];
-const CLASS_SHIFT: u32 = 28;
-const INDEX_MASK: u32 = (1 << CLASS_SHIFT) - 1;
-const PAGE_BLOCKS: u32 = 256;
-const NONE: u32 = u32::MAX;
+/// Words in the first blocks of a chain. All further ones are like the last.
+const BLOCK_WORDS: [u8; 8] = [2, 3, 3, 4, 8, 12, 16, 32];
+/// Places count cells of four bytes. A link takes one, a word two.
+type Cell = [u8; 4];
+const PAGE_CELLS: u32 = 1 << 14;
+/// Leaves room for more than the longest chunk.
+const FULL_CELLS: u32 = u32::MAX - 4 * PAGE_CELLS;
 
-/// The number of a block, or none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct BlockRef(u32);
-
-impl BlockRef {
-    pub(crate) const NONE: Self = Self(NONE);
-
-    fn class(self) -> usize {
-        (self.0 >> CLASS_SHIFT) as usize
-    }
-
-    fn index(self) -> u32 {
-        self.0 & INDEX_MASK
-    }
-
-    /// How many bytes the block has.
-    #[inline]
-    pub(crate) fn size(self) -> usize {
-        if self.0 == NONE {
-            return 0;
-        }
-        SIZES[self.class()] as usize
-    }
+/// The end of a chain of blocks.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Chain {
+    /// The place behind the last word.
+    end: u32,
+    /// Words that the last block still has room for.
+    room: u8,
+    blocks: u8,
 }
 
-/// Blocks of one size.
-#[derive(Debug, Default)]
-struct Class {
-    pages: Vec<Box<[u8]>>,
-    /// Blocks handed out so far, freed ones included.
-    used: u32,
-    free: Vec<u32>,
+impl Chain {
+    pub(crate) const EMPTY: Self = Self {
+        end: 0,
+        room: 0,
+        blocks: 0,
+    };
+}
+
+/// Which of [`BLOCK_WORDS`] the block of this number in its chain has.
+fn class_of(number: u8) -> usize {
+    usize::from(number).min(BLOCK_WORDS.len() - 1)
+}
+
+fn cells_of(words: u8) -> u32 {
+    1 + 2 * u32::from(words)
 }
 
 /// All blocks of one shard.
 #[derive(Debug, Default)]
 pub(crate) struct Blocks {
-    classes: [Class; SIZES.len()],
+    pages: Vec<Box<[Cell]>>,
+    /// The first place that was never handed out.
+    top: u32,
+    /// By class.
+    free: [Vec<u32>; BLOCK_WORDS.len()],
 }
 
 impl Blocks {
-    /// A zeroed block with at least `bytes` bytes; `None` beyond the largest size, or when all numbers
-    /// are taken.
-    pub(crate) fn allocate(&mut self, bytes: usize) -> Option<BlockRef> {
-        let number = SIZES.iter().position(|size| *size as usize >= bytes)?;
-        let size = SIZES[number];
-        let class = &mut self.classes[number];
-        let reused = class.free.pop();
-        let index = match reused {
-            Some(index) => index,
-            None => {
-                // The last number of the last class would be `NONE`.
-                let index = Some(class.used).filter(|used| *used < INDEX_MASK)?;
-                if index.is_multiple_of(PAGE_BLOCKS) {
-                    class
-                        .pages
-                        .push(vec![0; (PAGE_BLOCKS * size) as usize].into_boxed_slice());
-                }
-                class.used += 1;
-                index
-            }
+    /// Whether places run out, at 16 GiB. Only one chain at a time may still grow then, and has to be freed.
+    #[inline]
+    pub(crate) fn is_full(&self) -> bool {
+        self.top >= FULL_CELLS
+    }
+
+    /// Appends a word to a chain.
+    #[inline]
+    pub(crate) fn push(&mut self, chain: &mut Chain, word: u64) {
+        if chain.room == 0 {
+            self.grow(chain);
+        }
+        self.cells_mut(chain.end, 2).copy_from_slice(&word.to_be_bytes());
+        chain.end += 2;
+        chain.room -= 1;
+    }
+
+    #[inline(never)]
+    fn grow(&mut self, chain: &mut Chain) {
+        let class = class_of(chain.blocks);
+        let room = BLOCK_WORDS[class];
+        let place = self.free[class]
+            .pop()
+            .unwrap_or_else(|| self.allocate(cells_of(room)));
+        self.cells_mut(place, 1).copy_from_slice(&chain.end.to_ne_bytes());
+        *chain = Chain {
+            end: place + 1,
+            room,
+            blocks: chain.blocks + 1,
         };
-        let block = BlockRef((number as u32) << CLASS_SHIFT | index);
-        if reused.is_some() {
-            self.get_mut(block).fill(0);
-        }
-        Some(block)
     }
 
-    /// Gives a block back.
-    pub(crate) fn free(&mut self, block: BlockRef) {
-        if block != BlockRef::NONE {
-            self.classes[block.class()].free.push(block.index());
+    fn allocate(&mut self, cells: u32) -> u32 {
+        let end = self.pages.len() as u32 * PAGE_CELLS;
+        if self.top + cells > end {
+            self.pages.push(vec![[0; 4]; PAGE_CELLS as usize].into());
+            self.top = end;
+        }
+        self.top += cells;
+        self.top - cells
+    }
+
+    #[inline]
+    fn cells_mut(&mut self, place: u32, count: usize) -> &mut [u8] {
+        let (page, at) = page_of(place);
+        self.pages[page][at..at + count].as_flattened_mut()
+    }
+
+    /// Shortens a chain by its last block. Returns that block's place and words.
+    #[inline]
+    fn step_back(&self, chain: &mut Chain) -> Option<(u32, &[u8])> {
+        let blocks = chain.blocks.checked_sub(1)?;
+        let cells = cells_of(BLOCK_WORDS[class_of(blocks)] - chain.room);
+        let place = chain.end - cells;
+        let (page, at) = page_of(place);
+        let (link, words) = self.pages[page][at..at + cells as usize].split_first()?;
+        *chain = Chain {
+            end: u32::from_ne_bytes(*link),
+            room: 0,
+            blocks,
+        };
+        Some((place, words.as_flattened()))
+    }
+
+    /// The words of a chain and then `last`, big endian.
+    pub(crate) fn read(&self, mut chain: Chain, last: u64) -> Vec<u8> {
+        let sizes = (0..chain.blocks).map(|number| usize::from(BLOCK_WORDS[class_of(number)]));
+        let mut end = (sizes.sum::<usize>() - usize::from(chain.room)) * 8;
+        let mut bytes = vec![0; end + 8];
+        bytes[end..].copy_from_slice(&last.to_be_bytes());
+        while let Some((_, words)) = self.step_back(&mut chain) {
+            bytes[end - words.len()..end].copy_from_slice(words);
+            end -= words.len();
+        }
+        bytes
+    }
+
+    /// Gives the blocks of a chain back.
+    pub(crate) fn free(&mut self, mut chain: Chain) {
+        while let Some((place, _)) = self.step_back(&mut chain) {
+            self.free[class_of(chain.blocks)].push(place);
         }
     }
 
-    /// Moves a block's bytes to one with at least `bytes` bytes and gives the old one back. `bytes` is
-    /// more than the block has.
-    pub(crate) fn grow(&mut self, block: BlockRef, bytes: usize) -> Option<BlockRef> {
-        let larger = self.allocate(bytes)?;
-        if block != BlockRef::NONE {
-            // Of different sizes, so of different classes.
-            let classes = [block.class(), larger.class()];
-            if let Ok([from, to]) = self.classes.get_disjoint_mut(classes) {
-                let ((page, at), (new_page, new_at)) = (place(block), place(larger));
-                let size = block.size();
-                to.pages[new_page][new_at..new_at + size].copy_from_slice(&from.pages[page][at..at + size]);
+    /// Has the processor fetch where the next word of a chain goes.
+    #[inline]
+    pub(crate) fn prefetch(&self, chain: Chain) {
+        let (page, at) = page_of(chain.end);
+        if let Some(cell) = self.pages.get(page).and_then(|page| page.get(at)) {
+            prefetch(cell);
+        }
+    }
+
+    /// Has the processor fetch whole chains. They are walked side by side, so that it waits for many links at once.
+    pub(crate) fn prefetch_whole(&self, chains: &mut [Chain]) {
+        for _ in 0..chains.iter().map(|chain| chain.blocks).max().unwrap_or(0) {
+            for (_, words) in chains.iter_mut().filter_map(|chain| self.step_back(chain)) {
+                words.iter().rev().step_by(64).for_each(prefetch);
             }
-            self.free(block);
-        }
-        Some(larger)
-    }
-
-    #[inline]
-    pub(crate) fn get(&self, block: BlockRef) -> &[u8] {
-        if block == BlockRef::NONE {
-            return &[];
-        }
-        let (page, at) = place(block);
-        &self.classes[block.class()].pages[page][at..at + block.size()]
-    }
-
-    #[inline]
-    pub(crate) fn get_mut(&mut self, block: BlockRef) -> &mut [u8] {
-        if block == BlockRef::NONE {
-            return &mut [];
-        }
-        let (page, at) = place(block);
-        &mut self.classes[block.class()].pages[page][at..at + block.size()]
-    }
-
-    /// Has the processor fetch what is at a byte of a block, if the block has it.
-    #[inline]
-    pub(crate) fn prefetch(&self, block: BlockRef, at: usize) {
-        if let Some(byte) = self.get(block).get(at) {
-            prefetch(byte);
         }
     }
 
@@ -134,86 +157,75 @@ impl Blocks {
         *self = Self::default();
     }
 
-    /// Bytes of blocks in use.
+    /// Bytes of blocks in use, and of the ends of pages that were too short for one.
     pub(crate) fn bytes(&self) -> u64 {
-        self.classes
-            .iter()
-            .zip(SIZES)
-            .map(|(class, size)| (u64::from(class.used) - class.free.len() as u64) * u64::from(size))
-            .sum()
+        let classes = self.free.iter().zip(BLOCK_WORDS);
+        let free: u32 = classes
+            .map(|(free, words)| free.len() as u32 * cells_of(words))
+            .sum();
+        u64::from(self.top - free) * size_of::<Cell>() as u64
     }
 }
 
-/// Asks for a cache line without waiting for it. Without this, waiting for them is five sixths of what appending to
-/// 100,000 open chunks costs.
+#[inline]
+fn page_of(place: u32) -> (usize, usize) {
+    ((place / PAGE_CELLS) as usize, (place % PAGE_CELLS) as usize)
+}
+
+/// Asks for a cache line without waiting for it. Nearly every sample touches lines that are in no cache.
 #[cfg(target_arch = "x86_64")]
 #[allow(unsafe_code)]
 #[inline]
-fn prefetch(byte: &u8) {
+pub(crate) fn prefetch<T>(place: &T) {
     use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
     // SAFETY: a prefetch is a hint: it changes nothing and can't fault, whatever the address. All x86-64 has it.
-    unsafe { _mm_prefetch::<_MM_HINT_T0>(std::ptr::from_ref(byte).cast()) }
+    unsafe { _mm_prefetch::<_MM_HINT_T0>(std::ptr::from_ref(place).cast()) }
 }
 
 #[cfg(not(target_arch = "x86_64"))]
-fn prefetch(_: &u8) {}
-
-/// Page and first byte of a block within its class.
-#[inline]
-fn place(block: BlockRef) -> (usize, usize) {
-    let index = block.index();
-    (
-        (index / PAGE_BLOCKS) as usize,
-        (index % PAGE_BLOCKS) as usize * block.size(),
-    )
-}
+pub(crate) fn prefetch<T>(_: &T) {}
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use proptest::prelude::*;
 
+    #[test]
+    fn chains_that_grow_together_waste_little_and_freed_blocks_are_used_again() {
+        let mut blocks = Blocks::default();
+        for _ in 0..3 {
+            let mut chains = [Chain::EMPTY; 500];
+            for word in 0..100 {
+                chains.iter_mut().for_each(|chain| blocks.push(chain, word));
+            }
+            assert!((800..1000).contains(&(blocks.bytes() / 500)));
+            assert_eq!(blocks.pages.len(), 8);
+            chains.into_iter().for_each(|chain| blocks.free(chain));
+            assert!(blocks.bytes() < 2000);
+        }
+    }
+
     proptest! {
         #[test]
-        fn blocks_keep_their_bytes(ops in proptest::collection::vec((any::<u8>(), 1usize..5200), 1..200)) {
+        fn chains_keep_their_words(ops in proptest::collection::vec((0usize..60, 0u64..250), 1..200)) {
             let mut blocks = Blocks::default();
-            let mut held: Vec<(BlockRef, u8)> = Vec::new();
-            for (op, bytes) in ops {
-                match (op % 4, held.pop()) {
-                    (0, Some((block, fill))) => {
-                        prop_assert!(blocks.get(block).iter().all(|byte| *byte == fill));
-                        blocks.free(block);
-                    }
-                    (1, Some((block, fill))) => {
-                        let size = block.size();
-                        match blocks.grow(block, size + 1) {
-                            Some(larger) => {
-                                prop_assert!(larger.size() > size);
-                                prop_assert!(blocks.get(larger)[..size].iter().all(|byte| *byte == fill));
-                                prop_assert!(blocks.get(larger)[size..].iter().all(|byte| *byte == 0));
-                                blocks.get_mut(larger).fill(fill);
-                                held.insert(0, (larger, fill));
-                            }
-                            None => held.insert(0, (block, fill)),
-                        }
-                    }
-                    (_, last) => {
-                        held.extend(last);
-                        match blocks.allocate(bytes) {
-                            Some(block) => {
-                                prop_assert!(blocks.get(block).iter().all(|byte| *byte == 0));
-                                blocks.get_mut(block).fill(op);
-                                held.push((block, op));
-                            }
-                            None => prop_assert!(bytes > 5120),
-                        }
-                    }
+            let mut held = vec![(Chain::EMPTY, Vec::new()); 60];
+            let mut word = 0u64;
+            for (at, words) in ops {
+                let (chain, bytes) = &mut held[at];
+                if words % 5 == 0 {
+                    blocks.free(std::mem::replace(chain, Chain::EMPTY));
+                    bytes.clear();
                 }
-                for (block, fill) in &held {
-                    prop_assert!(blocks.get(*block) == vec![*fill; block.size()]);
+                for _ in 0..words {
+                    word = word.wrapping_add(0x9e37_79b9_7f4a_7c15);
+                    blocks.push(chain, word);
+                    bytes.extend_from_slice(&word.to_be_bytes());
                 }
-                let total: usize = held.iter().map(|(block, _)| block.size()).sum();
-                prop_assert_eq!(blocks.bytes(), total as u64);
+            }
+            for (chain, mut bytes) in held {
+                bytes.extend(7u64.to_be_bytes());
+                prop_assert_eq!(blocks.read(chain, 7), bytes);
             }
         }
     }

@@ -7,13 +7,14 @@
 //! - value: XOR with the previous one: `0` for none, `10` + the bits of the last window, or `11` +
 //!   6 bits leading zeros + 6 bits (length − 1) + the bits of a new window.
 
+use std::hint::select_unpredictable;
 use std::sync::Arc;
 
 use quorate_fault::mutant;
 use quorate_series::varint::{Reader, put_i64, put_u64, unzigzag, zigzag};
 
 use crate::frame::{Damage, seal, unseal};
-use crate::head::blocks::{BlockRef, Blocks};
+use crate::head::blocks::{Blocks, Chain};
 
 /// A chunk is sealed when it has this many samples.
 pub(crate) const SAMPLES_MAX: usize = 240;
@@ -45,15 +46,17 @@ pub(crate) struct Chunk {
     pub(crate) bytes: Arc<[u8]>,
 }
 
-/// The chunk that a series' next sample goes to. Its bytes, the first timestamp (8 bytes, big endian)
-/// and then the bits, are a block of the shard's [`Blocks`]. The previous sample is kept by the caller.
+/// The chunk that a series' next sample goes to. Its first timestamp and then its bits are a chain of the shard's
+/// [`Blocks`]. The previous sample is kept by the caller.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OpenChunk {
-    block: BlockRef,
+    pub(super) chain: Chain,
+    /// The last bits, from the highest on, until they fill a word. So most samples don't touch the chain.
+    word: u64,
+    /// How many bits that is; less than 64.
+    word_bits: u8,
     /// The last distance between timestamps, milliseconds.
     delta: u32,
-    /// Bits behind the first timestamp.
-    bits: u16,
     count: u8,
     window_leading: u8,
     window_trailing: u8,
@@ -62,11 +65,15 @@ pub(crate) struct OpenChunk {
 /// A sample: Unix milliseconds and value bits.
 pub(crate) type Sample = (i64, u64);
 
+/// Bits, and how many of the lowest count. The others are zero.
+type Code = (u64, u32);
+
 impl OpenChunk {
     pub(crate) const EMPTY: Self = Self {
-        block: BlockRef::NONE,
+        chain: Chain::EMPTY,
+        word: 0,
+        word_bits: 0,
         delta: 0,
-        bits: 0,
         count: 0,
         window_leading: NO_WINDOW,
         window_trailing: 0,
@@ -76,28 +83,25 @@ impl OpenChunk {
         self.count == 0
     }
 
-    pub(crate) fn is_full(&self) -> bool {
+    #[inline]
+    fn is_full(&self) -> bool {
         usize::from(self.count) >= SAMPLES_MAX
     }
 
-    pub(crate) fn first_ms(&self, blocks: &Blocks) -> i64 {
-        let first = blocks.get(self.block).first_chunk::<FIRST_BYTES>();
-        first.map_or(i64::MAX, |bytes| i64::from_be_bytes(*bytes))
-    }
-
-    /// Has the processor fetch where the next sample goes.
+    /// Has the processor fetch where the next word goes.
     #[inline]
     pub(crate) fn prefetch(&self, blocks: &Blocks) {
-        blocks.prefetch(self.block, FIRST_BYTES + usize::from(self.bits / 8));
+        blocks.prefetch(self.chain);
     }
 
     /// Appends a sample later than `last`, which is the one appended before. `false` when the sample
     /// does not fit: the chunk is full, or the distance is too long for it.
-    #[inline]
+    #[inline(always)]
     #[must_use]
     pub(crate) fn append(&mut self, blocks: &mut Blocks, last: Sample, sample: Sample) -> bool {
         if self.count == 0 {
-            return self.begin(blocks, sample);
+            self.begin(blocks, sample);
+            return true;
         }
         let Ok(delta) = u32::try_from(sample.0.wrapping_sub(last.0)) else {
             return false;
@@ -105,85 +109,94 @@ impl OpenChunk {
         if self.is_full() {
             return false;
         }
-        let (time, time_bits) = time_code(i64::from(delta) - i64::from(self.delta));
-        let (value, value_bits) = self.value_code(sample.1 ^ last.1);
-        let end = usize::from(self.bits) + (time_bits + value_bits) as usize;
-        let size = FIRST_BYTES + end.div_ceil(8);
-        if size > self.block.size() {
-            match blocks.grow(self.block, size) {
-                Some(block) => self.block = block,
-                None => return false,
-            }
-        }
-        let bits = &mut blocks.get_mut(self.block)[FIRST_BYTES..];
-        let at = usize::from(self.bits);
-        if time_bits + value_bits <= 64 {
-            put(bits, at, time << value_bits | value, time_bits + value_bits);
-        } else {
-            put_long(bits, at, time, time_bits);
-            put_long(bits, at + time_bits as usize, value, value_bits);
-        }
-        // A chunk of `SAMPLES_MAX` samples has less than 2^16 bits.
-        self.bits = end as u16;
-        self.delta = delta;
         self.count += 1;
-        true
-    }
-
-    fn begin(&mut self, blocks: &mut Blocks, sample: Sample) -> bool {
-        let Some(block) = blocks.allocate(FIRST_BYTES + 8) else {
-            return false;
+        let time = match delta == self.delta {
+            true => (0, 1),
+            false => self.time_code(blocks, delta),
         };
-        let bytes = blocks.get_mut(block);
-        bytes[..FIRST_BYTES].copy_from_slice(&sample.0.to_be_bytes());
-        bytes[FIRST_BYTES..FIRST_BYTES + 8].copy_from_slice(&sample.1.to_be_bytes());
-        *self = Self {
-            block,
-            bits: 64,
-            count: 1,
-            ..Self::EMPTY
-        };
-        true
-    }
-
-    /// The code of a value by its XOR with the one before.
-    #[inline]
-    fn value_code(&mut self, xor: u64) -> (u128, u32) {
+        let xor = sample.1 ^ last.1;
         if xor == 0 {
-            return (0, 1);
+            self.put(blocks, join(time, (0, 1)));
+            return true;
         }
-        let (leading, trailing) = (xor.leading_zeros(), xor.trailing_zeros());
-        let length = 64 - leading - trailing;
-        let window_leading = u32::from(self.window_leading);
-        let window_trailing = u32::from(self.window_trailing);
-        if leading >= window_leading && trailing >= window_trailing {
-            let window = 64 - window_leading - window_trailing;
-            if window - length <= WINDOW_SLACK_BITS {
-                return (0b10 << window | u128::from(xor >> window_trailing), 2 + window);
-            }
+        let (window, value) = self.value_code(xor);
+        let front = join(time, window);
+        if front.1 + value.1 <= 64 {
+            self.put(blocks, join(front, value));
+        } else {
+            self.put(blocks, front);
+            self.put(blocks, value);
         }
-        self.window_leading = leading as u8;
-        self.window_trailing = trailing as u8;
-        let window = 0b11 << 12 | u128::from(leading) << 6 | u128::from(length - 1);
-        (window << length | u128::from(xor >> trailing), 14 + length)
+        true
     }
 
-    /// The open chunk's bits, from the first value on.
-    fn bits<'b>(&self, blocks: &'b Blocks) -> &'b [u8] {
-        let end = FIRST_BYTES + usize::from(self.bits).div_ceil(8);
-        blocks.get(self.block).get(FIRST_BYTES..end).unwrap_or_default()
+    /// Gives an empty chunk its first sample.
+    pub(crate) fn begin(&mut self, blocks: &mut Blocks, sample: Sample) {
+        blocks.push(&mut self.chain, sample.0 as u64);
+        blocks.push(&mut self.chain, sample.1);
+        self.count = 1;
+    }
+
+    /// The code of a new distance between timestamps, at most 32 bits. What a longer one has before them is written.
+    #[inline]
+    fn time_code(&mut self, blocks: &mut Blocks, delta: u32) -> Code {
+        let coded = zigzag(i64::from(delta) - i64::from(self.delta));
+        self.delta = delta;
+        if coded < 1 << 8 {
+            (0b10 << 8 | coded, 10)
+        } else if coded < 1 << 14 {
+            (0b110 << 14 | coded, 17)
+        } else if coded < 1 << 20 {
+            (0b1110 << 20 | coded, 24)
+        } else {
+            self.put(blocks, (0b1111 << 32 | coded >> 32, 36));
+            (coded & u64::from(u32::MAX), 32)
+        }
+    }
+
+    /// The codes of a value's window and of its bits, by its XOR with the one before, which is not zero.
+    #[inline(always)]
+    fn value_code(&mut self, xor: u64) -> (Code, Code) {
+        let own = (xor.leading_zeros(), xor.trailing_zeros());
+        let last = (u32::from(self.window_leading), u32::from(self.window_trailing));
+        // Whether the window stays can't be foreseen, so there is no branch.
+        let stays =
+            (own.0 >= last.0) & (own.1 >= last.1) & (own.0 + own.1 <= last.0 + last.1 + WINDOW_SLACK_BITS);
+        let leading = select_unpredictable(stays, last.0, own.0);
+        let trailing = select_unpredictable(stays, last.1, own.1);
+        (self.window_leading, self.window_trailing) = (leading as u8, trailing as u8);
+        let highest = 63u32.wrapping_sub(leading + trailing) % 64;
+        let window = select_unpredictable(stays, 0b10, 0b11 << 12 | leading << 6 | highest);
+        let window_bits = select_unpredictable(stays, 2, 14);
+        (
+            (u64::from(window), window_bits),
+            (xor.wrapping_shr(trailing), highest + 1),
+        )
+    }
+
+    /// Appends 1 to 64 bits.
+    #[inline(always)]
+    fn put(&mut self, blocks: &mut Blocks, (bits, count): Code) {
+        let used = u32::from(self.word_bits % 64);
+        let bits = bits.rotate_right(count);
+        self.word |= bits >> used;
+        self.word_bits = ((used + count) % 64) as u8;
+        if used + count >= 64 {
+            blocks.push(&mut self.chain, self.word);
+            self.word = bits << 1 << (63 - used);
+        }
     }
 
     /// A sealed copy; the chunk stays open. `last_ms` is the timestamp appended last.
     pub(crate) fn seal(&self, blocks: &Blocks, last_ms: i64) -> Chunk {
-        let bits = self.bits(blocks);
-        let first_ms = self.first_ms(blocks);
-        let mut out = Vec::with_capacity(bits.len() + 32);
+        let copy = self.copy(blocks);
+        let first_ms = copy.first_ms();
+        let mut out = Vec::with_capacity(copy.bytes() + 32);
         let lost = mutant!("last_sample_of_chunk") && self.is_full();
         out.push(CODEC_XOR);
         put_u64(&mut out, u64::from(self.count) - u64::from(lost));
         put_i64(&mut out, first_ms);
-        out.extend_from_slice(bits);
+        out.extend_from_slice(copy.bits());
         seal(&mut out);
         Chunk {
             first_ms,
@@ -195,110 +208,76 @@ impl OpenChunk {
 
     /// The samples as they are now, for a reader.
     pub(crate) fn copy(&self, blocks: &Blocks) -> OpenCopy {
+        let mut bytes = blocks.read(self.chain, self.word);
+        bytes.truncate(bytes.len() - usize::from(64 - self.word_bits) / 8);
         OpenCopy {
-            first_ms: self.first_ms(blocks),
             count: self.count,
-            bits: self.bits(blocks).into(),
+            bytes,
         }
     }
 
-    /// Forgets the samples and gives the block back.
+    /// Forgets the samples and gives the blocks back.
     pub(crate) fn clear(&mut self, blocks: &mut Blocks) {
-        blocks.free(self.block);
+        blocks.free(self.chain);
         *self = Self::EMPTY;
     }
 
     /// The value bits at a timestamp.
     pub(crate) fn find(&self, blocks: &Blocks, timestamp_ms: i64) -> Option<u64> {
         let mut found = None;
-        let bits = BitReader {
-            bytes: self.bits(blocks),
-            at: 0,
-        };
-        decode_xor(bits, usize::from(self.count), self.first_ms(blocks), |t, v| {
+        let visit = |t, v| {
             if t == timestamp_ms {
                 found = Some(v);
             }
             t < timestamp_ms
-        })?;
+        };
+        self.copy(blocks).decode(visit).ok()?;
         found
     }
+}
+
+/// One code behind the other; together they have at most 64 bits.
+#[inline(always)]
+fn join(first: Code, second: Code) -> Code {
+    (first.0.wrapping_shl(second.1) | second.0, first.1 + second.1)
 }
 
 /// What an open chunk held at a moment. It never leaves memory, so it has no checksum.
 #[derive(Clone, Debug)]
 pub(crate) struct OpenCopy {
-    first_ms: i64,
     count: u8,
-    bits: Box<[u8]>,
+    /// The first timestamp, then the bits.
+    bytes: Vec<u8>,
 }
 
 impl OpenCopy {
+    pub(crate) fn first_ms(&self) -> i64 {
+        self.bytes
+            .first_chunk()
+            .map_or(i64::MAX, |first| i64::from_be_bytes(*first))
+    }
+
+    fn bits(&self) -> &[u8] {
+        self.bytes.get(FIRST_BYTES..).unwrap_or_default()
+    }
+
     pub(crate) fn bytes(&self) -> usize {
-        self.bits.len()
+        self.bits().len()
     }
 
     /// [`decode`] of these samples.
+    #[inline]
     pub(crate) fn decode(&self, visit: impl FnMut(i64, u64) -> bool) -> Result<(), ChunkError> {
         let bits = BitReader {
-            bytes: &self.bits,
+            bytes: self.bits(),
             at: 0,
         };
-        decode_xor(bits, usize::from(self.count), self.first_ms, visit).ok_or(ChunkError::Malformed)
+        decode_xor(bits, usize::from(self.count), self.first_ms(), visit).ok_or(ChunkError::Malformed)
     }
 }
 
-/// Of the codes of [`time_code`] that begin with one, two and three ones: the bits in front, and those of the change.
+/// Of the codes of timestamps that begin with one, two and three ones: the bits in front, and those of the change.
 const TIME_CODES: [(u32, u32); 3] = [(2, 8), (3, 14), (4, 20)];
-
-/// The code of a change of the distance between timestamps.
-#[inline]
-fn time_code(change: i64) -> (u128, u32) {
-    let coded = zigzag(change);
-    let wide = u128::from(coded);
-    if coded == 0 {
-        (0, 1)
-    } else if coded < 1 << 8 {
-        (0b10 << 8 | wide, 10)
-    } else if coded < 1 << 14 {
-        (0b110 << 14 | wide, 17)
-    } else if coded < 1 << 20 {
-        (0b1110 << 20 | wide, 24)
-    } else {
-        (0b1111 << 64 | wide, 68)
-    }
-}
-
-/// Writes the lowest `count` (1..=64) bits of `value`, whose other bits are zero, at bit `at` of zeros.
-#[inline]
-fn put(bytes: &mut [u8], at: usize, value: u128, count: u32) {
-    let (byte, shift) = (at / 8, (at % 8) as u32);
-    let word = value << (128 - shift - count);
-    if let Some(target) = bytes[byte..].first_chunk_mut::<16>() {
-        *target = (u128::from_be_bytes(*target) | word).to_be_bytes();
-        return;
-    }
-    let word = word.to_be_bytes();
-    let touched = ((shift + count) as usize).div_ceil(8);
-    for (target, part) in bytes[byte..byte + touched].iter_mut().zip(word) {
-        *target |= part;
-    }
-}
-
-/// [`put`] for up to 128 bits.
-fn put_long(bytes: &mut [u8], at: usize, value: u128, count: u32) {
-    if count <= 64 {
-        put(bytes, at, value, count);
-        return;
-    }
-    put(bytes, at, value >> 64, count - 64);
-    put(
-        bytes,
-        at + (count - 64) as usize,
-        value & u128::from(u64::MAX),
-        64,
-    );
-}
 
 /// Encodes samples in ascending time order into as few chunks as needed.
 pub(crate) fn encode_all(samples: &[Sample]) -> Vec<Chunk> {
@@ -314,8 +293,7 @@ pub(crate) fn encode_in(samples: &[Sample], blocks: &mut Blocks) -> Vec<Chunk> {
         if !open.append(blocks, last, *sample) {
             chunks.push(open.seal(blocks, last.0));
             open.clear(blocks);
-            let fits = open.append(blocks, last, *sample);
-            debug_assert!(fits, "an empty chunk takes any sample");
+            open.begin(blocks, *sample);
         }
         last = *sample;
     }
@@ -327,6 +305,7 @@ pub(crate) fn encode_in(samples: &[Sample], blocks: &mut Blocks) -> Vec<Chunk> {
 }
 
 /// Calls `visit` with every `(timestamp, value bits)`, in order. Stops early when it returns `false`.
+#[inline]
 pub(crate) fn decode(bytes: &[u8], visit: impl FnMut(i64, u64) -> bool) -> Result<(), ChunkError> {
     let body = unseal(bytes).map_err(|damage| match damage {
         Damage::Short => ChunkError::Malformed,
@@ -349,6 +328,7 @@ pub(crate) fn decode(bytes: &[u8], visit: impl FnMut(i64, u64) -> bool) -> Resul
     decode_xor(bits, count, first_ms, visit).ok_or(ChunkError::Malformed)
 }
 
+#[inline(always)]
 fn decode_xor(
     mut bits: BitReader<'_>,
     count: usize,
@@ -363,8 +343,23 @@ fn decode_xor(
     if !visit(timestamp, value) {
         return Some(());
     }
-    for _ in 1..count {
+    let mut left = count.saturating_sub(1);
+    while left > 0 {
         let word = bits.peek();
+        // Each two zeros are a sample at the same distance with the same value.
+        if word >> 62 == 0 {
+            let repeats = left.min((word | 0xff).leading_zeros() as usize / 2);
+            bits.skip(2 * repeats as u32)?;
+            left -= repeats;
+            for _ in 0..repeats {
+                timestamp = Some(timestamp.wrapping_add(delta)).filter(|next| *next > timestamp)?;
+                if !visit(timestamp, value) {
+                    return Some(());
+                }
+            }
+            continue;
+        }
+        left -= 1;
         // Most series are sampled evenly. Beyond that, what comes can't be foreseen, and branches would cost more.
         let (change, used) = if word >> 63 == 0 {
             (0, 1)
@@ -386,16 +381,12 @@ fn decode_xor(
             bits.skip(used + 1)?;
         } else {
             let same = word >> 62 == 0b10;
-            leading = if same { leading } else { (word << 2 >> 58) as u32 };
-            length = if same {
-                length
-            } else {
-                (word << 8 >> 58) as u32 + 1
-            };
+            leading = select_unpredictable(same, leading, (word << 2 >> 58) as u32);
+            length = select_unpredictable(same, length, (word << 8 >> 58) as u32 + 1);
             if length == 0 || leading + length > 64 {
                 return None;
             }
-            bits.skip(used + if same { 2 } else { 14 })?;
+            bits.skip(used + select_unpredictable(same, 2, 14))?;
             value ^= bits.get(length)? << (64 - leading - length);
         }
         if !visit(timestamp, value) {
@@ -413,17 +404,12 @@ struct BitReader<'a> {
 
 impl BitReader<'_> {
     /// The next bits, at least 57 of them; zeros stand for those behind the end.
-    #[inline]
+    #[inline(always)]
     fn peek(&self) -> u64 {
         let byte = self.at / 8;
         let word = match self.bytes.get(byte..byte + 8) {
             Some(word) => word.try_into().map_or(0, u64::from_be_bytes),
-            None => {
-                let rest = self.bytes.get(byte..).unwrap_or_default();
-                rest.iter()
-                    .zip((0..8).rev())
-                    .fold(0, |word, (byte, place)| word | u64::from(*byte) << (8 * place))
-            }
+            None => last_word(self.bytes.get(byte..).unwrap_or_default()),
         };
         word << (self.at % 8)
     }
@@ -431,12 +417,12 @@ impl BitReader<'_> {
     /// Goes on behind `count` bits.
     #[inline]
     fn skip(&mut self, count: u32) -> Option<()> {
-        let end = self.at + count as usize;
-        (end <= self.bytes.len() * 8).then(|| self.at = end)
+        let end = self.at.wrapping_add(count as usize);
+        (end <= self.bytes.len().wrapping_mul(8)).then(|| self.at = end)
     }
 
     /// The next `count` (1..=64) bits.
-    #[inline]
+    #[inline(always)]
     fn get(&mut self, count: u32) -> Option<u64> {
         let (word, at) = (self.peek(), self.at);
         self.skip(count)?;
@@ -449,6 +435,13 @@ impl BitReader<'_> {
         let ninth = u64::from(*self.bytes.get(at / 8 + 8)?);
         Some(word >> (64 - count) | ninth >> (8 - missing))
     }
+}
+
+/// Fewer than eight bytes, filled up with zeros.
+#[cold]
+fn last_word(rest: &[u8]) -> u64 {
+    let places = rest.iter().zip((0..8).rev());
+    places.fold(0, |word, (byte, place)| word | u64::from(*byte) << (8 * place))
 }
 
 #[cfg(test)]

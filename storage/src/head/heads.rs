@@ -78,6 +78,7 @@ impl Heads {
     }
 
     /// The bound of a slot's timestamps.
+    #[inline]
     pub(crate) fn oldest_ms(&self, slot: usize) -> Option<i64> {
         let page = self.pages.get(slot / PAGE_SERIES)?;
         page.oldest_ms.get(slot % PAGE_SERIES).copied()

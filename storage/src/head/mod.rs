@@ -5,12 +5,15 @@ pub(crate) mod chunk;
 pub(crate) mod heads;
 pub(crate) mod histogram_chunk;
 pub(crate) mod histogram_head;
+mod id_table;
 pub(crate) mod series;
 
 use std::collections::BTreeMap;
 
+use quorate_series::SampleColumns;
+
 use crate::head::blocks::Blocks;
-use crate::head::chunk::{Chunk, ChunkError, OpenChunk, OpenCopy, Sample};
+use crate::head::chunk::{Chunk, ChunkError, OpenChunk, OpenCopy, SAMPLES_MAX, Sample};
 use crate::head::histogram_head::{HistogramCopy, HistogramHead};
 
 /// What apply touches for each sample. Kept apart from labels and small, because nearly every sample
@@ -28,7 +31,7 @@ pub(crate) struct Head {
     pub(crate) hash: u32,
 }
 
-const _: () = assert!(size_of::<Head>() <= 48);
+const _: () = assert!(size_of::<Head>() <= 56);
 
 /// Head data that most series lack.
 #[derive(Debug, Default)]
@@ -71,10 +74,10 @@ impl Head {
     }
 
     /// Appends a sample later than `newest_ms`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn append(&mut self, blocks: &mut Blocks, timestamp_ms: i64, bits: u64) {
         let last = (self.newest_ms, self.newest_bits);
-        if !self.open.append(blocks, last, (timestamp_ms, bits)) {
+        if blocks.is_full() || !self.open.append(blocks, last, (timestamp_ms, bits)) {
             self.append_to_next(blocks, (timestamp_ms, bits));
         }
         self.newest_ms = timestamp_ms;
@@ -84,9 +87,11 @@ impl Head {
     #[cold]
     fn append_to_next(&mut self, blocks: &mut Blocks, sample: Sample) {
         self.seal_open(blocks);
-        if !self.open.append(blocks, sample, sample) {
+        if blocks.is_full() {
             // Out of blocks, which is billions of samples away; a tree takes anything.
             self.insert_late(sample.0, sample.1);
+        } else {
+            self.open.begin(blocks, sample);
         }
     }
 
@@ -136,7 +141,7 @@ impl Head {
 
     /// The value bits of a float at a timestamp.
     pub(crate) fn lookup(&self, blocks: &Blocks, timestamp_ms: i64) -> Result<Option<u64>, ChunkError> {
-        if !self.open.is_empty() && self.open.first_ms(blocks) <= timestamp_ms {
+        if !self.open.is_empty() {
             let found = self.open.find(blocks, timestamp_ms);
             if found.is_some() {
                 return Ok(found);
@@ -170,8 +175,8 @@ impl Head {
                 histograms.copy_into(start_ms, end_ms, &mut out.histograms);
             }
         }
-        if !self.open.is_empty() && self.open.first_ms(blocks) <= end_ms && self.newest_ms >= start_ms {
-            out.open = Some(self.open.copy(blocks));
+        if !self.open.is_empty() && self.newest_ms >= start_ms {
+            out.open = Some(self.open.copy(blocks)).filter(|open| open.first_ms() <= end_ms);
         }
     }
 
@@ -191,6 +196,8 @@ impl Head {
     fn take_floats(&mut self, rest: Rest, blocks: &mut Blocks) -> Result<Vec<Chunk>, ChunkError> {
         let mut chunks = rest.sealed;
         if !self.open.is_empty() {
+            // Mostly the only one; `push` alone would make room for four.
+            chunks.reserve_exact(1);
             chunks.push(self.open.seal(blocks, self.newest_ms));
             self.open.clear(blocks);
         }
@@ -303,6 +310,44 @@ impl HeadCopy {
             visit(*t, *bits);
         }
         Ok(())
+    }
+
+    /// Appends the floats in an inclusive window. Returns whether each was later than the sample before it.
+    pub(crate) fn append_floats(
+        &self,
+        window_ms: (i64, i64),
+        out: &mut SampleColumns,
+    ) -> Result<bool, ChunkError> {
+        let mut sorted = true;
+        let mut append = |timestamps: &[i64], values: &[f64]| {
+            let from = timestamps.partition_point(|t| *t < window_ms.0);
+            let to = timestamps.partition_point(|t| *t <= window_ms.1);
+            if from < to {
+                sorted &= out.timestamps.last().is_none_or(|last| *last < timestamps[from]);
+                out.timestamps.extend_from_slice(&timestamps[from..to]);
+                out.values.extend_from_slice(&values[from..to]);
+            }
+        };
+        // Arrays, so that the decoder's loop keeps its state in registers.
+        let (mut timestamps, mut values) = ([0; SAMPLES_MAX], [0.0; SAMPLES_MAX]);
+        for sealed in self.chunks.iter().map(Some).chain([None]) {
+            let mut count = 0;
+            let take = |t, bits| {
+                (timestamps[count], values[count]) = (t, f64::from_bits(bits));
+                count += 1;
+                t <= window_ms.1
+            };
+            match (sealed, &self.open) {
+                (Some(chunk), _) => chunk::decode(&chunk.bytes, take)?,
+                (None, Some(open)) => open.decode(take)?,
+                (None, None) => {}
+            }
+            append(&timestamps[..count], &values[..count]);
+        }
+        for (t, bits) in &self.late {
+            append(&[*t], &[f64::from_bits(*bits)]);
+        }
+        Ok(sorted)
     }
 
     pub(crate) fn bytes(&self) -> u64 {

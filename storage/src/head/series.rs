@@ -1,16 +1,17 @@
 //! The series of a shard: ids in order of registration, labels, index, and each series' head.
 
-use hashbrown::{HashMap, HashTable};
+use hashbrown::HashMap;
 use quorate_series::{LabelError, Labels, labels};
 use roaring::RoaringBitmap;
+use smallvec::SmallVec;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::head::blocks::Blocks;
+use crate::head::blocks::{Blocks, prefetch};
 use crate::head::chunk::{Chunk, ChunkError};
 use crate::head::heads::Heads;
+use crate::head::id_table::IdTable;
 use crate::head::{Head, HeadChunks, HeadCopy};
 use crate::index::pair_lists::{PairIter, PairLists};
-use crate::index::pairs::spread;
 use crate::index::postings::TenantIndex;
 
 /// Postings hold 32-bit ids. A shard stops registering here whatever its limits say.
@@ -18,6 +19,9 @@ pub(crate) const SERIES_MAX: u64 = u32::MAX as u64 - 1;
 
 /// The index is built anew when at least this many series, and a quarter as many as there are, were retired since.
 const REBUILD_MIN: u64 = 1024;
+
+/// How many series ahead their place in the hash table is fetched into the cache.
+const LOOK_AHEAD: usize = 4;
 
 /// Chunks of series, ascending by id; those of a series are disjoint and in time order.
 pub(crate) type SeriesChunks = Vec<(u64, Vec<Chunk>)>;
@@ -46,8 +50,8 @@ pub(crate) struct SeriesTable {
     heads: Heads,
     blocks: Blocks,
     pairs: PairLists,
-    by_hash: HashTable<u32>,
-    /// Retired series that index and pairs still know of.
+    by_hash: IdTable,
+    /// Retired series that index, pairs and `by_hash` still know of.
     dead: u64,
 }
 
@@ -133,6 +137,14 @@ impl SeriesTable {
         Some((head, &mut self.blocks))
     }
 
+    /// Has the processor fetch the head of a series.
+    #[inline]
+    pub(crate) fn prefetch_head(&self, id: u64) {
+        if let Some(head) = slot(id).and_then(|slot| self.heads.get(slot)) {
+            prefetch(head);
+        }
+    }
+
     /// Has the processor fetch what a sample of the series will be written to.
     #[inline]
     pub(crate) fn prefetch(&self, id: u64) {
@@ -141,6 +153,7 @@ impl SeriesTable {
         }
     }
 
+    #[inline]
     pub(crate) fn head(&self, id: u64) -> Option<&Head> {
         self.heads.get(slot(id)?).filter(|head| !head.is_retired())
     }
@@ -152,6 +165,7 @@ impl SeriesTable {
     }
 
     /// The pairs of a series, numbered by its tenant's index.
+    #[inline]
     pub(crate) fn pairs_of(&self, id: u64) -> PairIter<'_> {
         self.pairs.get(slot(id).unwrap_or(usize::MAX))
     }
@@ -184,6 +198,7 @@ impl SeriesTable {
     }
 
     /// A lower bound of the series' timestamps; `i64::MAX` while it has no sample.
+    #[inline]
     pub(crate) fn oldest_ms(&self, id: u64) -> Option<i64> {
         self.heads.oldest_ms(slot(id)?)
     }
@@ -236,6 +251,16 @@ impl SeriesTable {
         head.map(|(head, _)| head.put_back_histograms(chunks)).is_some()
     }
 
+    /// Has the processor fetch the open chunks of some series, if they reach up to `start_ms`.
+    pub(crate) fn prefetch_chunks(&self, ids: &[u32], start_ms: i64) {
+        let heads = ids.iter().filter_map(|id| self.head(u64::from(*id)));
+        let mut chains: Vec<_> = heads
+            .filter(|head| head.newest_ms >= start_ms)
+            .map(|head| head.open.chain)
+            .collect();
+        self.blocks.prefetch_whole(&mut chains);
+    }
+
     /// Copies what a head holds of the inclusive window.
     pub(crate) fn copy_head(&self, id: u64, start_ms: i64, end_ms: i64, out: &mut HeadCopy) {
         if let Some(head) = self.head(id) {
@@ -250,13 +275,13 @@ impl SeriesTable {
 
     fn find_hashed(&self, tenant: u32, labels: &[u8], hash: u32) -> Option<u64> {
         let index = self.index(tenant)?;
-        // The hash finds candidates; the full bytes decide.
-        let same = |id: &u32| {
-            let slot = *id as usize - 1;
+        // The hash finds candidates; the full bytes decide. Retired series are of no tenant.
+        let same = |id: u32| {
+            let slot = id as usize - 1;
             let of_tenant = |head: &Head| head.hash == hash && head.tenant == tenant;
             self.heads.get(slot).is_some_and(of_tenant) && index.same(self.pairs.get(slot), labels)
         };
-        self.by_hash.find(spread(hash), same).map(|id| u64::from(*id))
+        self.by_hash.find(hash, same).map(u64::from)
     }
 
     /// Whether no other series can be registered: `max_series` is reached, or the ids are used up.
@@ -264,35 +289,39 @@ impl SeriesTable {
         self.len() >= max_series || self.next_id() > SERIES_MAX
     }
 
-    /// The id of a series by its canonical label bytes, which it is given if it has none yet and `room`
-    /// says so. `Ok(None)` when it gets none; an error when the bytes are not canonical.
+    /// The ids of series by their canonical label bytes. Those that have none yet are given one, up to `max_series`;
+    /// beyond it they get `None`. An error when bytes are not canonical.
     pub(crate) fn find_or_register(
         &mut self,
         tenant: &str,
-        labels: &[u8],
+        series: &[&[u8]],
         max_series: u64,
-    ) -> Result<Option<u64>, LabelError> {
-        let known = self.tenant(tenant);
+    ) -> Result<SmallVec<[Option<u64>; 1]>, LabelError> {
         // A new tenant gets the next number.
-        let number = known.unwrap_or(self.tenants.len() as u32);
-        let hash = hash(number, labels);
-        if known.is_some()
-            && let Some(id) = self.find_hashed(number, labels, hash)
-        {
-            return Ok(Some(id));
+        let number = self.tenant(tenant).unwrap_or(self.tenants.len() as u32);
+        let hashes: SmallVec<[u32; 1]> = series.iter().map(|labels| hash(number, labels)).collect();
+        let mut ids = SmallVec::with_capacity(series.len());
+        for (at, (labels, hash)) in series.iter().zip(&hashes).enumerate() {
+            if let Some(later) = hashes.get(at + LOOK_AHEAD) {
+                self.by_hash.prefetch(*later);
+            }
+            let mut id = self.find_hashed(number, labels, *hash);
+            if id.is_none() {
+                labels::check_canonical(labels)?;
+            }
+            if id.is_none() && !self.is_full(max_series) {
+                if number as usize == self.tenants.len() {
+                    self.tenants.push(Tenant {
+                        name: tenant.into(),
+                        index: TenantIndex::default(),
+                    });
+                    self.tenant_numbers.insert(tenant.into(), number);
+                }
+                id = self.add(number, *hash, labels);
+            }
+            ids.push(id);
         }
-        labels::check_canonical(labels)?;
-        if self.is_full(max_series) {
-            return Ok(None);
-        }
-        if known.is_none() {
-            self.tenants.push(Tenant {
-                name: tenant.into(),
-                index: TenantIndex::default(),
-            });
-            self.tenant_numbers.insert(tenant.into(), number);
-        }
-        Ok(self.add(number, hash, labels))
+        Ok(ids)
     }
 
     fn add(&mut self, tenant: u32, hash: u32, labels: &[u8]) -> Option<u64> {
@@ -304,29 +333,26 @@ impl SeriesTable {
         }
         index.insert_last(id);
         self.heads.push(Head::new(tenant, hash));
-        let heads = &self.heads;
-        self.by_hash
-            .insert_unique(spread(hash), id, |id| hash_of(heads, *id));
+        if !self.by_hash.insert(hash, id) {
+            self.rehash();
+        }
         Some(u64::from(id))
+    }
+
+    /// Makes `by_hash` anew, of the series that are not retired.
+    fn rehash(&mut self) {
+        let series = self.heads.iter().map(|(slot, head)| (head.hash, slot as u32 + 1));
+        self.by_hash.replace(self.heads.live() as usize, series);
     }
 
     /// Forgets series, whose heads are empty.
     pub(crate) fn retire(&mut self, ids: &RoaringBitmap) {
         for id in ids {
             let slot = id as usize - 1;
-            let Some(hash) = self
-                .heads
-                .get(slot)
-                .filter(|head| !head.is_retired())
-                .map(|head| head.hash)
-            else {
-                continue;
-            };
-            if let Ok(found) = self.by_hash.find_entry(spread(hash), |other| *other == id) {
-                found.remove();
+            if self.head(u64::from(id)).is_some() {
+                self.heads.retire(slot);
+                self.dead += 1;
             }
-            self.heads.retire(slot);
-            self.dead += 1;
         }
         for tenant in &mut self.tenants {
             tenant.index.retire(ids);
@@ -362,21 +388,20 @@ impl SeriesTable {
         for (tenant, index) in self.tenants.iter_mut().zip(tenants) {
             tenant.index = index;
         }
-        let heads = &self.heads;
-        self.by_hash.shrink_to_fit(|id| hash_of(heads, *id));
+        self.rehash();
         self.dead = 0;
     }
 
     /// Registers a series that [`Self::find`] does not know, by its canonical label bytes; `None` when
     /// they are not canonical or the table is full.
     pub(crate) fn register(&mut self, tenant: &str, labels: &[u8]) -> Option<u64> {
-        self.find_or_register(tenant, labels, SERIES_MAX).ok().flatten()
+        self.find_or_register(tenant, &[labels], SERIES_MAX).ok()?.pop()?
     }
 
     /// Where the memory goes. Walks over all heads.
     pub(crate) fn memory(&self) -> TableBytes {
         let mut bytes = TableBytes {
-            series: self.heads.memory_bytes() + self.by_hash.capacity() as u64 * 5,
+            series: self.heads.memory_bytes() + self.by_hash.memory_bytes(),
             labels: self.pairs.memory_bytes(),
             chunks: self.blocks.bytes(),
             ..TableBytes::default()
@@ -398,11 +423,6 @@ impl SeriesTable {
 #[inline]
 fn slot(id: u64) -> Option<usize> {
     usize::try_from(id.checked_sub(1)?).ok()
-}
-
-fn hash_of(heads: &Heads, id: u32) -> u64 {
-    let head = heads.get(id as usize - 1);
-    spread(head.map_or(0, |head| head.hash))
 }
 
 fn hash(tenant: u32, labels: &[u8]) -> u32 {

@@ -10,6 +10,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use roaring::{MultiOps, RoaringBitmap};
@@ -60,6 +61,15 @@ impl Activity {
         }
     }
 
+    /// The same for series with ids in a row.
+    pub(crate) fn mark_all(&mut self, ids: Range<u64>, ms: i64) {
+        if !ids.is_empty() {
+            let span = self.spans.entry(span_of(ms)).or_default();
+            Arc::make_mut(&mut span.ids).extend(ids.map(|id| id as u32));
+            span.grew = true;
+        }
+    }
+
     /// The series that were active in a span that the inclusive window touches.
     pub(crate) fn within(&self, start_ms: i64, end_ms: i64) -> Cow<'_, RoaringBitmap> {
         if start_ms > end_ms {
@@ -71,7 +81,10 @@ impl Activity {
             (Some((_, only)), None) => Cow::Borrowed(&*only.ids),
             (Some((_, first)), Some((_, second))) => {
                 let ids = [first, second].into_iter().chain(touched.map(|(_, span)| span));
-                Cow::Owned(ids.map(|span| &*span.ids).union())
+                let mut sets: Vec<&RoaringBitmap> = ids.map(|span| &*span.ids).collect();
+                // A month has 300 spans, and most are like the one before.
+                sets.dedup();
+                Cow::Owned(sets.union())
             }
         }
     }

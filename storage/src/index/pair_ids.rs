@@ -1,6 +1,6 @@
 //! The ids of the series that carry one label pair.
 
-use roaring::RoaringBitmap;
+use roaring::{MultiOps, RoaringBitmap};
 use smallvec::SmallVec;
 
 /// Up to this many ids are a plain list, which takes less than a bitmap.
@@ -13,7 +13,14 @@ pub(crate) enum Postings {
     One(u32),
     /// Ascending.
     List(Box<SmallVec<[u32; 6]>>),
-    Many(Box<RoaringBitmap>),
+    Many(Box<Many>),
+}
+
+#[derive(Debug)]
+pub(crate) struct Many {
+    set: RoaringBitmap,
+    /// Ascending, and above those of the set. Adding them to it one by one would be a third of what a new series costs.
+    newest: SmallVec<[u32; LIST_MAX]>,
 }
 
 impl Postings {
@@ -21,77 +28,68 @@ impl Postings {
     #[inline]
     pub(crate) fn push(&mut self, id: u32) {
         match self {
-            // Not `push`, which searches a dense container for its highest bit.
-            Self::Many(set) => {
-                set.insert(id);
+            Self::Many(many) => {
+                if many.newest.len() == LIST_MAX {
+                    let appended = many.set.append(many.newest.iter().copied());
+                    appended.expect("ids are given out in ascending order");
+                    many.newest.clear();
+                }
+                many.newest.push(id);
             }
             Self::One(0) => *self = Self::One(id),
             Self::One(first) => *self = Self::List(Box::new(SmallVec::from_slice(&[*first, id]))),
             Self::List(ids) if ids.len() < LIST_MAX => ids.push(id),
             Self::List(ids) => {
-                let mut set: RoaringBitmap = ids.iter().copied().collect();
-                set.insert(id);
-                *self = Self::Many(Box::new(set));
+                let (set, newest) = (ids.iter().collect(), SmallVec::from_slice(&[id]));
+                *self = Self::Many(Box::new(Many { set, newest }));
             }
         }
     }
 
-    pub(crate) fn list(&self) -> &[u32] {
+    /// The ids that are not in [`Self::set`].
+    fn list(&self) -> &[u32] {
         match self {
-            Self::One(0) | Self::Many(_) => &[],
+            Self::One(0) => &[],
             Self::One(id) => std::slice::from_ref(id),
             Self::List(ids) => ids,
+            Self::Many(many) => &many.newest,
+        }
+    }
+
+    fn set(&self) -> Option<&RoaringBitmap> {
+        match self {
+            Self::Many(many) => Some(&many.set),
+            Self::One(_) | Self::List(_) => None,
         }
     }
 
     pub(crate) fn len(&self) -> u64 {
-        match self {
-            Self::Many(set) => set.len(),
-            few => few.list().len() as u64,
-        }
+        self.set().map_or(0, RoaringBitmap::len) + self.list().len() as u64
     }
 
-    pub(crate) fn add_to(&self, out: &mut RoaringBitmap) {
-        match self {
-            Self::Many(set) => *out |= &**set,
-            few => out.extend(few.list()),
-        }
-    }
-
-    /// Adds the ids that are in `within` too.
-    pub(crate) fn add_within(&self, within: &RoaringBitmap, out: &mut RoaringBitmap) {
-        match self {
-            Self::Many(set) => *out |= &**set & within,
-            few => out.extend(few.list().iter().filter(|id| within.contains(**id))),
-        }
-    }
-
-    pub(crate) fn intersect(&self, out: &mut RoaringBitmap) {
-        match self {
-            Self::Many(set) => *out &= &**set,
-            few => {
-                *out = few
-                    .list()
-                    .iter()
-                    .copied()
-                    .filter(|id| out.contains(*id))
-                    .collect()
-            }
-        }
+    /// The ids that any of these has, of those in `within` if it is given. All are joined at once: one after the other,
+    /// each would copy what there is so far.
+    pub(crate) fn union(all: &[&Self], within: Option<&RoaringBitmap>) -> RoaringBitmap {
+        let sets = all.iter().filter_map(|postings| postings.set());
+        let ids = || all.iter().map(|postings| postings.len()).sum::<u64>();
+        let mut found = match within {
+            Some(within) if within.len() < ids() / 2 => sets.map(|set| set & within).union(),
+            Some(within) => sets.union() & within,
+            None => sets.union(),
+        };
+        let listed = all.iter().flat_map(|postings| postings.list()).copied();
+        found.extend(listed.filter(|id| within.is_none_or(|within| within.contains(*id))));
+        found
     }
 
     pub(crate) fn intersects(&self, other: &RoaringBitmap) -> bool {
-        match self {
-            Self::Many(set) => !set.is_disjoint(other),
-            few => few.list().iter().any(|id| other.contains(*id)),
-        }
+        self.list().iter().any(|id| other.contains(*id))
+            || self.set().is_some_and(|set| !set.is_disjoint(other))
     }
 
     pub(crate) fn len_within(&self, within: &RoaringBitmap) -> u64 {
-        match self {
-            Self::Many(set) => set.intersection_len(within),
-            few => few.list().iter().filter(|id| within.contains(**id)).count() as u64,
-        }
+        let listed = self.list().iter().filter(|id| within.contains(**id)).count();
+        listed as u64 + self.set().map_or(0, |set| set.intersection_len(within))
     }
 
     pub(crate) fn memory_bytes(&self) -> u64 {
@@ -100,7 +98,7 @@ impl Postings {
             Self::List(ids) => {
                 size_of::<SmallVec<[u32; 6]>>() + if ids.spilled() { ids.capacity() * 4 } else { 0 }
             }
-            Self::Many(set) => set.serialized_size() + 64,
+            Self::Many(many) => size_of::<Many>() + many.set.serialized_size() + 40,
         };
         (size_of::<Self>() + boxed) as u64
     }

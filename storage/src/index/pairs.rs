@@ -62,6 +62,7 @@ impl Pairs {
         &self.bytes[block + start as usize..block + self.pairs[at].end as usize]
     }
 
+    #[inline]
     pub(crate) fn name_of(&self, pair: PairId) -> NameId {
         self.pairs[pair as usize].name
     }
@@ -170,7 +171,7 @@ impl Pairs {
         self.by_hash
             .insert_unique(spread(hash), pair, |pair| spread(pairs[*pair as usize].hash));
         let mut values = std::mem::take(&mut self.names[name as usize].values);
-        values.insert(pair, |other| self.value(other) < self.value(pair));
+        values.insert(pair, |other| self.value_bytes(other) < self.value_bytes(pair));
         self.names[name as usize].values = values;
         Some(pair)
     }
@@ -249,7 +250,7 @@ fn hash(bytes: &[u8]) -> u32 {
 
 /// A hash table wants its bits spread over the whole word.
 #[inline]
-pub(crate) fn spread(hash: u32) -> u64 {
+fn spread(hash: u32) -> u64 {
     u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 

@@ -90,6 +90,11 @@ impl TenantIndex {
         (self.dead > 0 || ids.len() != self.all.len()).then_some(ids)
     }
 
+    /// Whether it costs less to look at the labels of these series than at the postings of all pairs.
+    pub(crate) fn are_few(&self, ids: &RoaringBitmap) -> bool {
+        ids.len() < self.pairs.len() as u64 / 8
+    }
+
     fn postings(&self, pair: PairId) -> &Postings {
         const NOBODY: &Postings = &Postings::One(0);
         self.postings.get(pair as usize).unwrap_or(NOBODY)
@@ -181,10 +186,7 @@ impl TenantIndex {
                     self.remove_failing(matcher, &mut set);
                     set
                 }
-                Some(mut set) => {
-                    self.keep_passing(matcher, &mut set);
-                    set
-                }
+                Some(set) => self.positive(matcher, Some(&set)),
             };
             if set.is_empty() {
                 return set;
@@ -244,12 +246,9 @@ impl TenantIndex {
     /// Ids whose label passes a matcher that does not match the empty text, of those in `within` if it
     /// is given.
     fn positive(&self, matcher: &Matcher, within: Option<&RoaringBitmap>) -> RoaringBitmap {
-        let mut out = RoaringBitmap::new();
-        self.visit(matcher, |postings| match within {
-            Some(within) => postings.add_within(within, &mut out),
-            None => postings.add_to(&mut out),
-        });
-        out
+        let mut passing = Vec::new();
+        self.visit(matcher, |postings| passing.push(postings));
+        Postings::union(&passing, within)
     }
 
     /// Whether a series has, or had, a label pair.
@@ -259,24 +258,9 @@ impl TenantIndex {
 
     /// Removes the ids that carry a label pair.
     pub(crate) fn remove_labelled(&self, name: &str, value: &str, ids: &mut RoaringBitmap) {
-        match self.find(name, value) {
-            Some(Postings::Many(set)) => *ids -= &**set,
-            Some(few) => few.list().iter().for_each(|id| _ = ids.remove(*id)),
-            None => {}
+        if let Some(postings) = self.find(name, value) {
+            *ids -= Postings::union(&[postings], Some(ids));
         }
-    }
-
-    fn keep_passing(&self, matcher: &Matcher, set: &mut RoaringBitmap) {
-        if let Some(values) = matcher.values()
-            && let (1, Some(value)) = (values.count(), values.iter().next())
-        {
-            match self.find(matcher.name(), value) {
-                Some(postings) => postings.intersect(set),
-                None => set.clear(),
-            }
-            return;
-        }
-        *set = self.positive(matcher, Some(set));
     }
 
     /// Removes the ids that carry the label with a value that fails.
@@ -284,22 +268,22 @@ impl TenantIndex {
         let Some(name) = self.pairs.find_name(matcher.name()) else {
             return;
         };
-        let mut failing = RoaringBitmap::new();
+        let mut failing = Vec::new();
         match matcher.positive_values().filter(|_| matcher.is_negative()) {
             Some(list) => {
-                self.visit_values(matcher.name(), list, |postings| postings.add_to(&mut failing));
+                self.visit_values(matcher.name(), list, |postings| failing.push(postings));
             }
             None => self
                 .pairs
                 .values(name)
                 .filter(|pair| !matcher.matches(self.pairs.value(*pair)))
-                .for_each(|pair| self.postings(pair).add_to(&mut failing)),
+                .for_each(|pair| failing.push(self.postings(pair))),
         }
-        *set -= failing;
+        *set -= Postings::union(&failing, Some(set));
     }
 
     /// Calls `visit` for each value of the label that passes, for some of them perhaps twice.
-    fn visit(&self, matcher: &Matcher, mut visit: impl FnMut(&Postings)) {
+    fn visit<'a>(&'a self, matcher: &Matcher, mut visit: impl FnMut(&'a Postings)) {
         let Some(name) = self.pairs.find_name(matcher.name()) else {
             return;
         };
@@ -330,7 +314,7 @@ impl TenantIndex {
     }
 
     /// Calls `visit` for each of some values that there is.
-    fn visit_values(&self, name: &str, values: Values<'_>, mut visit: impl FnMut(&Postings)) {
+    fn visit_values<'a>(&'a self, name: &str, values: Values<'_>, mut visit: impl FnMut(&'a Postings)) {
         let Some(id) = self.pairs.find_name(name) else {
             return;
         };
@@ -347,12 +331,12 @@ impl TenantIndex {
     }
 
     /// Calls `visit` for each value with a prefix that the positive form of a matcher accepts.
-    fn visit_with_prefix(
-        &self,
+    fn visit_with_prefix<'a>(
+        &'a self,
         name: NameId,
         prefix: &str,
         matcher: &Matcher,
-        mut visit: impl FnMut(&Postings),
+        mut visit: impl FnMut(&'a Postings),
     ) {
         self.pairs
             .with_prefix(name, prefix)

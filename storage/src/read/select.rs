@@ -3,6 +3,7 @@
 //! A selection locks the shard only while it finds the series and copies their open chunks. Flushed rows are read
 //! later, without the lock.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -11,6 +12,7 @@ use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
 use crate::disk::flushed::Flushed;
+use crate::disk::meta_row::Generation;
 use crate::disk::rows::{Db, ReplicaKey};
 use crate::disk::slab::{SlabReader, Window};
 use crate::disk::tombstones::Tombstones;
@@ -26,6 +28,8 @@ use crate::shard::{Shard, State};
 
 /// Bytes of rows that a thread keeps between the series that it reads of a selection.
 const READER_BYTES_MAX: usize = 16 << 20;
+/// Series whose open chunks are fetched into the cache together.
+const PREFETCH_SERIES: usize = 32;
 
 /// Bounds of one selection.
 #[derive(Clone, Copy, Debug)]
@@ -50,22 +54,29 @@ impl Default for SelectLimits {
 pub struct SelectedSeries {
     /// The series' labels.
     pub labels: Labels,
-    id: u64,
-    /// Whether it may have native histograms.
-    with_histograms: bool,
     held: Held,
-    /// The series that holds the start timestamps of this one's samples.
-    starts: Option<Box<SelectedSeries>>,
-    view: Arc<View>,
 }
 
-/// What a selection takes along of a series.
+/// What a selection takes along of a series. Small, because instant queries select very many.
 #[derive(Clone, Debug)]
 enum Held {
     /// The only sample that is looked at.
     Newest(Sample),
-    /// What is unflushed; the rest is read when it is asked for.
-    Unflushed(HeadCopy),
+    Window(Box<SeriesWindow>),
+    /// The series, and the one that holds the start timestamps of its samples.
+    WithStarts(Box<[Held; 2]>),
+}
+
+/// What is unflushed of a series; the rest is read when it is asked for.
+#[derive(Clone, Debug)]
+struct SeriesWindow {
+    id: u64,
+    /// No sample is older than the first or newer than the second.
+    life_ms: (i64, i64),
+    /// Whether it may have native histograms.
+    with_histograms: bool,
+    head: HeadCopy,
+    view: Arc<View>,
 }
 
 /// What the series of one selection share.
@@ -75,6 +86,9 @@ struct View {
     key: ReplicaKey,
     /// Pins the rows that samples are read from.
     flushed: Arc<Flushed>,
+    /// Those that overlap the window, in order of time: by number, a merged one comes behind later flushes, and the
+    /// samples of every series would have to be sorted.
+    generations: Vec<Generation>,
     tombstones: Arc<Tombstones>,
     start_ms: i64,
     end_ms: i64,
@@ -97,29 +111,47 @@ impl View {
 }
 
 impl SelectedSeries {
-    /// How many bytes of unflushed chunks were copied.
-    fn copied_bytes(&self) -> u64 {
-        let own = match &self.held {
-            Held::Newest(_) => 0,
-            Held::Unflushed(head) => head.bytes(),
-        };
-        own + self.starts.as_deref().map_or(0, Self::copied_bytes)
-    }
-
     /// Replaces `out` by the samples in the selection's window, in time order, with their exact bits.
     pub fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
         out.clear();
-        let head = match &self.held {
-            Held::Newest((t, bits)) => {
-                out.push(*t, f64::from_bits(*bits));
-                return Ok(());
+        self.held.samples(out)
+    }
+}
+
+impl Held {
+    /// How many bytes of unflushed chunks were copied.
+    fn copied_bytes(&self) -> u64 {
+        match self {
+            Held::Newest(_) => 0,
+            Held::Window(window) => window.head.bytes(),
+            Held::WithStarts(both) => both.iter().map(Held::copied_bytes).sum(),
+        }
+    }
+
+    /// Fills `out`, which is empty.
+    fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
+        match self {
+            Held::Newest((t, bits)) => out.push(*t, f64::from_bits(*bits)),
+            Held::Window(window) => window.samples(out)?,
+            Held::WithStarts(both) => {
+                let mut starts = SampleColumns::new();
+                both[0].samples(out)?;
+                both[1].samples(&mut starts)?;
+                out.set_starts(&starts);
             }
-            Held::Unflushed(head) => head,
-        };
+        }
+        Ok(())
+    }
+}
+
+impl SeriesWindow {
+    fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
         let view = &self.view;
         let (start_ms, end_ms) = (view.start_ms, view.end_ms);
         let mut ends = SmallVec::<[usize; 8]>::new();
-        if let Some(key) = view.flushed.series_key(self.id) {
+        if !view.generations.is_empty()
+            && let Some(key) = view.flushed.series_key(self.id)
+        {
             let mask = view.tombstones.over(self.id);
             let window = Window {
                 start_ms,
@@ -127,7 +159,11 @@ impl SelectedSeries {
                 mask: &mask,
             };
             view.with_reader(|reader| {
-                for generation in view.flushed.generations() {
+                for generation in &view.generations {
+                    // To find that a series is not there costs more than to read it, and many live for a short time.
+                    if generation.max_ms < self.life_ms.0 || generation.min_ms > self.life_ms.1 {
+                        continue;
+                    }
                     reader.read(&view.db, generation, key, window, out)?;
                     ends.push(out.len());
                 }
@@ -141,25 +177,16 @@ impl SelectedSeries {
                 .and_then(|before| out.timestamps.get(before..end + 1));
             two.is_none_or(|two| two[0] < two[1])
         });
-        let mut add = |t: i64, bits: u64| {
-            if (start_ms..=end_ms).contains(&t) {
-                sorted &= out.timestamps.last().is_none_or(|last| *last < t);
-                out.push(t, f64::from_bits(bits));
-            }
-            t <= end_ms
-        };
         let damaged = StorageError::chunk(view.key.shard, self.id);
-        head.floats(&mut add).map_err(damaged)?;
+        sorted &= self
+            .head
+            .append_floats((start_ms, end_ms), out)
+            .map_err(damaged)?;
         if self.with_histograms {
-            sorted &= !self.histograms(&head.histograms, out)?;
+            sorted &= !self.histograms(&self.head.histograms, out)?;
         }
         if !sorted {
             out.put_in_order();
-        }
-        if let Some(starts) = &self.starts {
-            let mut found = SampleColumns::new();
-            starts.samples(&mut found)?;
-            out.set_starts(&found);
         }
         Ok(())
     }
@@ -228,13 +255,17 @@ impl Shard {
             });
         }
         let table = &state.table;
-        let Some(index) = table.index_of(tenant) else {
+        let Some(index) = table.index_of(tenant).filter(|_| !ids.is_empty()) else {
             return Ok(Vec::new());
         };
+        let mut generations = state.flushed.generations().to_vec();
+        generations.retain(|generation| generation.min_ms <= end_ms && generation.max_ms >= start_ms);
+        generations.sort_by_key(|generation| generation.min_ms);
         let view = Arc::new(View {
             db: self.db.clone(),
             key: self.key,
             flushed: state.flushed.clone(),
+            generations,
             tombstones: state.tombstones.clone(),
             start_ms,
             end_ms,
@@ -248,35 +279,29 @@ impl Shard {
         };
         let mut selected = Vec::with_capacity(ids.len());
         let mut bytes = 0;
-        let take = |id: u32, labels: Labels| SelectedSeries {
-            labels,
-            id: u64::from(id),
-            with_histograms: state.with_histograms.contains(id),
-            held: hold(&state, id, (start_ms, end_ms), needs.newest_only),
-            starts: None,
-            view: view.clone(),
-        };
+        let take = |id: u32| hold(&state, &view, id, needs.newest_only);
         let any_starts = !needs.without_starts && needs.labels.is_none() && starts::any(index);
-        for id in ids {
+        for (at, id) in ids.iter().copied().enumerate() {
+            if !needs.newest_only && at.is_multiple_of(PREFETCH_SERIES) {
+                table.prefetch_chunks(&ids[at..ids.len().min(at + PREFETCH_SERIES)], start_ms);
+            }
             let labels = match &mut reduced {
                 Some(reduced) => reduced.labels(index.pairs(), pairs_of(id)),
                 None => index.labels(pairs_of(id)),
             };
-            let mut series = take(id, labels);
-            if any_starts {
-                let companion = companion_labels(&series.labels);
-                let found = table.find(tenant, companion.as_bytes());
+            let mut held = take(id);
+            if any_starts && let Some(companion) = table.find(tenant, companion_labels(&labels).as_bytes()) {
                 // Ids fit, see `SERIES_MAX`.
-                series.starts = found.map(|id| Box::new(take(id as u32, companion)));
+                held = Held::WithStarts(Box::new([held, take(companion as u32)]));
             }
-            bytes += series.copied_bytes();
+            bytes += held.copied_bytes();
             if bytes > limits.max_head_bytes {
                 return Err(StorageError::TooMuch {
                     what: "bytes of recent samples",
                     max: limits.max_head_bytes,
                 });
             }
-            selected.push(series);
+            selected.push(SelectedSeries { labels, held });
         }
         Ok(selected)
     }
@@ -293,10 +318,7 @@ impl Shard {
         self.check_poison()?;
         let state = self.state.read();
         let ids = self.resolve_any(&state, tenant, matcher_sets, start_ms, end_ms);
-        let mut labels: Vec<Labels> = ids
-            .iter()
-            .filter_map(|id| state.table.labels(u64::from(id)))
-            .collect();
+        let mut labels = labels_of(&state.table, &ids);
         drop(state);
         labels.sort();
         Ok(labels)
@@ -316,6 +338,10 @@ impl Shard {
         let Some(index) = state.table.index_of(tenant) else {
             return Ok(Vec::new());
         };
+        if index.are_few(&ids) {
+            let labels = labels_of(&state.table, &ids);
+            return Ok(distinct(labels.iter().flatten().map(|(name, _)| name)));
+        }
         let within = index.unless_all(&ids);
         let mut names: Vec<String> = index.names(within).map(str::to_owned).collect();
         drop(state);
@@ -338,6 +364,10 @@ impl Shard {
         let Some(index) = state.table.index_of(tenant) else {
             return Ok(Vec::new());
         };
+        if index.are_few(&ids) {
+            let labels = labels_of(&state.table, &ids);
+            return Ok(distinct(labels.iter().filter_map(|labels| labels.get(name))));
+        }
         let within = index.unless_all(&ids);
         Ok(index.values(name, within).map(str::to_owned).collect())
     }
@@ -379,28 +409,55 @@ impl Shard {
         let active = state.activity.within(start_ms, end_ms);
         let mut ids = index.resolve(matchers, Some(&*active), |id| table.pairs_of(u64::from(id)));
         starts::leave_out(index, matchers, &mut ids);
-        let in_window = |id: &u32| {
-            let id = u64::from(*id);
-            let newest_ms = table.head(id).map_or(i64::MIN, |head| head.newest_ms);
-            let oldest_ms = table.oldest_ms(id).unwrap_or(i64::MAX);
-            oldest_ms <= end_ms && newest_ms >= start_ms
-        };
-        ids.into_iter().filter(in_window).collect()
+        let mut outside = RoaringBitmap::new();
+        ids.iter().for_each(|id| {
+            let (oldest_ms, newest_ms) = life_ms(table, u64::from(id));
+            if oldest_ms > end_ms || newest_ms < start_ms {
+                outside.insert(id);
+            }
+        });
+        ids - outside
     }
 }
 
+fn labels_of(table: &SeriesTable, ids: &RoaringBitmap) -> Vec<Labels> {
+    ids.iter().filter_map(|id| table.labels(u64::from(id))).collect()
+}
+
+/// Sorted, each once.
+fn distinct<'t>(texts: impl Iterator<Item = &'t str>) -> Vec<String> {
+    BTreeSet::from_iter(texts)
+        .into_iter()
+        .map(str::to_owned)
+        .collect()
+}
+
 /// Takes along what is needed of a series.
-fn hold(state: &State, id: u32, (start_ms, end_ms): (i64, i64), newest_only: bool) -> Held {
+fn hold(state: &State, view: &Arc<View>, id: u32, newest_only: bool) -> Held {
+    let with_histograms = state.with_histograms.contains(id);
     // A head knows its newest sample, unless that is a histogram or was deleted.
     if newest_only
-        && !state.with_histograms.contains(id)
+        && !with_histograms
         && !state.vacant.contains(id)
         && let Some(head) = state.table.head(u64::from(id))
-        && (start_ms..=end_ms).contains(&head.newest_ms)
+        && (view.start_ms..=view.end_ms).contains(&head.newest_ms)
     {
         return Held::Newest((head.newest_ms, head.newest_bits));
     }
-    Held::Unflushed(copy_head(state, u64::from(id), start_ms, end_ms))
+    let id = u64::from(id);
+    Held::Window(Box::new(SeriesWindow {
+        id,
+        life_ms: life_ms(&state.table, id),
+        with_histograms,
+        head: copy_head(state, id, view.start_ms, view.end_ms),
+        view: view.clone(),
+    }))
+}
+
+/// Bounds of a series' timestamps, inclusive.
+fn life_ms(table: &SeriesTable, id: u64) -> (i64, i64) {
+    let newest_ms = table.head(id).map_or(i64::MIN, |head| head.newest_ms);
+    (table.oldest_ms(id).unwrap_or(i64::MAX), newest_ms)
 }
 
 /// Copies what memory holds of a series in the window, frozen chunks first.

@@ -3,6 +3,7 @@
 
 mod deltas;
 mod extras;
+mod plain;
 
 use std::sync::Arc;
 
@@ -14,7 +15,8 @@ use roaring::RoaringBitmap;
 use crate::disk::lookups::{LookupCache, LookupSource};
 use crate::disk::tombstones::Tombstones;
 use crate::entry::{
-    self, Command, EntryError, HistogramRow, PartOutcome, PartView, RejectReason, UNREGISTERED, Value,
+    self, Command, EntryError, HistogramRow, PartOutcome, PartView, RejectReason, SeriesRef, UNREGISTERED,
+    Value,
 };
 use crate::error::StorageError;
 use crate::head::blocks::Blocks;
@@ -22,11 +24,12 @@ use crate::head::histogram_chunk;
 use crate::head::histogram_head::encoded;
 use crate::head::series::{SERIES_MAX, SeriesTable};
 use crate::head::{Head, find_in};
-use crate::index::activity::{Activity, in_two_spans};
+use crate::index::activity::Activity;
 use crate::limits::Limits;
 use crate::limits::clock::Clock;
 use crate::shard::changes::Changes;
 use crate::shard::{Frozen, LogPosition, Shard, State};
+use plain::{append_plain, bits_of, is_newly_active};
 
 /// About what one head sample takes in memory.
 const SAMPLE_BYTES: u64 = 4;
@@ -198,13 +201,25 @@ impl Shard {
             quota,
         };
         let columns = &state.columns;
-        let samples = columns.refs.iter().zip(&columns.timestamps).zip(&columns.values);
-        for (at, ((reference, timestamp_ms), value)) in samples.enumerate() {
-            if let Some(later) = columns.refs.get(at + LOOK_AHEAD)
-                && let entry::SeriesRef::Id(id) = entry::SeriesRef::of(*later)
-            {
-                state.table.prefetch(id);
+        let mut at = 0;
+        while at < columns.refs.len() {
+            if let (Some(tenant), SeriesRef::Id(_)) = (tenant, SeriesRef::of(columns.refs[at])) {
+                let stored = append_plain(
+                    &mut state.table,
+                    &mut state.changes,
+                    run.rules,
+                    tenant,
+                    columns,
+                    at,
+                );
+                outcome.stored += stored as u64;
+                at += stored;
             }
+            let Some(reference) = columns.refs.get(at) else {
+                break;
+            };
+            let (timestamp_ms, bits) = (columns.timestamps[at], bits_of(columns.values[at]));
+            at += 1;
             let Some(id) = registration.id_of(*reference, &state.table, &mut outcome) else {
                 continue;
             };
@@ -212,28 +227,21 @@ impl Shard {
                 outcome.unknown_ids.push(id);
                 continue;
             };
-            let bits = if mutant!("canonical_nan") {
-                canonical_bits(*value)
-            } else {
-                value.to_bits()
-            };
-            let verdict = if run.rules.in_order(*timestamp_ms, head.newest_ms) {
-                // The path of nearly every sample.
-                // A series has been active in the span of its newest sample.
-                let newly_active = head.newest_ms == i64::MIN || in_two_spans(*timestamp_ms, head.newest_ms);
-                head.append(blocks, *timestamp_ms, bits);
+            let verdict = if run.rules.in_order(timestamp_ms, head.newest_ms) {
+                let newly_active = is_newly_active(timestamp_ms, head.newest_ms);
+                head.append(blocks, timestamp_ms, bits);
                 if !newly_active {
                     outcome.stored += 1;
-                    state.changes.mark(*timestamp_ms);
+                    state.changes.mark(timestamp_ms);
                     continue;
                 }
                 Verdict::Stored
             } else {
-                run.decide((&mut *head, blocks), id, *timestamp_ms, Value::Float(bits))?
+                run.decide((&mut *head, blocks), id, timestamp_ms, Value::Float(bits))?
             };
             let seen = Seen {
                 id,
-                timestamp_ms: *timestamp_ms,
+                timestamp_ms,
                 newest_ms: head.newest_ms,
             };
             let registry = (&mut state.table, &mut state.activity, &mut state.changes);
@@ -259,9 +267,6 @@ impl Shard {
     }
 }
 
-/// How many samples ahead the memory for a sample is fetched into the cache.
-const LOOK_AHEAD: usize = 8;
-
 /// What registering changes.
 struct Registry<'a> {
     table: &'a mut SeriesTable,
@@ -280,9 +285,9 @@ impl Registration<'_> {
     /// The id of the series that a sample is of. One of a series that was not registered is refused.
     #[inline]
     fn id_of(&self, reference: u64, table: &SeriesTable, outcome: &mut PartOutcome) -> Option<u64> {
-        match entry::SeriesRef::of(reference) {
-            entry::SeriesRef::Id(id) => Some(id),
-            entry::SeriesRef::Ordinal(ordinal) => match outcome.new_ids[ordinal] {
+        match SeriesRef::of(reference) {
+            SeriesRef::Id(id) => Some(id),
+            SeriesRef::Ordinal(ordinal) => match outcome.new_ids[ordinal] {
                 UNREGISTERED => {
                     self.reject(ordinal, table, outcome);
                     None
@@ -319,23 +324,24 @@ fn register(
     if mutant!("ids_from_hash_order") {
         register_in_hash_order(table, part);
     }
-    let mut of_tenant = match quota {
+    if part.series.is_empty() {
+        return Ok(());
+    }
+    let of_tenant = match quota {
         u64::MAX => 0,
         _ => table.tenant_series(part.tenant),
     };
-    outcome.new_ids.reserve(part.series.len());
-    for bytes in &part.series {
-        let registered = table.len();
-        let room = registered.saturating_add(quota.saturating_sub(of_tenant));
-        let id = table
-            .find_or_register(part.tenant, bytes, limits.max_series_per_shard.min(room))
-            .map_err(|_| entry::malformed("part", "a series' labels are not canonical"))?;
-        if let Some(id) = id.filter(|_| table.len() > registered) {
-            of_tenant += 1;
-            registry.activity.mark(id, registry.now_ms);
-        }
-        outcome.new_ids.push(id.unwrap_or(UNREGISTERED));
-    }
+    let room = table.len().saturating_add(quota.saturating_sub(of_tenant));
+    let first_new = table.next_id();
+    let ids = table
+        .find_or_register(part.tenant, &part.series, limits.max_series_per_shard.min(room))
+        .map_err(|_| entry::malformed("part", "a series' labels are not canonical"))?;
+    outcome
+        .new_ids
+        .extend(ids.iter().map(|id| id.unwrap_or(UNREGISTERED)));
+    registry
+        .activity
+        .mark_all(first_new..table.next_id(), registry.now_ms);
     Ok(())
 }
 
@@ -347,14 +353,6 @@ fn register_in_hash_order(table: &mut SeriesTable, part: &PartView<'_>) {
             table.register(part.tenant, bytes);
         }
     }
-}
-
-/// One NaN for all, and no negative zero.
-fn canonical_bits(value: f64) -> u64 {
-    if value.is_nan() {
-        return f64::NAN.to_bits();
-    }
-    (value + 0.0).to_bits()
 }
 
 fn describe_limit(

@@ -16,8 +16,8 @@ const SPAN_BITS: u32 = 16;
 pub const CHANGE_SPAN_MS: i64 = 1 << SPAN_BITS;
 /// The most stretches that are remembered: three days of samples that come in time, in some 100 KB.
 const SPANS_MAX: usize = 4_096;
-/// No span has this number.
-const NONE: i64 = i64::MAX;
+/// No span lies between these.
+const NONE: (i64, i64) = (i64::MAX, i64::MIN);
 
 /// The last change of each span of time, of all tenants together.
 #[derive(Debug)]
@@ -28,8 +28,8 @@ pub(crate) struct Changes {
     others: u64,
     /// The entry that is being applied.
     entry: u64,
-    /// The span that it changed last.
-    current: i64,
+    /// The first and the last of some spans in a row that it has changed.
+    current: (i64, i64),
 }
 
 impl Changes {
@@ -49,18 +49,22 @@ impl Changes {
         self.current = NONE;
     }
 
-    /// A sample of this time was stored. Nearly always the one before was of the same span.
+    /// A sample of this time was stored. Nearly always its span is noted already.
     #[inline]
     pub(crate) fn mark(&mut self, timestamp_ms: i64) {
         let span = timestamp_ms >> SPAN_BITS;
-        if span != self.current {
-            self.current = span;
+        if span < self.current.0 || span > self.current.1 {
             self.note(span);
         }
     }
 
     #[inline(never)]
     fn note(&mut self, span: i64) {
+        self.current = match self.current {
+            (first, last) if span - 1 == last => (first, span),
+            (first, last) if span + 1 == first => (span, last),
+            _ => (span, span),
+        };
         self.spans.insert(span, self.entry);
         if self.spans.len() > SPANS_MAX {
             self.forget();

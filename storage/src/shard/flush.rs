@@ -21,6 +21,7 @@ use crate::disk::slab::{BUCKET_MS, GenerationWriter, WrittenGeneration, metric_n
 use crate::disk::sst::SstFile;
 use crate::disk::tombstones::Tombstones;
 use crate::error::StorageError;
+use crate::head::blocks::prefetch;
 use crate::head::chunk::{self, Chunk};
 use crate::head::histogram_chunk;
 use crate::head::series::SeriesState;
@@ -152,8 +153,23 @@ impl Buckets {
 fn in_order<'a>(series: &'a [(u64, Vec<Chunk>)], metrics: &Metrics) -> Vec<(u32, &'a (u64, Vec<Chunk>))> {
     let metric = |id: u64| metrics.get(id).unwrap_or_default();
     let mut order: Vec<_> = series.iter().map(|one| (metric(one.0), one)).collect();
-    order.sort_unstable_by_key(|(metric, (id, _))| (*metric, *id));
+    // Ids ascend already.
+    order.sort_by_key(|(metric, _)| *metric);
     order
+}
+
+/// Has the processor fetch the chunks of the next series, a pointer at a time: in memory they lie by target.
+fn prefetch_next(order: &[(u32, &(u64, Vec<Chunk>))]) {
+    let chunks = |ahead: usize| order.get(ahead).map(|(_, (_, chunks))| chunks);
+    chunks(3).into_iter().for_each(prefetch);
+    chunks(2)
+        .and_then(|chunks| chunks.first())
+        .into_iter()
+        .for_each(prefetch);
+    chunks(1)
+        .and_then(|chunks| chunks.first()?.bytes.first())
+        .into_iter()
+        .for_each(prefetch);
 }
 
 impl Shard {
@@ -335,7 +351,9 @@ impl Shard {
         };
         let mut writers: BTreeMap<i64, GenerationWriter> = BTreeMap::new();
         let (mut timestamps, mut bits) = (Vec::new(), Vec::new());
-        for (metric, (id, chunks)) in in_order(&sealed.frozen.series, &sealed.metrics) {
+        let order = in_order(&sealed.frozen.series, &sealed.metrics);
+        for (at, (metric, (id, chunks))) in order.iter().copied().enumerate() {
+            prefetch_next(&order[at..]);
             timestamps.clear();
             bits.clear();
             let samples = chunks.iter().map(|chunk| chunk.samples as usize).sum();

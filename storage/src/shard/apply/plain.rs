@@ -1,0 +1,79 @@
+//! The path of nearly every sample: a float of a known, active series that comes in order.
+
+use quorate_fault::mutant;
+
+use super::Rules;
+use crate::entry::Columns;
+use crate::head::series::SeriesTable;
+use crate::index::activity::in_two_spans;
+use crate::shard::changes::Changes;
+
+/// How many samples ahead the end of a chunk is fetched into the cache. Its head, which says where that is, is fetched
+/// twice as far ahead.
+const LOOK_AHEAD: usize = 12;
+
+/// Stores the samples from `from` on, up to the first that needs more. Returns how many it stored.
+#[inline(never)]
+pub(super) fn append_plain(
+    table: &mut SeriesTable,
+    changes: &mut Changes,
+    rules: Rules,
+    tenant: u32,
+    columns: &Columns,
+    from: usize,
+) -> usize {
+    // A reference that is no id finds no head.
+    let ids = &columns.refs[..];
+    let (timestamps, values) = (&columns.timestamps[..ids.len()], &columns.values[..ids.len()]);
+    if from == 0 {
+        ids.iter()
+            .take(2 * LOOK_AHEAD)
+            .for_each(|id| table.prefetch_head(*id));
+    }
+    let mut at = from;
+    while let Some(id) = ids.get(at) {
+        if let Some(later) = ids.get(at + 2 * LOOK_AHEAD) {
+            table.prefetch_head(*later);
+        }
+        if let Some(later) = ids.get(at + LOOK_AHEAD) {
+            table.prefetch(*later);
+        }
+        let Some((head, blocks)) = table.head_of(Some(tenant), *id) else {
+            break;
+        };
+        while ids.get(at) == Some(id) {
+            let timestamp_ms = timestamps[at];
+            if !rules.in_order(timestamp_ms, head.newest_ms) || is_newly_active(timestamp_ms, head.newest_ms)
+            {
+                return at - from;
+            }
+            head.append(blocks, timestamp_ms, bits_of(values[at]));
+            changes.mark(timestamp_ms);
+            at += 1;
+        }
+    }
+    at - from
+}
+
+/// A series has been active in the span of its newest sample.
+#[inline]
+pub(super) fn is_newly_active(timestamp_ms: i64, newest_ms: i64) -> bool {
+    newest_ms == i64::MIN || in_two_spans(timestamp_ms, newest_ms)
+}
+
+/// What is stored of a value.
+#[inline]
+pub(super) fn bits_of(value: f64) -> u64 {
+    match mutant!("canonical_nan") {
+        true => canonical_bits(value),
+        false => value.to_bits(),
+    }
+}
+
+/// One NaN for all, and no negative zero.
+fn canonical_bits(value: f64) -> u64 {
+    if value.is_nan() {
+        return f64::NAN.to_bits();
+    }
+    (value + 0.0).to_bits()
+}
