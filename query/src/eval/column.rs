@@ -86,6 +86,21 @@ impl<'q> Column<'q> {
         }
     }
 
+    /// Gives each step of a column without samples, in order, its number or none.
+    #[inline(always)]
+    pub(super) fn fill(&mut self, mut at: impl FnMut(usize) -> Option<f64>) {
+        let words = self.present.words.iter_mut().zip(self.values.chunks_mut(64));
+        for (index, (word, values)) in words.enumerate() {
+            *word = u64::MAX >> (64 - values.len());
+            for (bit, value) in values.iter_mut().enumerate() {
+                match at(index << 6 | bit) {
+                    Some(number) => *value = number,
+                    None => *word &= !(1 << bit),
+                }
+            }
+        }
+    }
+
     pub(super) fn set_histogram(&mut self, step: usize, histogram: Arc<Histogram>) -> Result<(), EvalError> {
         if self.histograms.is_empty() {
             self.histograms_charge
@@ -172,6 +187,15 @@ impl<'q> Column<'q> {
             .iter()
             .filter(move |step| numbers_only || self.histograms[*step].is_none())
             .map(|step| (step, self.values[step]))
+    }
+
+    /// The first step and the values, if all samples are numbers, without a gap, and at steps of `within`.
+    pub(super) fn stretch(&self, within: &Bits) -> Option<(usize, &[f64])> {
+        let (first, last) = (self.present.first_common(&self.present)?, self.present.last()?);
+        let mut words = self.present.words.iter().zip(&within.words);
+        let is_plain = self.histograms.is_empty() && self.present.count() == last + 1 - first;
+        (is_plain && words.all(|(own, within)| own & !within == 0))
+            .then(|| (first, &self.values[first..=last]))
     }
 
     /// The samples that are histograms as (step, histogram).

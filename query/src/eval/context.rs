@@ -141,7 +141,9 @@ impl<'q> Context<'q> {
     }
 
     pub(super) fn count_read(&self, series: usize, samples: usize) {
-        self.series_read.fetch_add(series as u64, Relaxed);
+        if series > 0 {
+            self.series_read.fetch_add(series as u64, Relaxed);
+        }
         self.samples_read.fetch_add(samples as u64, Relaxed);
     }
 

@@ -23,6 +23,15 @@ pub(super) fn is_stale(value: f64) -> bool {
     value.to_bits() == STALE_NAN_BITS
 }
 
+/// The first sample from `at` on that is after a time.
+#[inline(always)]
+pub(super) fn advance(timestamps: &[i64], mut at: usize, time_ms: i64) -> usize {
+    while timestamps.get(at).is_some_and(|t| *t <= time_ms) {
+        at += 1;
+    }
+    at
+}
+
 /// What an instant selector gives for a sample.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Take {
@@ -107,11 +116,21 @@ impl<'q> Worker<'q> for Instants<'q> {
         self.ctx.work(self.grid.count)?;
         // How many samples are not after the step.
         let mut past = 0;
+        if self.take == Take::Value && samples.histograms.is_empty() {
+            let (grid, times, lookback_ms) = (self.grid, self.times, self.lookback_ms);
+            let values = &samples.values[..timestamps.len()];
+            out.fill(|step| {
+                let reference_ms = times.reference_ms(grid.time_ms(step));
+                past = advance(timestamps, past, reference_ms);
+                let is_recent =
+                    *timestamps.get(past.wrapping_sub(1))? > reference_ms.saturating_sub(lookback_ms);
+                Some(values[past - 1]).filter(|value| is_recent && !is_stale(*value))
+            });
+            return Ok(timestamps.len());
+        }
         for step in 0..self.grid.count {
             let reference_ms = self.times.reference_ms(self.grid.time_ms(step));
-            while past < timestamps.len() && timestamps[past] <= reference_ms {
-                past += 1;
-            }
+            past = advance(timestamps, past, reference_ms);
             let Some(latest) = past.checked_sub(1) else {
                 continue;
             };

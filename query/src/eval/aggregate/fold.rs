@@ -277,6 +277,12 @@ impl<'q, F: Fold> Group<'q, F> {
     }
 
     fn add(&mut self, column: &Column<'_>) {
+        if column.len() > 1
+            && let Some((first, values)) = column.stretch(&self.present)
+        {
+            let states = self.states[first..].iter_mut().zip(values);
+            return states.for_each(|(state, value)| F::add(state, *value));
+        }
         column.iter().for_each(|(step, value)| self.add_one(step, value));
     }
 

@@ -94,7 +94,13 @@ impl<'q> Grouped<'q> {
         let mut index: HashMap<Labels, usize> = HashMap::new();
         let mut groups = Vec::new();
         let mut group_of: Vec<usize> = Vec::with_capacity(vector.labels.len());
-        for labels in &vector.labels {
+        let is_one = matches!(grouping, Grouping::By(names) if names.is_empty());
+        for (series, labels) in vector.labels.iter().enumerate() {
+            // A source that leaves out other labels gives equal ones.
+            if series > 0 && (is_one || *labels == vector.labels[series - 1]) {
+                group_of.push(group_of[series - 1]);
+                continue;
+            }
             let key = group_labels(labels, grouping);
             // Series of a group mostly come together.
             let last = group_of.last().copied().filter(|last| groups[*last] == key);
@@ -133,7 +139,6 @@ impl<'q> Grouped<'q> {
 /// The labels of the group that a series belongs to.
 fn group_labels(labels: &Labels, grouping: &Grouping) -> Labels {
     match grouping {
-        Grouping::By(names) if names.is_empty() => Labels::empty(),
         Grouping::By(names) => only(labels, names),
         Grouping::Without(names) => without_and_nameless(labels, names),
     }

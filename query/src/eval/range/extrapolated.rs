@@ -41,6 +41,7 @@ impl Marked {
     }
 
     /// Those in the window, without its first sample: what is before that doesn't matter.
+    #[inline(always)]
     fn within(&mut self, window: &Window<'_>) -> &[usize] {
         while self
             .indices
@@ -91,6 +92,7 @@ impl Extrapolated {
     }
 
     /// What the counter gained over the window, resets counted from zero.
+    #[inline(always)]
     fn gain(&mut self, window: &Window<'_>) -> f64 {
         let values = &window.samples.values;
         let mut gain = values[window.end - 1] - values[window.first];
@@ -101,6 +103,7 @@ impl Extrapolated {
     }
 
     /// Takes note of a window in which samples overlap.
+    #[inline(always)]
     fn note_overlaps(&mut self, window: &Window<'_>) {
         self.overlapping_windows += u32::from(!self.overlaps.within(window).is_empty());
     }
@@ -113,14 +116,16 @@ impl Extrapolated {
     /// Prometheus's `extrapolatedRate`: by what the gain from the first to the last sample is multiplied. The samples
     /// are taken to reach to the window's bounds if they end within 1.1 of their average distance, else by half that
     /// distance; a counter is not followed below zero. There are at least two samples.
+    #[inline(always)]
     fn factor(&mut self, window: &Window<'_>, gain: f64, first_value: f64) -> f64 {
         let placement = Placement::of(window);
-        let reach = match self.last {
-            Some((last, reach)) if last == placement => reach,
-            _ => self.reach(placement),
+        let reach = match &self.last {
+            Some((last, reach)) if *last == placement => *reach,
+            _ => self.last.insert((placement, self.reach(placement))).1,
         };
-        self.last = Some((placement, reach));
-        if self.is_counter && gain > 0.0 && first_value >= 0.0 {
+        // Most counters are far from zero, which shows without a division.
+        let is_far = first_value >= gain && reach.sampled >= reach.to_start;
+        if self.is_counter && !is_far && gain > 0.0 && first_value >= 0.0 {
             let to_zero = reach.sampled * (first_value / gain);
             if to_zero < reach.to_start {
                 return self.factor_of(reach.sampled, to_zero, reach.to_end);
@@ -154,6 +159,7 @@ impl Extrapolated {
     }
 
     /// The same where the counter is known to have begun within the window: from then on nothing is left to be guessed.
+    #[inline(always)]
     fn factor_since(&self, start_ms: i64, window: &Window<'_>) -> f64 {
         let placement = Placement::of(window);
         let to_end = self.reach(placement).to_end;
@@ -172,6 +178,7 @@ impl Extrapolated {
 }
 
 impl Placement {
+    #[inline(always)]
     fn of(window: &Window<'_>) -> Placement {
         let timestamps = window.timestamps();
         let (first_ms, last_ms) = (timestamps[0], timestamps[timestamps.len() - 1]);
@@ -212,7 +219,14 @@ impl Kernel for Extrapolated {
         false
     }
 
+    #[inline(always)]
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64> {
+        if window.samples.starts.is_empty() && self.resets.indices.is_empty() {
+            let [first, .., last] = *window.values() else {
+                return None;
+            };
+            return Some((last - first) * self.factor(window, last - first, first));
+        }
         let since_ms = self.counts_since_ms(window);
         if window.len() < 2 && since_ms.is_none() {
             return None;

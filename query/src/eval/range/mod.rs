@@ -19,7 +19,7 @@ use super::context::Context;
 use super::grid::{Grid, Times};
 use super::labelset::metric_name;
 use super::memory::Charge;
-use super::select::Reader;
+use super::select::{Reader, advance};
 use super::vector::{Columns, Ready};
 use crate::ast::Span;
 use crate::source::SeriesCursor;
@@ -243,16 +243,17 @@ impl<'q, K: Kernel + 'q> Rolling<'q, K> {
         let (mut first, mut end) = (0, 0);
         let mut any_number = false;
         let mut work = 0;
-        for step in 0..self.grid.count {
+        let mut steps = self.grid.count;
+        if !self.kernel.looks_at_all() && self.outside_ms == (0, 0) && all.histograms.is_empty() {
+            slide_plain(&mut self.kernel, all, (self.grid, self.times, self.range_ms), out);
+            (any_number, work, steps) = (out.present().last().is_some(), steps, 0);
+        }
+        for step in 0..steps {
             let time_ms = self.grid.time_ms(step);
             let end_ms = self.times.reference_ms(time_ms);
             let start_ms = end_ms.saturating_sub(self.range_ms);
-            while end < timestamps.len() && timestamps[end] <= end_ms.saturating_add(after_ms) {
-                end += 1;
-            }
-            while first < end && timestamps[first] <= start_ms.saturating_sub(before_ms) {
-                first += 1;
-            }
+            end = advance(timestamps, end, end_ms.saturating_add(after_ms));
+            first = advance(&timestamps[..end], first, start_ms.saturating_sub(before_ms));
             if first == end {
                 continue;
             }
@@ -292,6 +293,36 @@ impl<'q, K: Kernel + 'q> Rolling<'q, K> {
         }
         self.ctx.work(work)
     }
+}
+
+/// The loop of [`Rolling::slide`] for numbers and a kernel that costs less than that loop, such as `rate`'s.
+#[inline(never)]
+fn slide_plain(
+    kernel: &mut impl Kernel,
+    samples: &SampleColumns,
+    (grid, times, range_ms): (Grid, Times, i64),
+    out: &mut Column<'_>,
+) {
+    let (mut first, mut end) = (0, 0);
+    out.fill(|step| {
+        let time_ms = grid.time_ms(step);
+        let end_ms = times.reference_ms(time_ms);
+        let start_ms = end_ms.saturating_sub(range_ms);
+        end = advance(&samples.timestamps, end, end_ms);
+        first = advance(&samples.timestamps, first, start_ms);
+        if first >= end {
+            return None;
+        }
+        kernel.evaluate(&Window {
+            samples,
+            first,
+            end,
+            start_ms,
+            end_ms,
+            time_ms,
+            step,
+        })
+    });
 }
 
 /// A function over selected series.
