@@ -1,5 +1,6 @@
 //! Chooses a replica for each read of a shard, and goes on to the next when one fails.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -417,6 +418,38 @@ impl Reader {
             )
             .await?;
         Ok(series.iter().map(|s| s.labels().clone()).collect())
+    }
+
+    /// The values of a label on the series of one shard, or without `name` their label names. A replica on this node
+    /// answers from its index, without a copy of each series.
+    pub(super) async fn label_texts(
+        &self,
+        session: &Session,
+        query: ShardQuery<'_>,
+        name: Option<&str>,
+    ) -> Result<Vec<String>, ApiError> {
+        self.at_a_replica(session, query.shard, async |node| {
+            if node != self.peers.own() {
+                let series =
+                    remote::read(&self.peers, session, query, node, self.options.max_samples).await?;
+                let labels = series.iter().map(|series| series.labels());
+                let texts: BTreeSet<&str> = match name {
+                    Some(name) => labels.filter_map(|labels| labels.get(name)).collect(),
+                    None => labels.flatten().map(|(name, _)| name).collect(),
+                };
+                return Ok(texts.into_iter().map(str::to_owned).collect());
+            }
+            let (replica, level) = self.own_replica(session, query.shard).await?;
+            let (tenant, sets) = (&session.tenant, [query.matchers.to_vec()]);
+            let (texts, read) =
+                local::reported(&replica, &self.freshness, level, node, |shard| match name {
+                    Some(name) => shard.label_values(tenant, name, &sets, query.start_ms, query.end_ms),
+                    None => shard.label_names(tenant, &sets, query.start_ms, query.end_ms),
+                })?;
+            session.note(read);
+            Ok(texts)
+        })
+        .await
     }
 
     fn now_ms(&self) -> u64 {

@@ -261,19 +261,25 @@ impl Queries {
         .await
     }
 
-    /// Labels of all series that match any selector, sorted, each once.
-    async fn matching(&self, caller: &Caller, params: &MetaParams) -> Result<Answer<Vec<Labels>>, ApiError> {
+    /// What `read` finds of the series that match any selector: sorted, each once.
+    async fn matching<T: Ord + Send + 'static>(
+        &self,
+        caller: Caller,
+        params: MetaParams,
+        read: impl AsyncFn(&Reader, &Session, ShardQuery<'_>) -> Result<Vec<T>, ApiError> + Send + 'static,
+    ) -> Result<Answer<Vec<T>>, ApiError> {
         let mut sets = parsing::parse_matches(params.matches.clone()).await?;
         if sets.is_empty() {
             sets.push(vec![every_series()?]);
         }
-        let deadline = self.deadline(caller);
+        let deadline = self.deadline(&caller);
         let mut turn = self.turn(deadline).await?;
         let selectors: Vec<&[Matcher]> = sets.iter().map(Vec::as_slice).collect();
-        let session = self.session(caller, params.read, &selectors, deadline).await;
+        let session = self.session(&caller, params.read, &selectors, deadline).await;
         let (view, session) = session.map_err(|e| turn.failed(e))?;
         let (reader, runtime) = (self.reader.clone(), Handle::current());
         let (start_ms, end_ms) = (params.start_ms, params.end_ms);
+        let most = params.max_results.unwrap_or(usize::MAX);
         let reads = session.clone();
         let value = on_a_thread(turn, deadline, move |abort| {
             let mut found = BTreeSet::new();
@@ -298,11 +304,11 @@ impl Queries {
                         },
                         samples: false,
                     };
-                    let labels = runtime.block_on(reader.labels(&reads, query));
-                    found.extend(reads.or_missing(shard, labels)?);
+                    let of_shard = runtime.block_on(read(&reader, &reads, query));
+                    found.extend(reads.or_missing(shard, of_shard)?);
                 }
             }
-            Ok(found.into_iter().collect())
+            Ok(found.into_iter().take(most).collect())
         })
         .await?;
         Ok(Answer {
@@ -396,11 +402,9 @@ impl QueryApi for Queries {
         caller: Caller,
         params: MetaParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<Labels>>, ApiError>> {
-        async move {
-            let mut answer = self.matching(&caller, &params).await?;
-            answer.value.truncate(params.max_results.unwrap_or(usize::MAX));
-            Ok(answer)
-        }
+        self.matching(caller, params, async move |reader, session, query| {
+            reader.labels(session, query).await
+        })
         .boxed()
     }
 
@@ -409,15 +413,9 @@ impl QueryApi for Queries {
         caller: Caller,
         params: MetaParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<String>>, ApiError>> {
-        async move {
-            let answer = self.matching(&caller, &params).await?;
-            let names: BTreeSet<&str> = answer
-                .value
-                .iter()
-                .flat_map(|l| l.iter().map(|(name, _)| name))
-                .collect();
-            Ok(strings(names, &params, &answer))
-        }
+        self.matching(caller, params, async move |reader, session, query| {
+            reader.label_texts(session, query, None).await
+        })
         .boxed()
     }
 
@@ -427,23 +425,10 @@ impl QueryApi for Queries {
         name: String,
         params: MetaParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<String>>, ApiError>> {
-        async move {
-            let answer = self.matching(&caller, &params).await?;
-            let values: BTreeSet<&str> = answer.value.iter().filter_map(|l| l.get(&name)).collect();
-            Ok(strings(values, &params, &answer))
-        }
+        self.matching(caller, params, async move |reader, session, query| {
+            reader.label_texts(session, query, Some(&name)).await
+        })
         .boxed()
-    }
-}
-
-fn strings(found: BTreeSet<&str>, params: &MetaParams, from: &Answer<Vec<Labels>>) -> Answer<Vec<String>> {
-    let most = params.max_results.unwrap_or(usize::MAX);
-    Answer {
-        value: found.into_iter().take(most).map(str::to_string).collect(),
-        warnings: from.warnings.clone(),
-        infos: from.infos.clone(),
-        report: from.report.clone(),
-        cost: from.cost,
     }
 }
 
