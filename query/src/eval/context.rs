@@ -141,9 +141,7 @@ impl<'q> Context<'q> {
     }
 
     pub(super) fn count_read(&self, series: usize, samples: usize) {
-        if series > 0 {
-            self.series_read.fetch_add(series as u64, Relaxed);
-        }
+        self.series_read.fetch_add(series as u64, Relaxed);
         self.samples_read.fetch_add(samples as u64, Relaxed);
     }
 

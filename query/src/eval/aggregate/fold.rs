@@ -344,7 +344,9 @@ impl<'q, F: Fold> Group<'q, F> {
 
     pub(super) fn finish(mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         for step in self.present.iter() {
-            out.set(step, F::finish(&self.states[step]));
+            // Which of two NaNs an addition keeps is up to the compiler, and differs between the loops of `add`.
+            let value = F::finish(&self.states[step]);
+            out.set(step, if value.is_nan() { f64::NAN } else { value });
         }
         if let Some(gathered) = self.histograms.take() {
             gathered.finish(&self.present, out)?;
