@@ -45,22 +45,20 @@ fn put_decimal(out: &mut Vec<u8>, mantissa: i64, exponent: usize) {
     out.push(0x80 | (exponent as u8) << 3 | length as u8);
     // A copy of a fixed length is one instruction.
     out.extend_from_slice(&coded.to_le_bytes());
-    out.truncate(out.len() - 8 + length);
+    out.truncate(out.len() - (8 - length));
 }
 
 /// The shortest decimal form that gives back exactly these bits.
 fn decimal(value: f64) -> Option<(i64, usize)> {
-    if !value.is_finite() {
+    // Of a decimal with any exponent, this is an integer but for two roundings. Most other floats end here.
+    let scaled = value * POWERS[EXPONENT_MAX];
+    if !value.is_finite() || (scaled - scaled.round_ties_even()).abs() > scaled.abs() * (2.0 * f64::EPSILON) {
         return None;
     }
     for (exponent, power) in POWERS.iter().enumerate() {
         let mantissa = (value * power).round();
         if mantissa.abs() >= MANTISSA_MAX {
             return None;
-        }
-        // A division is slow. It can only fit if the product was a whole number but for rounding.
-        if (value * power - mantissa).abs() > mantissa.abs() * 4.0 * f64::EPSILON {
-            continue;
         }
         // Division is what the decoder does; IEEE 754 rounds it the same way everywhere. Negative
         // zero fails here, because an integer mantissa has no sign of zero.
@@ -178,6 +176,12 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn every_decimal_is_found(mantissa in -1i64 << 49..1 << 49, shift in 0..49, exponent in 0..=EXPONENT_MAX) {
+            let found = decimal((mantissa >> shift) as f64 / POWERS[exponent]);
+            prop_assert!(found.is_some_and(|(_, shortest)| shortest <= exponent));
+        }
+
         #[test]
         fn every_bit_pattern(bits: u64) {
             round_trip(f64::from_bits(bits));

@@ -277,6 +277,12 @@ impl<'q, F: Fold> Group<'q, F> {
     }
 
     fn add(&mut self, column: &Column<'_>) {
+        if column.len() > 1
+            && let Some((first, values)) = column.stretch(&self.present)
+        {
+            let states = self.states[first..].iter_mut().zip(values);
+            return states.for_each(|(state, value)| F::add(state, *value));
+        }
         column.iter().for_each(|(step, value)| self.add_one(step, value));
     }
 
@@ -338,7 +344,9 @@ impl<'q, F: Fold> Group<'q, F> {
 
     pub(super) fn finish(mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         for step in self.present.iter() {
-            out.set(step, F::finish(&self.states[step]));
+            // Which of two NaNs an addition keeps is up to the compiler, and differs between the loops of `add`.
+            let value = F::finish(&self.states[step]);
+            out.set(step, if value.is_nan() { f64::NAN } else { value });
         }
         if let Some(gathered) = self.histograms.take() {
             gathered.finish(&self.present, out)?;
