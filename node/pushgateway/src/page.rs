@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use quorate_api::{ApiError, GroupPush, GroupingKey};
 use quorate_ingest::{
-    Batch, DecodeError, DecodeLimits, METRIC_TYPES, MetadataRef, PageError, PageReader, PageSample,
-    PageValue, Says, TextDescription, read_page,
+    Batch, DecodeError, DecodeLimits, METRIC_TYPES, MetadataRef, PageError, PageFormat, PageReader,
+    PageSample, PageValue, Says, TextDescription, read_page,
 };
 use quorate_proto::ErrorCode;
 
@@ -33,6 +33,13 @@ struct Description {
 impl Page {
     /// [`ErrorCode::Rejected`] if it can be read, but not be kept.
     pub(crate) fn read(push: &GroupPush<'_>, key: &GroupingKey) -> Result<Page, ApiError> {
+        // All of it would be one comment, and a PUT would empty the group.
+        if push.format == PageFormat::Text && push.page.contains(&b'\r') && !push.page.contains(&b'\n') {
+            return Err(ApiError::new(
+                ErrorCode::BadData,
+                "lines end with CR alone; end them with LF",
+            ));
+        }
         let mut reader = Reader {
             page: Page::default(),
             key,

@@ -115,6 +115,7 @@ fn what_cant_be_kept_is_refused() {
     let group = post(empty(), "s_count 1\n").unwrap();
     for (text, code) in [
         ("a b\n", ErrorCode::BadData),
+        ("# TYPE a gauge\ra 1\r", ErrorCode::BadData),
         ("a 1 1000\n", ErrorCode::Rejected),
         ("a{job=\"x\"} 1\na{job=\"y\"} 2\n", ErrorCode::Rejected),
         ("# TYPE s summary\ns_count 1\n", ErrorCode::Rejected),
