@@ -1,5 +1,5 @@
 //! What clients write: samples in order and late, where samples are already, of old series and new ones; numbers and
-//! native histograms, with exemplars and metadata; and now and then the same again.
+//! native histograms, with exemplars and metadata; deltas; and now and then the same again.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,7 +10,7 @@ use crate::content::{Named, Part};
 use crate::model::Expected;
 use crate::plan::Plan;
 use crate::random::Random;
-use crate::series::{MAX_SERIES, Series, TENANTS, tenant_of};
+use crate::series::{MAX_SERIES, SUMS, Series, TENANTS, companion_of, tenant_of};
 use crate::value::Value;
 
 /// Batches that may be sent again later.
@@ -34,6 +34,8 @@ enum Times {
 /// Makes up the batches of one client.
 pub struct Batches {
     random: Random,
+    /// What deltas follow from, in the third of all runs that has them.
+    deltas: Option<Random>,
     client: u64,
     /// Series that there are at first.
     series: u32,
@@ -55,6 +57,7 @@ impl Batches {
     pub fn new(plan: &Plan, client: u64) -> Self {
         Self {
             random: Random::new(plan.seed).fork("batches", client),
+            deltas: (plan.seed % 3 == 2).then(|| Random::new(plan.seed).fork("deltas", client)),
             client,
             series: plan.series,
             pace: plan.pace,
@@ -146,7 +149,31 @@ impl Batches {
             let family = self.random.below(FAMILIES) as u32;
             part.families.push((family, self.random.below(5) as u32));
         }
+        self.add_deltas(&mut part, now_ms);
         part
+    }
+
+    /// All clients add to the same few sums: in time, late, ahead, and at times that others use too.
+    fn add_deltas(&mut self, part: &mut Part, now_ms: i64) {
+        let Some(random) = &mut self.deltas else { return };
+        for sum in SUMS.filter(|sum| tenant_of(*sum) == part.tenant) {
+            if random.permille(700) {
+                continue;
+            }
+            let both = [sum, companion_of(sum)];
+            let named = match both.map(|series| self.ids.get(&series)) {
+                [Some(sum), Some(companion)] if random.permille(600) => [*sum, *companion].map(Named::Id),
+                _ => both.map(|series| {
+                    part.series.push(series);
+                    Named::Labels(part.series.len() - 1)
+                }),
+            };
+            for _ in 0..random.between(1, 3) {
+                let near_ms = now_ms + (500 - random.below(5_000) as i64) * self.pace;
+                let t = *random.pick(&[now_ms, near_ms, now_ms / 1_000 * 1_000]);
+                part.deltas.push((named, t, random.between(1, 3) as u32));
+            }
+        }
     }
 
     fn add(&mut self, part: &mut Part, series: Series, t: i64) {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use quorate_series::{Labels, Metadata, MetricType};
 use quorate_storage::{
-    Deletion, Limits, PartBuilder, Quota, encode_deletion_entry, encode_limits_entry, encode_quota_entry,
-    encode_retentions_entry, encode_write_entry,
+    Deletion, Delta, DeltaSeries, Limits, PartBuilder, Quota, encode_deletion_entry, encode_limits_entry,
+    encode_quota_entry, encode_retentions_entry, encode_write_entry,
 };
 
 use crate::series::{Catalogue, Selector, Series, TENANTS};
@@ -30,6 +30,8 @@ pub struct Part {
     pub series: Vec<Series>,
     /// Series, timestamp, value.
     pub samples: Vec<(Named, i64, Value)>,
+    /// A sum with its companion, timestamp, and what is added.
+    pub deltas: Vec<([Named; 2], i64, u32)>,
     /// Series, timestamp, and the number that is both value and trace.
     pub exemplars: Vec<(Named, i64, u32)>,
     /// Metric families, by number, with the revision of what is said of them.
@@ -124,6 +126,16 @@ fn encode_part(part: &Part, catalogue: &Catalogue) -> Bytes {
                 builder.known_histogram(id, *t, &histogram_of(seed));
             }
         }
+    }
+    for (both, t, amount) in &part.deltas {
+        let series = match *both {
+            [Named::Id(sum), Named::Id(companion)] => DeltaSeries::Known([sum, companion]),
+            [Named::Labels(sum), Named::Labels(companion)] => {
+                DeltaSeries::New([sum as u32, companion as u32])
+            }
+            _ => unreachable!("a delta names both series in the same way"),
+        };
+        builder.delta(series, *t, Delta::Float(f64::from(*amount)));
     }
     for (named, t, number) in &part.exemplars {
         let (value, labels) = (f64::from(*number), trace(*number));

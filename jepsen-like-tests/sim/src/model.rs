@@ -1,5 +1,7 @@
 //! What a shard must hold and answer, written as plainly as possible, for every index of its log.
 
+mod deltas;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_storage::entry::UNREGISTERED;
@@ -7,7 +9,7 @@ use quorate_storage::{ACTIVITY_SPAN_MS, Limits, PartOutcome, RejectReason};
 
 use crate::content::{Content, Erasure, Named, Order, Part};
 use crate::extras::{Exemplar, Extras, Kept};
-use crate::series::{Series, TENANTS, tenant_of};
+use crate::series::{Series, TENANTS, sum_of, tenant_of};
 use crate::value::Value;
 
 /// What an outcome says, without its texts.
@@ -21,6 +23,14 @@ pub struct Expected {
 }
 
 impl Expected {
+    fn count(&mut self, is_new: Result<bool, RejectReason>) {
+        match is_new {
+            Ok(true) => self.stored += 1,
+            Ok(false) => self.duplicates += 1,
+            Err(reason) => *self.rejected.entry(reason).or_default() += 1,
+        }
+    }
+
     /// Whether every sample is stored, by this part or an earlier one.
     pub fn is_stored(&self) -> bool {
         self.rejected.is_empty() && self.unknown_ids.is_empty()
@@ -209,25 +219,23 @@ impl Model {
             samples.filter(move |(_, _, value)| value.is_histogram() == histograms)
         };
         for (named, t, value) in of_kind(false).chain(of_kind(true)) {
-            let Some(id) = self.id_of(part, *named, &mut expected) else {
-                continue;
-            };
-            if id == UNREGISTERED {
-                let reason = match self.is_full() {
-                    true => RejectReason::SeriesLimit,
-                    false => RejectReason::TenantSeriesLimit,
-                };
-                *expected.rejected.entry(reason).or_default() += 1;
-                continue;
-            }
-            match self.sample(index, self.ids[id as usize - 1], *t, *value) {
-                Ok(true) => expected.stored += 1,
-                Ok(false) => expected.duplicates += 1,
-                Err(reason) => *expected.rejected.entry(reason).or_default() += 1,
+            if let Some(series) = self.series_of(part, *named, &mut expected) {
+                expected.count(self.sample(index, series, *t, *value));
             }
         }
+        self.part_deltas(index, part, &mut expected);
         self.part_extras(index, part, &mut expected);
         expected
+    }
+
+    /// The series that a sample is for. Without one, `expected` says why.
+    fn series_of(&self, part: &Part, named: Named, expected: &mut Expected) -> Option<Series> {
+        match self.id_of(part, named, expected)? {
+            UNREGISTERED if self.is_full() => expected.count(Err(RejectReason::SeriesLimit)),
+            UNREGISTERED => expected.count(Err(RejectReason::TenantSeriesLimit)),
+            id => return Some(self.ids[id as usize - 1]),
+        }
+        None
     }
 
     /// The id that a part names, if it is unregistered or of a series that the tenant has.
@@ -399,7 +407,7 @@ impl Model {
         let mut all = Samples::new();
         for (series, history) in self.series.iter().filter(|(series, _)| wanted(**series)) {
             let start_ms = start_ms.max(cuts[tenant_of(*series)]);
-            if start_ms > end_ms {
+            if start_ms > end_ms || sum_of(*series).is_some() {
                 continue;
             }
             let window = history.samples.range((start_ms, 0)..=(end_ms, u64::MAX));

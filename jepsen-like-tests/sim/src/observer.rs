@@ -10,7 +10,7 @@ use crate::content::Content;
 use crate::extras::Extras;
 use crate::model::{Expected, Model, Samples};
 use crate::network::Place;
-use crate::series::Series;
+use crate::series::{SUMS, Series};
 use crate::value::Value;
 use crate::votes::vote_message;
 
@@ -392,11 +392,14 @@ impl Observer {
         if got == expected {
             return;
         }
-        let checker = self.tell_apart(index, got, expected);
         let first = expected
             .keys()
             .chain(got.keys())
             .find(|s| got.get(s) != expected.get(s));
+        let checker = match self.tell_apart(index, got, expected) {
+            "invented" | "altered" if first.is_some_and(|series| SUMS.contains(series)) => "wrong_sum",
+            checker => checker,
+        };
         let detail = match first {
             Some(series) => format!(
                 "{what} after index {index:?}: series {series} is {:?}, expected {:?}",
@@ -434,7 +437,7 @@ impl Observer {
         "lost"
     }
 
-    /// Everything acknowledged and not deleted since must be in a full scan, everything in it must have been sent.
+    /// Everything acknowledged and not deleted since must be in a full scan, all but sums must have been sent.
     pub fn scanned(&mut self, what: &str, all: &Samples) {
         for ((series, t), sent) in &self.sent {
             let Some((acked, at)) = sent.acked.filter(|_| *t >= self.model.cut_ms(*series)) else {
@@ -459,7 +462,7 @@ impl Observer {
             };
             return self.violate(checker, detail);
         }
-        for (series, samples) in all {
+        for (series, samples) in all.range(..SUMS.start).chain(all.range(SUMS.end..)) {
             for (t, value) in samples {
                 let tried = self
                     .sent

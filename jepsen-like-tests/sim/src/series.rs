@@ -1,16 +1,30 @@
 //! The series of the workload.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use quorate_series::{Labels, MatchOp, Matcher};
+use quorate_storage::delta_companion_labels;
 
 /// Number of a series of the workload.
 pub type Series = u32;
 
 /// The tenants.
 pub const TENANTS: [&str; 2] = ["acme", "zoo"];
-/// There are never more series than this.
+/// There are never more series of plain samples than this.
 pub const MAX_SERIES: u32 = 4_000;
+/// The series that sum deltas.
+pub const SUMS: Range<Series> = MAX_SERIES..MAX_SERIES + 4;
+
+/// The hidden series that holds the deltas of a sum one by one.
+pub fn companion_of(sum: Series) -> Series {
+    sum - SUMS.start + SUMS.end
+}
+
+/// The sum whose companion this is, if it is one.
+pub fn sum_of(companion: Series) -> Option<Series> {
+    companion.checked_sub(SUMS.end).map(|offset| SUMS.start + offset)
+}
 
 /// Tenant and labels of every series, and back.
 pub struct Catalogue {
@@ -21,7 +35,7 @@ pub struct Catalogue {
 impl Catalogue {
     /// All series that a run may use.
     pub fn new() -> Self {
-        let series: Vec<(usize, Labels)> = (0..MAX_SERIES)
+        let series: Vec<(usize, Labels)> = (0..companion_of(SUMS.end))
             .map(|number| {
                 let (name, job, instance) = labels(number);
                 let labels = Labels::from_pairs([
@@ -29,7 +43,9 @@ impl Catalogue {
                     ("job", job.as_str()),
                     ("instance", instance.as_str()),
                 ]);
-                (tenant_of(number), labels.unwrap_or_else(|_| Labels::empty()))
+                let labels = labels.unwrap_or_else(|_| Labels::empty());
+                let of_companion = sum_of(number).map(|_| delta_companion_labels(labels.as_bytes()));
+                (tenant_of(number), of_companion.unwrap_or(labels))
             })
             .collect();
         let by_labels = (0..).zip(&series).map(|(number, (tenant, labels))| {
@@ -59,6 +75,7 @@ impl Default for Catalogue {
 
 /// Name, job and instance of a series: each pair of values is shared by some and not by others.
 pub fn labels(series: Series) -> (String, String, String) {
+    let series = sum_of(series).unwrap_or(series);
     (
         format!("metric_{}", series % 7),
         format!("job_{}", series % 3),

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use quorate_jepsen_like_tests::mutants::{
-    self, MUTANTS, Mutant, SCENARIOS, SIMULATED, Simulated, Trial, WATCHED,
+    self, MUTANTS, Mutant, SCENARIOS, SIMULATED, Simulated, TESTED, Tested, Trial, WATCHED,
 };
 
 const USAGE: &str = "mutants [--only NAME]... [--repeat N] [--clean N] [--seed N] [--list]
@@ -19,6 +19,7 @@ const USAGE: &str = "mutants [--only NAME]... [--repeat N] [--clean N] [--seed N
 struct Arguments {
     only: Vec<&'static Mutant>,
     simulated: Vec<&'static Simulated>,
+    tested: Vec<&'static Tested>,
     repeat: u64,
     clean: u64,
     seed: u64,
@@ -38,7 +39,9 @@ async fn main() -> Result<ExitCode> {
     let wrong = match arguments.clean {
         0 => {
             let simulation = mutants::program(mutants::SIMULATION)?;
-            simulate(&arguments.simulated, &simulation).await + run_mutants(&arguments, &program).await
+            simulate(&arguments.simulated, &simulation).await
+                + run_mutants(&arguments, &program).await
+                + run_tests(&arguments.tested, &program).await
         }
         _ => run_clean(&arguments, &program).await,
     };
@@ -57,6 +60,7 @@ fn arguments() -> Result<Option<Arguments>> {
     let mut parsed = Arguments {
         only: Vec::new(),
         simulated: Vec::new(),
+        tested: Vec::new(),
         repeat: 1,
         clean: 0,
         seed: 1,
@@ -72,7 +76,12 @@ fn arguments() -> Result<Option<Arguments>> {
             "--only" => {
                 let name = value()?;
                 let (played, simulated) = (mutants::find(&name), mutants::find_simulated(&name));
-                ensure!(played.is_some() || simulated.is_some(), "no mutant {name}");
+                let tested = TESTED.iter().find(|(mutant, ..)| *mutant == name);
+                ensure!(
+                    played.is_some() || simulated.is_some() || tested.is_some(),
+                    "no mutant {name}"
+                );
+                parsed.tested.extend(tested);
                 parsed.only.extend(played);
                 parsed.simulated.extend(simulated);
             }
@@ -86,6 +95,9 @@ fn arguments() -> Result<Option<Arguments>> {
                 for bug in SIMULATED.iter().chain(&WATCHED) {
                     println!("{:28} {:22} simulation", bug.name, bug.expected.join("|"));
                 }
+                for (name, file, test) in TESTED {
+                    println!("{name:28} {test} in {file}");
+                }
                 return Ok(None);
             }
             "--help" => {
@@ -95,15 +107,16 @@ fn arguments() -> Result<Option<Arguments>> {
             other => bail!("{other}?\n{USAGE}"),
         }
     }
-    ensure!(
-        parsed.clean == 0 || parsed.simulated.is_empty() || !parsed.only.is_empty(),
-        "--clean plays scenarios, and only the simulation has these mutants"
-    );
     ensure!(parsed.repeat > 0, "--repeat 0 would prove nothing");
-    if parsed.only.is_empty() && parsed.simulated.is_empty() {
+    if parsed.only.is_empty() && parsed.simulated.is_empty() && parsed.tested.is_empty() {
+        parsed.tested = TESTED.iter().collect();
         parsed.only = MUTANTS.iter().collect();
         parsed.simulated = SIMULATED.iter().chain(&WATCHED).collect();
     }
+    ensure!(
+        parsed.clean == 0 || !parsed.only.is_empty(),
+        "--clean plays scenarios, and these mutants have none"
+    );
     Ok(Some(parsed))
 }
 
@@ -121,6 +134,22 @@ async fn simulate(bugs: &[&Simulated], program: &Path) -> u64 {
             ("caught", "MISSED"),
             missed.as_deref(),
         );
+    }
+    wrong
+}
+
+/// Runs bugs through their tests; returns how many runs were wrong.
+async fn run_tests(bugs: &[&Tested], program: &Path) -> u64 {
+    let mut wrong = 0;
+    for bug @ (name, _, test) in bugs {
+        let trial = mutants::run_test(bug, program).await;
+        // No time limit: a test that waits for something fails only at its own deadline.
+        let missed = match &trial {
+            Ok(trial) => trial.missed(&[test]),
+            Err(error) => Some(format!("no verdict: {error:#}")),
+        };
+        wrong += u64::from(missed.is_some());
+        print(name, "test", &trial, ("caught", "MISSED"), missed.as_deref());
     }
     wrong
 }

@@ -7,6 +7,7 @@ mod play;
 mod simulated;
 mod stage;
 mod table;
+mod tested;
 mod verdict;
 
 use std::path::{Path, PathBuf};
@@ -15,7 +16,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 
 pub use simulated::{SIMULATED, Simulated, WATCHED, find_simulated, simulate};
-pub use table::{MUTANTS, Mutant, SCENARIOS, Scenario, find};
+pub use table::{MUTANTS, Mutant, SCENARIOS, Scenario, TESTED, Tested, find};
+pub use tested::run_test;
 pub use verdict::Findings;
 
 /// How long a mutant may go on until it is caught, starting and judging a cluster included, on a machine that does

@@ -27,7 +27,7 @@ const fn bug(name: &'static str, expected: &'static [&'static str]) -> Simulated
 /// Every planted bug of the log and the store, but for those that take what the simulation leaves out: a crash
 /// inside a call of the store (`meta_before_slab`, `snapshot_not_atomic`) and bit rot (`wal_checksum_skipped`).
 /// Those that real nodes show too are explained at [`MUTANTS`](super::MUTANTS).
-pub const SIMULATED: [Simulated; 23] = [
+pub const SIMULATED: [Simulated; 24] = [
     bug(
         "ack_before_fsync",
         &["lost", "two_terms", "truncated_committed", "vote_lost"],
@@ -39,6 +39,8 @@ pub const SIMULATED: [Simulated; 23] = [
         "deletion_not_durable",
         &["undeleted", "diverged", "wrong_outcome"],
     ),
+    // STO-21: a delta that is sent again is added again.
+    bug("delta_added_twice", &["wrong_sum"]),
     bug("eio_ignored", &["crashed", "lost", "two_terms"]),
     // ACK-2: the sum of a native histogram is stored as a whole number.
     bug("histogram_sum_rounded", &["altered", "diverged", "wrong_outcome"]),

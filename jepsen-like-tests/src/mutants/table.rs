@@ -210,38 +210,25 @@ impl Scenario {
     }
 }
 
-/// Planted bugs that no scenario shows, each with the test that fails by it and its file.
-#[cfg(test)]
-const TESTED: [(&str, &str, &str); 7] = [
+/// A planted bug, the file of a test that has to fail by it, and the name of that test.
+pub type Tested = (&'static str, &'static str, &'static str);
+
+/// Planted bugs that no scenario shows. The test may be any of the workspace; nodes that it starts have the bug too.
+pub const TESTED: &[Tested] = &[
     (
         "stale_markers_at_handover",
-        "jepsen-like-tests/tests/takeover.rs",
-        "every_slot_is_stored_once_while_nodes_die",
+        "node/scrape/src/tests/slots.rs",
+        "only_a_target_that_is_gone_gets_markers_also_from_a_new_owner",
     ),
     (
         "two_scrapers_of_one_slot",
-        "jepsen-like-tests/tests/takeover.rs",
-        "every_slot_is_stored_once_while_nodes_die",
+        "node/scrape/src/tests/slots.rs",
+        "two_owners_store_each_slot_once",
     ),
     (
         "any_caller",
         "node/src/grpc/guard_tests.rs",
         "without_certificates_a_node_is_asked_whether_it_calls",
-    ),
-    (
-        "any_node_certificate",
-        "jepsen-like-tests/tests/certificates.rs",
-        "planted_holes_are_found",
-    ),
-    (
-        "any_role",
-        "jepsen-like-tests/tests/certificates.rs",
-        "planted_holes_are_found",
-    ),
-    (
-        "delta_added_twice",
-        "storage/tests/deltas.rs",
-        "every_delta_is_added_once",
     ),
     (
         "left_before_commit",
@@ -266,6 +253,9 @@ mod tests {
             let simulated = find_simulated(name).is_some();
             let tested = TESTED.iter().find(|(mutant, ..)| *mutant == name);
             let tested = tested.is_some_and(|(_, file, test)| read(file).contains(test));
+            // This test plants its bugs itself.
+            let tested =
+                tested || read("jepsen-like-tests/tests/certificates.rs").contains(&format!("{name:?}"));
             assert!(simulated || tested || find(name).is_some(), "nothing runs {name}");
             planted += 1;
         }
