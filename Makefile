@@ -131,6 +131,11 @@ jepsen: ## Torment real clusters for 90 minutes: make jepsen ARGS="--minutes 10 
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-jepsen-like-tests
 	@exec "$(dir $(QUORATE))jepsen" --out "$(CARGO_TARGET_DIR)/jepsen-runs" $(ARGS)
 
+.PHONY: fuzz
+fuzz: ## Fuzz each decoder for 60 seconds, or some for longer: make fuzz ARGS="3600 influx otlp"
+	@scripts/setup.sh build
+	@scripts/fuzz.sh $(or $(ARGS),60)
+
 .PHONY: bench
 bench: ## Measure the cost of a sample under four loads, beside VictoriaMetrics and Prometheus
 	@scripts/setup.sh bench

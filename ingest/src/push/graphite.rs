@@ -9,8 +9,9 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
     let mut labels = LabelSet::default();
     sink.lines(body, |sink, line| {
         let mut words = words(line);
-        let [Some(path), Some(value), time, None] = std::array::from_fn(|_| words.next()) else {
-            return Err("expected a path, a value and a time in seconds".into());
+        let (path, value, time) = match std::array::from_fn(|_| words.next()) {
+            [Some(path), Some(value), time, None] => (path, value, time),
+            _ => with_blanks(line).ok_or("expected a path, a value and a time in seconds")?,
         };
         point(
             sink,
@@ -20,6 +21,22 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             number(value),
         )
     })
+}
+
+/// Path, value and time.
+type Parts<'a> = (&'a [u8], &'a [u8], Option<&'a [u8]>);
+
+/// A line whose path has blanks, as the names of disks and services do.
+#[cold]
+fn with_blanks(line: &[u8]) -> Option<Parts<'_>> {
+    fn last_word(text: &[u8]) -> Option<(&[u8], &[u8])> {
+        memchr::memrchr2(b' ', b'\t', text).map(|at| (text[..at].trim_ascii_end(), &text[at + 1..]))
+    }
+    let (rest, time) = last_word(line)?;
+    let (path, value) = last_word(rest)?;
+    // A number in the path is more likely a part of the value, or of a line that has lost its end.
+    let is_clear = words(path).skip(1).all(|word| number(word).is_none());
+    is_clear.then_some((path, value, Some(time)))
 }
 
 /// Adds a sample. Time and value are `None` if they are no numbers.

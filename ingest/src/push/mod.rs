@@ -47,7 +47,7 @@ pub enum Format {
     Events,
     /// Our XML form.
     Xml,
-    /// The JSON of collectd's `write_http`.
+    /// What collectd's `write_http` sends: JSON, or lines with `PUTVAL`.
     Collectd,
     /// Datadog's series as JSON, version 1 or 2.
     DatadogJson,
@@ -55,6 +55,8 @@ pub enum Format {
     Datadog,
     /// Zabbix's `sender data` or `agent data`, without its header.
     Zabbix,
+    /// Item values from the connector of a Zabbix server.
+    ZabbixConnector,
 }
 
 /// How series are named: the same for all requests of a node.
@@ -114,7 +116,15 @@ impl Format {
             Format::Xml => "xml",
             Format::Collectd => "collectd",
             Format::DatadogJson | Format::Datadog => "datadog",
-            Format::Zabbix => "zabbix",
+            Format::Zabbix | Format::ZabbixConnector => "zabbix",
+        }
+    }
+
+    /// The most memory that a body takes as a tree while it is read. Only a pickle needs one.
+    pub const fn tree_bytes(self, body_bytes: usize) -> usize {
+        match self {
+            Format::GraphitePickle => body_bytes.saturating_mul(pickle::MAX_GROWTH),
+            _ => 0,
         }
     }
 
@@ -145,6 +155,7 @@ impl Format {
             Format::DatadogJson => datadog::decode_json(text(body)?, sink),
             Format::Datadog => datadog::decode(body, sink),
             Format::Zabbix => zabbix::decode(body, sink),
+            Format::ZabbixConnector => zabbix::decode_connector(text(body)?, sink),
         })
     }
 }

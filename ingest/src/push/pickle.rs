@@ -11,6 +11,9 @@ use super::scan::{integer, number, split_once};
 use super::sink::Sink;
 use crate::DecodeError;
 
+/// Memory for each byte of a pickle. An instruction of one byte can make a list, or an entry in a table that doubles.
+pub(super) const MAX_GROWTH: usize = 112;
+
 const CUT: &str = "it is cut short";
 const MISSING: &str = "an instruction lacks its operand";
 

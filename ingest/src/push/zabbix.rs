@@ -1,10 +1,11 @@
-//! What Zabbix's senders and active agents say to a server.
+//! What Zabbix's senders and active agents say to a server, and what a server's connector passes on.
 
 use std::borrow::Cow;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::json::{Json, of_request};
+use super::datadog::joined;
+use super::json::{self, Json, of_request};
 use super::labels::LabelSet;
 use super::sink::Sink;
 use crate::DecodeError;
@@ -71,12 +72,9 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             sink.decoded.skipped += 1;
             return Ok(());
         };
-        let timestamp_ms = match clock.integer() {
-            Some(seconds) => seconds
-                .saturating_mul(1_000)
-                .saturating_add(ns.integer().unwrap_or(0) / 1_000_000),
-            None if clock.is_null() => sink.context.now_ms,
-            None => return Err("`clock` is not a whole number".into()),
+        let timestamp_ms = match clock.is_null() {
+            true => sink.context.now_ms,
+            false => time_ms(clock, ns)?,
         };
         let (name, parameters) = key
             .strip_suffix(']')
@@ -88,4 +86,64 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
         sink.series(&[name.as_bytes()], &labels)?;
         sink.sample(timestamp_ms, value)
     })
+}
+
+/// Item values of a connector, one on each line, named as in VictoriaMetrics.
+pub(super) fn decode_connector(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
+    let [of_groups, of_empty_tags] =
+        ["groups", "empty_tags"].map(|name| sink.context.parameter(name).unwrap_or_default());
+    json::records(body, sink, |sink, item| {
+        let [kind, name, value, clock, ns, host, groups, tags] = item.get([
+            "type",
+            "name",
+            "value",
+            "clock",
+            "ns",
+            "host",
+            "groups",
+            "item_tags",
+        ])?;
+        // 0 is a float, 3 a whole number; the others are texts, logs and bytes.
+        if !matches!(
+            kind.integer().ok_or("expected an item value with its `type`")?,
+            0 | 3
+        ) {
+            sink.decoded.skipped += 1;
+            return Ok(());
+        }
+        let [host, hostname] = host.get(["host", "name"])?;
+        let [Some(name), Some(host), Some(hostname)] = [name, host, hostname].map(Json::text) else {
+            return Err("expected `name`, and a `host` with `host` and `name`".into());
+        };
+        let mut labels = LabelSet::default();
+        labels.push("host", &*host);
+        labels.push("hostname", &*hostname);
+        let mut push = |prefix: &str, name: Json<'_>, value: &str| {
+            if let Some(name) = name.text() {
+                labels.push(format!("{prefix}{name}"), value);
+            }
+            Ok(sink.spend(value.len())?)
+        };
+        groups.items(|group| push("group_", group, of_groups))?;
+        tags.items(|tag| {
+            let [name, value] = tag.get(["tag", "value"])?;
+            let value = value.text().filter(|value| !value.is_empty());
+            push("tag_", name, value.as_deref().unwrap_or(of_empty_tags))
+        })?;
+        let (timestamp_ms, value) = (
+            time_ms(clock, ns)?,
+            value.number().ok_or("the value is not a number")?,
+        );
+        sink.series(&[name.as_bytes()], &joined(&labels)?)?;
+        sink.sample(timestamp_ms, value)
+    })
+}
+
+fn time_ms(clock: Json<'_>, ns: Json<'_>) -> Result<i64, &'static str> {
+    let seconds = clock.integer().ok_or("`clock` is not a whole number")?;
+    let ns = ns
+        .integer()
+        .or(ns.is_null().then_some(0))
+        .ok_or("`ns` is not a whole number")?;
+    Ok(seconds.saturating_mul(1_000).saturating_add(ns / 1_000_000))
 }

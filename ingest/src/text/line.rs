@@ -87,16 +87,20 @@ impl<'a> Line<'a> {
         if !self.take(b'{') {
             return Err(self.error("expected '{'"));
         }
+        let mut lacks_comma = false;
         loop {
             self.skip_blanks();
             if self.take(b'}') {
                 return Ok(());
             }
-            self.label(labels)?;
+            // Prometheus takes labels without a comma between them, so some targets leave it out.
+            let start = self.pos;
+            self.label(labels).map_err(|error| match lacks_comma {
+                true => self.error_at(start, "expected ',' or '}'"),
+                false => error,
+            })?;
             self.skip_blanks();
-            if !self.take(b',') && self.peek() != Some(b'}') {
-                return Err(self.error("expected ',' or '}'"));
-            }
+            lacks_comma = !self.take(b',');
         }
     }
 

@@ -361,7 +361,7 @@ mod tests {
             ("m{\"n\"} 1", 1, 3, "a second metric name"),
             ("m{__name__=\"n\"} 1", 1, 3, "a second metric name"),
             ("m{a=\"é\",a=\"2\"} 1", 1, 9, "a label name that occurs already"),
-            ("m{a=\"é\" b=\"2\"} 1", 1, 9, "expected ',' or '}'"),
+            ("m{a=\"é\" b\"2\"} 1", 1, 9, "expected ',' or '}'"),
             ("m{,} 1", 1, 3, "expected a label name"),
             ("m{a=b} 1", 1, 5, "expected a label value in double quotes"),
             ("m{a} 1", 1, 4, "expected '='"),

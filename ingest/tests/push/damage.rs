@@ -1,4 +1,4 @@
-//! No bytes make a decoder panic or exceed its limits. `PROPTEST_CASES=1000000` searches for longer.
+//! No bytes make a decoder panic or exceed its limits. `make fuzz` searches for longer.
 
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -156,5 +156,31 @@ fn depth_is_bounded() {
         read(Format::Otlp, message),
     ] {
         assert!(found[0].contains("too deeply"), "{found:?}");
+    }
+}
+
+#[test]
+fn the_seeds_of_the_fuzzer_pass_its_checks() {
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/seeds");
+    for (name, decoder) in checks::DECODERS {
+        let seeds = std::fs::read_dir(folder.join(name)).unwrap();
+        let samples = seeds.map(|seed| decoder.check(&std::fs::read(seed.unwrap().path()).unwrap()));
+        assert!(samples.sum::<usize>() > 0, "no seed of {name} gives a sample");
+    }
+}
+
+#[test]
+fn a_pickle_takes_no_more_memory_than_it_is_charged() {
+    for instructions in [&b"]"[..], b"(", b"\x85", b"\x94", b"]\x94", b"]Na", b"Va\n"] {
+        // Just after a table or a list has doubled.
+        for times in [7_169, 8_193] {
+            let body = [b"]", &instructions.repeat(times)[..]].concat();
+            let (_, bytes) = memory::peak_of(|| decode(Format::GraphitePickle, &body, false));
+            let charged = Format::GraphitePickle.tree_bytes(body.len());
+            assert!(
+                (body.len()..=charged).contains(&bytes),
+                "{instructions:?}: {bytes}"
+            );
+        }
     }
 }

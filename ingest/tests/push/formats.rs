@@ -45,6 +45,7 @@ broken v=
         b"\xef\xbb\xbfa.b 1.5 1700000000\r\n\nc;x=y;empty=;;bare;z=1=2\t-2 \t7.25\nd 3 -1\ne 4\nf nan 1",
         &["a.b{} 1.5@1700000000000", "c{x=y z=1=2} -2@7250", "d{} 3@99", "e{} 4@99", "1 skipped"],
     ),
+    (Format::Graphite, b"Local Disk.free;in rack=a b \t5  7", &["Local Disk.free{in rack=a b} 5@7000"]),
     (Format::GraphitePickle, include_bytes!("samples/graphite-0.pickle"), PICKLED),
     (Format::GraphitePickle, include_bytes!("samples/graphite-2.pickle"), PICKLED),
     (Format::GraphitePickle, include_bytes!("samples/graphite-5.pickle"), PICKLED),
@@ -67,6 +68,7 @@ broken v=
         &["a{b=c} 1@1 inf@3", "d{} 0.30000000000000004@4", "1 skipped"],
     ),
     (Format::Text, b"# HELP a Some.\n# TYPE a counter\na{b=\"c\"} 1 5\n{\"d.e\"} 2\n", &["a{b=c} 1@5", "d.e{} 2@99"]),
+    (Format::Text, b"a{b=\"c\" d=\"e\"f=\"g\"} 1", &["a{b=c d=e f=g} 1@99"]),
     (
         Format::Events,
         br#"[{"@timestamp":"1970-01-01T01:00:01.5+01:00","@version":"1","http":{"bytes":5,"ok":true},"tags":[1]},
@@ -114,8 +116,47 @@ fn each_format_gives_its_series() {
 }
 
 #[test]
+fn putval_gives_the_names_that_json_gives() {
+    let body = r#"PUTVAL h/cpu-0/cpu-idle interval=10.000 1.251:5
+putval "h/interface-a \"b\"-c/if_octets" note="d e" 2:1:U N:nan:4
+PUTVAL h/exec/own-a/b 3:-1.5"#;
+    assert_eq!(
+        read(Format::Collectd, body),
+        [
+            "collectd_cpu_total{cpu=0 instance=h type=idle} 5@1251",
+            r#"collectd_interface_if_octets_rx_total{instance=h interface=a "b"-c} 1@2000"#,
+            r#"collectd_interface_if_octets_tx_total{instance=h interface=a "b"-c} 4@99"#,
+            "collectd_exec_own{exec=a/b instance=h} -1.5@3000",
+            "2 skipped",
+        ]
+    );
+}
+
+#[test]
 fn a_wrong_line_costs_only_itself() {
-    let cases: [(Format, &str, &[&str]); 6] = [
+    let cases: [(Format, &str, &[&str]); 8] = [
+        (
+            Format::Collectd,
+            "PUTVAL h/a/b 1:2",
+            &[
+                "PUTVAL h/a 1:2",
+                "PUTVAL h/a/b",
+                "PUTVAL \"h/a/b 1:2",
+                "PUTVAL h/a/load 1:2",
+                "PUTVAL h/a/df 1:2:x",
+                "PUTVAL h/a/b x:2",
+                "GETVAL h/a/b 1:2",
+            ],
+        ),
+        (
+            Format::ZabbixConnector,
+            r#"{"host":{"host":"h","name":"H"},"name":"a","clock":1,"value":1,"type":3}"#,
+            &[
+                r#"{"eventid":1,"name":"a","clock":1,"value":1}"#,
+                r#"{"name":"a","clock":1,"value":1,"type":3}"#,
+                r#"{"host":{"host":"h","name":"H"},"name":"a","clock":1,"ns":"x","value":1,"type":3}"#,
+            ],
+        ),
         (
             Format::Influx,
             "a b=\"1\"",
@@ -138,7 +179,16 @@ fn a_wrong_line_costs_only_itself() {
         (
             Format::Graphite,
             "a 1",
-            &["a", "a b", "a 1 b", "a b 1 2", "a 1,5", "a 1 inf"],
+            &[
+                "a",
+                "a b",
+                "a 1 b",
+                "a b 1",
+                "a 1 000 2",
+                "a 1 2b 3 4",
+                "a 1,5",
+                "a 1 inf",
+            ],
         ),
         (
             Format::OpenTsdb,
@@ -183,7 +233,6 @@ fn a_body_that_is_wrong_as_a_whole_says_why() {
             b"cbuiltins\nlist\n)R.",
             "only texts, numbers",
         ),
-        (Format::Collectd, b"PUTVAL h/load/load 1:2", "Format \"JSON\""),
         (Format::Events, b"[{\"a\":1},", "not JSON"),
         (Format::DatadogJson, b"{}", "`series`"),
         (
@@ -232,6 +281,19 @@ fn parameters_and_settings_change_the_series() {
         "name=web&time=at&labels=host.name,code&values=size",
     );
     assert_eq!(found, ["web_size{code=200 host_name=h} 7@5000", "2 skipped"]);
+    let item = r#"{"host":{"host":"h","name":"H"},"name":"Free memory","groups":["web"],"clock":1,"ns":2000000,"value":5,"type":0,
+        "item_tags":[{"tag":"a","value":"y"},{"tag":"a","value":"x"},{"tag":"b","value":""}]}"#;
+    for (body, query, expected) in [
+        (item, "", "Free_memory{host=h hostname=H tag_a=x,y} 5@1002"),
+        (
+            item,
+            "groups=1&empty_tags=yes",
+            "Free_memory{group_web=1 host=h hostname=H tag_a=x,y tag_b=yes} 5@1002",
+        ),
+        (r#"{"type":4,"value":"5"}"#, "", "1 skipped"),
+    ] {
+        assert_eq!(read(Format::ZabbixConnector, body, query), [expected]);
+    }
     let by_id = format!(
         r#"{{"host":"h","data":[{{"itemid":{},"value":"1"}}]}}"#,
         item_id("a.b[c]")

@@ -2,8 +2,12 @@
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+#[path = "../../fuzz/src/checks.rs"]
+mod checks;
 mod damage;
 mod formats;
+#[path = "../../fuzz/src/memory.rs"]
+mod memory;
 mod otlp;
 mod statsd;
 

@@ -1,17 +1,122 @@
-//! The JSON of collectd's `write_http`, under the names that its `write_prometheus` gives.
+//! What collectd's `write_http` sends, JSON or `PUTVAL`, under the names that its `write_prometheus` gives.
+
+mod sources;
 
 use super::json::Json;
 use super::labels::LabelSet;
-use super::scan::ms_of_seconds;
+use super::scan::{ms_of_seconds, number};
 use super::sink::{Flaw, Sink};
 use crate::DecodeError;
 
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
-    if body.starts_with(b"PUTVAL") {
-        let what = "PUTVAL doesn't name its values; add `Format \"JSON\"` to the node of write_http";
-        return Err(DecodeError::Unreadable(what.into()));
+    match body.trim_ascii_start() {
+        [b'[' | b'{', ..] => Json::parse(body)?.records(sink, value_list),
+        _ => sink.lines(body, command),
     }
-    Json::parse(body)?.records(sink, value_list)
+}
+
+/// What the values of one reading have in common.
+struct Identifier {
+    family: String,
+    labels: LabelSet,
+}
+
+impl Identifier {
+    /// Plugin and type come with their instances.
+    fn new(
+        host: &str,
+        (plugin, plugin_instance): (&str, &str),
+        (type_name, type_instance): (&str, &str),
+    ) -> Identifier {
+        let mut labels = LabelSet::default();
+        labels.push(plugin, plugin_instance);
+        labels.push(
+            if plugin_instance.is_empty() {
+                plugin
+            } else {
+                "type"
+            },
+            type_instance,
+        );
+        labels.push("instance", host);
+        let family = match plugin == type_name {
+            true => format!("collectd_{plugin}"),
+            false => format!("collectd_{plugin}_{type_name}"),
+        };
+        Identifier { family, labels }
+    }
+
+    fn series(&self, source: &str, suffix: &str, sink: &mut Sink<'_>) -> Result<(), Flaw> {
+        let joint = if source.is_empty() { "" } else { "_" };
+        sink.series(
+            &[&self.family, joint, source, suffix].map(str::as_bytes),
+            &self.labels,
+        )
+    }
+}
+
+/// `PUTVAL host/plugin-instance/type-instance interval=10 1700000000.5:1:2`
+fn command(sink: &mut Sink<'_>, line: &[u8]) -> Result<(), Flaw> {
+    const SHAPE: &str = "expected PUTVAL host/plugin/type time:value";
+    let mut rest = std::str::from_utf8(line).map_err(|_| "it is not UTF-8")?;
+    let (verb, path) = (word(&mut rest), word(&mut rest));
+    let mut parts = path.splitn(3, '/').filter(|part| !part.is_empty());
+    let [Some(host), Some(plugin), Some(kind)] = std::array::from_fn(|_| parts.next()) else {
+        return Err(SHAPE.into());
+    };
+    let [plugin, kind] = [plugin, kind].map(|part| part.split_once('-').unwrap_or((part, "")));
+    let (endings, mut samples) = (sources::endings(kind.0), Vec::new());
+    while !rest.is_empty() {
+        let reading = word(&mut rest);
+        if reading.contains('=') {
+            // An option, such as the interval.
+            continue;
+        }
+        let (time, values) = reading.split_once(':').ok_or(SHAPE)?;
+        let timestamp_ms = match time {
+            "N" => sink.context.now_ms,
+            _ => number(time.as_bytes())
+                .and_then(ms_of_seconds)
+                .ok_or("the time is not a number")?,
+        };
+        if values.split(':').count() != endings.len() {
+            return Err("its type is not known to have these values; `Format \"JSON\"` names them".into());
+        }
+        for (ending, value) in endings.iter().zip(values.split(':')) {
+            let value = number(value.as_bytes()).or((value == "U").then_some(f64::NAN));
+            samples.push((ending, timestamp_ms, value.ok_or("a value is not a number")?));
+        }
+        sink.has_room_for(samples.len())?;
+    }
+    if samples.is_empty() || !verb.eq_ignore_ascii_case("PUTVAL") {
+        return Err(SHAPE.into());
+    }
+    let identifier = Identifier::new(host, plugin, kind);
+    for (ending, timestamp_ms, value) in samples {
+        if value.is_finite() {
+            identifier.series(ending, "", sink)?;
+            sink.sample(timestamp_ms, value)?;
+        } else {
+            // In JSON it would be `null`.
+            sink.decoded.skipped += 1;
+        }
+    }
+    Ok(())
+}
+
+/// Takes the next word. In quotes it may have blanks, and a backslash escapes.
+fn word(rest: &mut &str) -> String {
+    let (mut word, mut is_quoted, mut characters) = (String::new(), false, rest.chars());
+    while let Some(character) = characters.next() {
+        match character {
+            '"' => is_quoted = !is_quoted,
+            '\\' if is_quoted => word.extend(characters.next()),
+            ' ' | '\t' if !is_quoted => break,
+            _ => word.push(character),
+        }
+    }
+    *rest = characters.as_str().trim_ascii_start();
+    word
 }
 
 fn value_list(sink: &mut Sink<'_>, item: Json<'_>) -> Result<(), Flaw> {
@@ -40,21 +145,7 @@ fn value_list(sink: &mut Sink<'_>, item: Json<'_>) -> Result<(), Flaw> {
         .number()
         .and_then(ms_of_seconds)
         .ok_or("the time is not a number")?;
-    let mut labels = LabelSet::default();
-    labels.push(&*plugin, &*plugin_instance);
-    labels.push(
-        if plugin_instance.is_empty() {
-            &*plugin
-        } else {
-            "type"
-        },
-        &*type_instance,
-    );
-    labels.push("instance", &*host);
-    let family = match plugin == type_name {
-        true => format!("collectd_{plugin}"),
-        false => format!("collectd_{plugin}_{type_name}"),
-    };
+    let identifier = Identifier::new(&host, (&plugin, &plugin_instance), (&type_name, &type_instance));
     for ((value, kind), source) in values.into_iter().zip(kinds).zip(sources) {
         let Some(value) = value.number() else {
             sink.decoded.skipped += 1;
@@ -64,12 +155,11 @@ fn value_list(sink: &mut Sink<'_>, item: Json<'_>) -> Result<(), Flaw> {
             .text()
             .filter(|source| source != "value")
             .unwrap_or_default();
-        let joint = if source.is_empty() { "" } else { "_" };
         let suffix = match kind.text().as_deref() {
             Some("counter" | "derive") => "_total",
             _ => "",
         };
-        sink.series(&[&family, joint, &source, suffix].map(str::as_bytes), &labels)?;
+        identifier.series(&source, suffix, sink)?;
         sink.sample(timestamp_ms, value)?;
     }
     Ok(())

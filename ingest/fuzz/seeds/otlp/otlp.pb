@@ -1,0 +1,1 @@
+../../../tests/push/samples/otlp.pb

@@ -1,0 +1,226 @@
+//! What has to hold for any bytes: no panic, bounded memory, and the same samples by two ways of reading.
+
+use std::hint::black_box;
+
+use quorate_ingest::push::otlp::Translation;
+use quorate_ingest::push::{Context, Format, Naming, statsd};
+use quorate_ingest::{
+    Batch, DecodeLimits, PageError, PageFormat, PageReader, PageSample, PageValue, TextDescription,
+    decode_snappy_write_request, decode_snappy_write_request_2, decode_write_request, parse_openmetrics_line,
+    parse_text, read_page,
+};
+
+use self::Decoder::*;
+use crate::memory::peak_of;
+
+/// So low that small inputs reach them.
+const LIMITS: DecodeLimits = DecodeLimits {
+    max_decompressed_bytes: 16 << 10,
+    max_series_per_request: 40,
+    max_samples_per_request: 200,
+    ..DecodeLimits::DEFAULT
+};
+/// A decoder may take this much for what is within [`LIMITS`], and [`MAX_GROWTH`] bytes for each byte of its body.
+const BASE_BYTES: usize = 256 << 10;
+/// A bucket of one byte becomes several numbers of eight, in lists that double.
+const MAX_GROWTH: usize = 64;
+const NOW_MS: i64 = 1_700_000_000_000;
+
+#[derive(Clone, Copy)]
+pub(crate) enum Decoder {
+    Push(Format),
+    Statsd,
+    Snappy,
+    RemoteWrite,
+    RemoteWrite2,
+    Page(PageFormat),
+}
+
+/// By the folder of their seeds.
+pub(crate) const DECODERS: &[(&str, Decoder)] = &[
+    ("otlp", Push(Format::Otlp)),
+    ("otlp_json", Push(Format::OtlpJson)),
+    ("influx", Push(Format::Influx)),
+    ("graphite", Push(Format::Graphite)),
+    ("graphite_pickle", Push(Format::GraphitePickle)),
+    ("opentsdb", Push(Format::OpenTsdb)),
+    ("opentsdb_json", Push(Format::OpenTsdbJson)),
+    ("json_lines", Push(Format::JsonLines)),
+    ("text", Push(Format::Text)),
+    ("events", Push(Format::Events)),
+    ("xml", Push(Format::Xml)),
+    ("collectd", Push(Format::Collectd)),
+    ("datadog_json", Push(Format::DatadogJson)),
+    ("datadog", Push(Format::Datadog)),
+    ("zabbix", Push(Format::Zabbix)),
+    ("zabbix_connector", Push(Format::ZabbixConnector)),
+    ("statsd", Statsd),
+    ("snappy", Snappy),
+    ("remote_write", RemoteWrite),
+    ("remote_write_2", RemoteWrite2),
+    ("page_text", Page(PageFormat::Text)),
+    ("page_openmetrics", Page(PageFormat::OpenMetrics)),
+    (
+        "page_protobuf",
+        Page(PageFormat::Protobuf {
+            native_histograms: true,
+            classic_too: true,
+        }),
+    ),
+];
+
+impl Decoder {
+    /// Panics if something is wrong. Returns how many samples were read.
+    pub(crate) fn check(self, body: &[u8]) -> usize {
+        // The length chooses the settings, so that a seed is nothing but a body.
+        let is_on = |bit: u32| body.len() >> bit & 1 == 1;
+        let naming = Naming {
+            otlp: Translation {
+                keep_utf8: is_on(0),
+                without_suffixes: is_on(1),
+                promote_all: is_on(2),
+                promote_scope: is_on(2),
+                custom_buckets: is_on(3),
+                ..Translation::default()
+            },
+            escape_names: is_on(0),
+            ..Naming::default()
+        };
+        let parameters = [
+            ("extra_label", "a=b"),
+            ("db", "d"),
+            ("precision", "h"),
+            ("labels", "host"),
+            ("groups", "1"),
+        ];
+        let parameters = parameters.map(|(name, value)| (name.into(), value.into()));
+        let context = Context {
+            now_ms: NOW_MS,
+            limits: &LIMITS,
+            naming: &naming,
+            parameters: if is_on(4) { &parameters } else { &[] },
+        };
+        let (samples, peak_bytes) = peak_of(|| self.read(body, &context));
+        let tree_bytes = if let Push(format) = self {
+            format.tree_bytes(body.len())
+        } else {
+            0
+        };
+        let max_bytes = BASE_BYTES + tree_bytes.max(MAX_GROWTH * body.len());
+        assert!(peak_bytes <= max_bytes, "{} bytes took {peak_bytes}", body.len());
+        match self {
+            Push(format @ (Format::Graphite | Format::OpenTsdb | Format::Text)) => {
+                lines_stand_alone(format, body, &context)
+            }
+            Page(PageFormat::Text) => a_page_reads_as_a_file(body),
+            Page(PageFormat::OpenMetrics) => String::from_utf8_lossy(body)
+                .lines()
+                .for_each(|line| _ = black_box(parse_openmetrics_line(line, 1))),
+            _ => {}
+        }
+        samples
+    }
+
+    fn read(self, body: &[u8], context: &Context<'_>) -> usize {
+        let mut batch = Batch::new();
+        let outcome = match self {
+            Push(format) => format.decode(body, context, &mut batch).map(drop),
+            Statsd => {
+                let mut gathered = statsd::Gathered::new(2 * LIMITS.max_decompressed_bytes);
+                gathered.add(body, context, &mut batch).unwrap();
+                statsd::fill(&gathered.flush(0), context, &mut batch).map(drop)
+            }
+            Snappy => decode_snappy_write_request(body, &LIMITS, &mut batch),
+            RemoteWrite => decode_write_request(body, &LIMITS, &mut batch),
+            RemoteWrite2 => {
+                let packed = snap::raw::Encoder::new().compress_vec(body).unwrap();
+                decode_snappy_write_request_2(&packed, &LIMITS, &mut batch)
+            }
+            Page(format) => return page(body, format).map_or(0, |samples| samples.len()),
+        };
+        assert!(outcome.is_ok() || (batch.is_empty() && batch.samples() == 0));
+        assert!(batch.len() <= LIMITS.max_series_per_request);
+        assert!(batch.timestamps().len() <= LIMITS.max_samples_per_request);
+        let (mut samples, mut canonical) = (0, Vec::new());
+        for series in batch.iter() {
+            if let Ok(labels) = series.canonicalize(&LIMITS, &mut canonical) {
+                assert!(labels.iter().is_sorted_by(|one, next| one.0 < next.0));
+            }
+            black_box(
+                series
+                    .exemplars()
+                    .map(|exemplar| exemplar.labels().count())
+                    .sum::<usize>(),
+            );
+            samples += series.values().len() + series.histograms().map(black_box).count();
+        }
+        batch.metadata().for_each(|said| _ = black_box(said));
+        assert_eq!(samples, batch.samples(), "each sample has one series");
+        samples
+    }
+}
+
+/// No line changes how another one is read, also in a batch that was used before.
+fn lines_stand_alone(format: Format, body: &[u8], context: &Context<'_>) {
+    let mut batch = Batch::new();
+    let mut read = |part: &[u8]| {
+        format.decode(part, context, &mut batch).ok()?;
+        let series = batch.iter().map(|it| {
+            (
+                it.raw_labels().to_vec(),
+                it.timestamps()[0],
+                it.values()[0].to_bits(),
+            )
+        });
+        Some(series.collect::<Vec<_>>())
+    };
+    if let (Some(whole), Some(at)) = (read(body), body.iter().position(|byte| *byte == b'\n')) {
+        assert_eq!(
+            whole,
+            [read(&body[..at]).unwrap(), read(&body[at..]).unwrap()].concat()
+        );
+    }
+}
+
+/// A scraper finds the end of a series by a shortcut. An import takes none.
+fn a_page_reads_as_a_file(body: &[u8]) {
+    if let Ok(scraped) = page(body, PageFormat::Text) {
+        let text = std::str::from_utf8(body).unwrap().trim_start_matches('\u{feff}');
+        let imported = parse_text(text, NOW_MS).unwrap().into_iter();
+        assert!(
+            imported
+                .map(|it| (it.labels.len(), it.timestamp_ms, it.value.to_bits()))
+                .eq(scraped)
+        );
+    }
+}
+
+/// Of each sample: the number of labels, the time, and the bits of the value.
+type Samples = Vec<(usize, i64, u64)>;
+
+fn page(body: &[u8], format: PageFormat) -> Result<Samples, PageError> {
+    let mut scraper = Scraper(Vec::new());
+    read_page(body, format, &mut scraper).map(|()| scraper.0)
+}
+
+struct Scraper(Samples);
+
+impl PageReader for Scraper {
+    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError> {
+        if self.0.len() == LIMITS.max_samples_per_request {
+            return Err(PageError::Refused("too many samples".into()));
+        }
+        let value = match sample.value {
+            PageValue::Float(value) => value,
+            PageValue::Histogram(histogram) => histogram.sum,
+        };
+        self.0.push((
+            sample.labels()?.len(),
+            sample.timestamp_ms.unwrap_or(NOW_MS),
+            value.to_bits(),
+        ));
+        Ok(())
+    }
+
+    fn description(&mut self, _: TextDescription<'_>) {}
+}

@@ -1,0 +1,20 @@
+//! libFuzzer for the decoder that `DECODER` names. `scripts/fuzz.sh` builds and runs it.
+
+#![no_main]
+
+mod checks;
+mod memory;
+
+use std::sync::LazyLock;
+
+static DECODER: LazyLock<checks::Decoder> = LazyLock::new(|| {
+    let wanted = std::env::var("DECODER").unwrap_or_default();
+    let found = checks::DECODERS.iter().find(|(name, _)| *name == wanted);
+    found
+        .expect("DECODER has to name a folder of ingest/fuzz/seeds")
+        .1
+});
+
+libfuzzer_sys::fuzz_target!(|body: &[u8]| {
+    DECODER.check(body);
+});

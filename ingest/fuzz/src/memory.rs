@@ -1,0 +1,42 @@
+//! How much memory a piece of work takes.
+
+#![allow(unsafe_code, reason = "an allocator can't be written without")]
+
+use std::alloc::{GlobalAlloc, Layout, System};
+use std::cell::Cell;
+
+thread_local! {
+    /// Bytes now, and at most. Below 0 if older memory was freed.
+    static USED: Cell<(isize, isize)> = const { Cell::new((0, 0)) };
+}
+
+/// What `work` returns, and the most bytes that it held at once.
+pub(crate) fn peak_of<T>(work: impl FnOnce() -> T) -> (T, usize) {
+    USED.set((0, 0));
+    (work(), USED.get().1.unsigned_abs())
+}
+
+fn count(bytes: isize) {
+    let (now, peak) = USED.get();
+    USED.set((now + bytes, peak.max(now + bytes)));
+}
+
+struct Measuring;
+
+#[global_allocator]
+static MEASURING: Measuring = Measuring;
+
+// SAFETY: every call goes to the system's allocator as it came, and counting allocates nothing.
+unsafe impl GlobalAlloc for Measuring {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        count(layout.size().cast_signed());
+        // SAFETY: the caller keeps the contract of `alloc`.
+        unsafe { System.alloc(layout) }
+    }
+
+    unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
+        count(-layout.size().cast_signed());
+        // SAFETY: the caller keeps the contract of `dealloc`.
+        unsafe { System.dealloc(pointer, layout) }
+    }
+}
