@@ -48,7 +48,9 @@ pub(crate) async fn fetch(
             .unwrap_or_default()
     };
     let media_type = header(CONTENT_TYPE);
-    let format = format_of(job, media_type).or_else(|| format_of(job, job.fallback?.0)).ok_or_else(|| {
+    let named = format_of(job, media_type).or_else(|| format_of(job, job.fallback?.0));
+    // A target without metrics is up, whatever it calls its empty page.
+    let format = answer.body.is_empty().then_some(PageFormat::Text).or(named).ok_or_else(|| {
         format!("the Content-Type \"{media_type:.100}\" is no format of metrics; if the page has metrics, give the job `fallback_scrape_protocol: PrometheusText0.0.4`")
     })?;
     Ok(Page {

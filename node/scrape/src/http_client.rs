@@ -51,7 +51,7 @@ impl HttpClient {
             let value = as_json(key, node);
             // Alone, so that a mistake has its line.
             if let Err(error) = serde_json::from_value::<HttpConfig>(json!({key: value})) {
-                mistakes.at(node, format!("`{key}`: {error}"));
+                mistakes.at(node, format!("`{key}`: {}", without_text(&error.to_string())));
                 continue;
             }
             all.insert(key.into(), value);
@@ -112,6 +112,14 @@ impl HttpClient {
             StatusCode::OK => Ok(response),
             status => Err(format!("server returned HTTP status {status}")),
         }
+    }
+}
+
+/// Serde quotes a text that stands in the wrong place, as in `authorization: TOKEN`.
+fn without_text(error: &str) -> String {
+    match error.split_once(" \"").zip(error.rsplit_once('"')) {
+        Some(((before, _), (_, behind))) => format!("{before}{behind}"),
+        None => error.into(),
     }
 }
 

@@ -20,6 +20,8 @@ pub(super) fn closed() {
 /// Makes every panic log itself and abort the process.
 pub(super) fn abort_on_panic() {
     panic::set_hook(Box::new(|info| {
+        let message = info.to_string();
+        let info = without_sliced_text(&message);
         if CLOSED.load(Ordering::Relaxed) {
             tracing::debug!("after the end: {info}");
             return;
@@ -32,4 +34,34 @@ pub(super) fn abort_on_panic() {
         let _unread = writeln!(Log::stderr(), "thread {name}: {info}");
         std::process::abort();
     }));
+}
+
+/// When a text is cut at a wrong place, Rust's message quotes it. It may be a token, or a file with passwords.
+fn without_sliced_text(message: &str) -> &str {
+    let quotes = ["; it is inside ", " of `", " when slicing `"].map(|words| message.find(words));
+    &message[..quotes.into_iter().flatten().min().unwrap_or(message.len())]
+}
+
+#[cfg(test)]
+mod tests {
+    /// The test runs itself again, as a process that aborts.
+    #[test]
+    fn a_panic_says_where_but_quotes_no_secret() {
+        if let Ok(start) = std::env::var("SLICE_FROM") {
+            tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+            super::abort_on_panic();
+            std::hint::black_box(&"ä canary"[start.parse().unwrap()..3]);
+            return;
+        }
+        let dir = tempfile::tempdir().unwrap();
+        for start in ["1", "5", "99"] {
+            let mut again = std::process::Command::new(std::env::current_exe().unwrap());
+            again
+                .arg("a_panic_says_where")
+                .env("SLICE_FROM", start)
+                .current_dir(dir.path());
+            let said = String::from_utf8(again.output().unwrap().stderr).unwrap();
+            assert!(said.contains("panics.rs:") && !said.contains("canary"), "{said}");
+        }
+    }
 }

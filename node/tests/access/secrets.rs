@@ -267,6 +267,91 @@ fn no_secret_of_a_receiver_is_shown_anywhere() {
     }
 }
 
+/// Jobs whose scrapes and discoveries fail at `server` or before.
+fn scrape_jobs(server: &str) -> Vec<Value> {
+    let (url, with_login) = (format!("http://{server}"), format!("http://ann:canary@{server}"));
+    let mut jobs = http_configs(server);
+    jobs.push(json!({
+        "params": {"token": ["canary"]},
+        "http_sd_configs": [{"url": with_login}, {"url": url, "bearer_token": "canary"}],
+        "consul_sd_configs": [
+            {"server": server, "token": "canary"}, {"server": server, "username": "ann", "password": "canary"},
+        ],
+        "kubernetes_sd_configs": [
+            {"role": "node", "api_server": with_login}, {"role": "node", "api_server": url, "bearer_token": "canary"},
+        ],
+    }));
+    for (number, job) in jobs.iter_mut().enumerate() {
+        job["job_name"] = format!("job-{number}").into();
+        job["scrape_interval"] = "1s".into();
+        job["static_configs"] = json!([{"targets": [server], "labels": {"__param_password": "canary"}}]);
+    }
+    jobs
+}
+
+#[test]
+fn no_secret_of_a_scrape_job_is_shown_anywhere() {
+    let tmp = tempfile::tempdir().unwrap();
+    let dir = tmp.path();
+    certificates(dir);
+    let node = Node::start(
+        dir,
+        &[
+            "--insecure=true".into(),
+            "--log-level=debug,openraft=error".into(),
+        ],
+    );
+    let (file, jobs) = (dir.join("prometheus.yml"), scrape_jobs(&stranger()));
+    let text = json!({"scrape_configs": jobs}).to_string();
+    std::fs::write(&file, &text).unwrap();
+    let check = || printed(quorate().args(["check", "scrape"]).arg(&file));
+    let mut shown = vec![check(), output(node.admin(dir, &["scrape", "apply"]).arg(&file))];
+    shown.push(wait_for("every target to fail", || {
+        let (_, targets) = get(&node.http, "/api/v1/targets", &[]);
+        let has_looked = ["http_sd", "consul_sd", "kubernetes_sd"]
+            .iter()
+            .all(|kind| targets.contains(kind));
+        (has_looked && targets.matches(r#""health":"down""#).count() == jobs.len()).then_some(targets)
+    }));
+    for arguments in [
+        &["scrape", "show"][..],
+        &["scrape", "targets"],
+        &["audit", "--json"],
+    ] {
+        shown.push(printed(&mut node.admin(dir, arguments)));
+    }
+    for path in ["/metrics", "/api/v1/status/config", "/api/v1/series?match[]=up"] {
+        let (status, text) = get(&node.http, path, &[]);
+        assert_eq!(status, 200, "{path}: {text}");
+        shown.push(text);
+    }
+    for keys in [
+        "authorization: canary",
+        "basic_auth: 'ann:canary'",
+        "http_headers: {x-key: canary}",
+        "http_headers: {x-key: {secrets: canary}}",
+        "params: {token: canary}",
+        "bearer_token: 'canary",
+        "tls_config: {cert: a, key: canary}",
+        "static_configs: [{targets: ['ann:canary@127.0.0.1']}]",
+    ] {
+        std::fs::write(&file, format!("scrape_configs: [{{job_name: a, {keys}}}]")).unwrap();
+        shown.push(check());
+    }
+    // What a failed `expect` or `assert` would print.
+    shown.push(format!(
+        "{:?}",
+        quorate_scrape::ScrapeConfig::read(&text, &Default::default()).unwrap()
+    ));
+    shown.push(std::fs::read_to_string(dir.join("log")).unwrap());
+    let login = base64("ann:canary");
+    let lines = shown.iter().flat_map(|text| text.lines());
+    let leaks: Vec<_> = lines
+        .filter(|line| line.contains("canary") || line.contains(&login))
+        .collect();
+    assert!(leaks.is_empty(), "{leaks:#?}");
+}
+
 #[test]
 fn a_mistake_in_a_file_shows_no_secret() {
     let tmp = tempfile::tempdir().unwrap();

@@ -54,13 +54,17 @@ impl Settings {
         if !protocols.is_empty() {
             new.protocols = protocols;
         }
-        new.validation_scheme = fields
-            .one_of("metric_name_validation_scheme", &["utf8", "legacy"])
-            .or(self.validation_scheme);
+        if let Some(scheme) = fields.one_of("metric_name_validation_scheme", &["utf8", "legacy"]) {
+            (new.validation_scheme, new.escaping_scheme) = (Some(scheme), None);
+        }
         let schemes = ["allow-utf-8", "underscores", "dots", "values"];
         new.escaping_scheme = fields
             .one_of("metric_name_escaping_scheme", &schemes)
-            .or(self.escaping_scheme);
+            .or(new.escaping_scheme);
+        if new.has_legacy_names() && new.escaping_scheme == Some("allow-utf-8") {
+            fields
+                .mistake("`allow-utf-8` asks for names that `metric_name_validation_scheme: legacy` refuses");
+        }
         let body_size_limit = fields
             .read("body_size_limit", parse_bytes)
             .filter(|bytes| *bytes > 0);

@@ -51,6 +51,9 @@ impl Source {
         let mut read = |key, kind: &dyn Fn(&mut Fields<'_>) -> Kind| {
             for node in job.list(key) {
                 let mut fields = Fields::of(node, job.mistakes());
+                if matches!(node.value, quorate_yaml::Value::Null) {
+                    fields.mistake(format!("an entry of `{key}` is empty"));
+                }
                 sources.push(Arc::new(Source {
                     key,
                     text: format!("{key}\n{}", plain_text(node)),

@@ -27,6 +27,15 @@ fn mistakes_say_what_is_wrong() {
             "one login is enough",
         ),
         ("bearer_token: <secret>", "write the secret itself"),
+        ("static_configs: [null]", "is empty"),
+        (
+            "metric_name_validation_scheme: legacy, metric_name_escaping_scheme: allow-utf-8",
+            "asks for names",
+        ),
+        (
+            "kubernetes_sd_configs: [{role: pod, selectors: [{role: pod, field: 'a!=b,c'}]}]",
+            "found \"c\"",
+        ),
         ("dns_sd_configs: [{names: [a], type: A}]", "`port`"),
         ("kubernetes_sd_configs: [{role: vm}]", "one of node, pod"),
     ] {

@@ -80,3 +80,27 @@ fn a_page_over_a_limit_counts_as_empty() {
         );
     }
 }
+
+#[tokio::test]
+async fn only_an_empty_page_needs_no_content_type() {
+    use std::io::{BufRead as _, Write as _};
+    let job = read("").unwrap().jobs.remove(0);
+    for page in ["", "a 1"] {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let target = Target {
+            url: format!("http://{}/", listener.local_addr().unwrap()),
+            ..(*target(&job)).clone()
+        };
+        std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            std::io::BufReader::new(&stream)
+                .lines()
+                .find(|line| line.as_ref().unwrap().is_empty());
+            write!(stream, "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{page}").unwrap();
+        });
+        match crate::fetch::fetch(&job, &target, std::time::Duration::from_secs(60), 100).await {
+            Ok(_) => assert_eq!(page, ""),
+            Err(error) => assert!(!page.is_empty() && error.contains("Content-Type"), "{error}"),
+        }
+    }
+}

@@ -143,6 +143,15 @@ impl Kubernetes {
                 ("labelSelector", selector.text("label")),
                 ("fieldSelector", selector.text("field")),
             ];
+            let terms = parameters[1].1.replace("\\,", "");
+            if let Some(term) = terms
+                .split(',')
+                .find(|term| !term.is_empty() && !term.contains('='))
+            {
+                selector.mistake(format!(
+                    "`field`: expected name=value or name!=value, found {term:?}"
+                ));
+            }
             if new.selectors.insert(of, parameters).is_some() || !new.resources.contains(&of) {
                 selector.mistake(
                     format!("expected at most one selector for each of {:?}", new.resources).to_lowercase(),
