@@ -121,7 +121,7 @@ install_packages() {
     local package
     for package in "${packages[@]}"; do
         case "$package" in
-            prometheus | prometheus-alertmanager | prometheus-node-exporter | victoria-metrics | zabbix-agent) keep_from_starting "$package" ;;
+            prometheus | prometheus-alertmanager | prometheus-node-exporter | victoria-metrics | zabbix-agent | carbon-c-relay) keep_from_starting "$package" ;;
             collectd-core) keep_from_starting collectd ;;
         esac
     done
@@ -152,6 +152,7 @@ if [[ $need != build ]]; then
     want /usr/sbin/collectd collectd-core
     want_library libyajl.so.2 libyajl2
     want_library libcurl-gnutls.so.4 libcurl3-gnutls
+    want carbon-c-relay carbon-c-relay
     want /usr/sbin/zabbix_agentd zabbix-agent
     grep -qs '^12' /etc/debian_version || want zabbix_sender zabbix-sender
     # Notifications go to a real mail server.

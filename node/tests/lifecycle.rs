@@ -159,24 +159,6 @@ impl AccessApi for Hollow {
     }
 }
 
-impl quorate_api::ScrapeApi for Hollow {
-    fn apply(&self, _: String, _: String, _: Change) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
-        Box::pin(async { Ok(Vec::new()) })
-    }
-
-    fn config(&self, _: &str) -> Result<String, ApiError> {
-        Ok(String::new())
-    }
-
-    fn jobs(&self, _: &str) -> Vec<String> {
-        Vec::new()
-    }
-
-    fn targets<'a>(&'a self, _: &'a str) -> BoxFuture<'a, quorate_proto::v1::ListTargetsResponse> {
-        Box::pin(async { Default::default() })
-    }
-}
-
 impl WatchApi for Hollow {
     fn ask(&self, _: Arc<str>, _: WatchRequest) -> BoxFuture<'_, Result<WatchAnswer, ApiError>> {
         unreachable!("nobody asks")
@@ -195,7 +177,7 @@ impl Core for Hollow {
             pending: Arc::new(Vec::new),
             cluster: own.clone(),
             access: own.clone(),
-            scrape: own.clone(),
+            scrape: Arc::new(quorate_api::NoScraping),
             watch: own,
         }
     }

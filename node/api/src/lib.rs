@@ -50,7 +50,7 @@ pub use query::{
 };
 pub use readiness::Readiness;
 pub use rule_queries::{ParsedQuery, RuleAnswer, RuleQueries, RuleQuery};
-pub use scraping::ScrapeApi;
+pub use scraping::{NoScraping, ScrapeApi};
 pub use watching::{
     NotifySource, Tested, ToldAlert, WatchAnswer, WatchApi, WatchRequest, WatchedGroup, WatchedRule,
 };

@@ -24,3 +24,25 @@ pub trait ScrapeApi: Send + Sync {
     /// The targets, each with its last scrape on any node. Nodes that don't answer are among the problems.
     fn targets<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, ListTargetsResponse>;
 }
+
+/// Has no jobs and keeps none: for tests of frontends.
+#[derive(Debug)]
+pub struct NoScraping;
+
+impl ScrapeApi for NoScraping {
+    fn apply(&self, _: String, _: String, _: Change) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    fn config(&self, _: &str) -> Result<String, ApiError> {
+        Ok(String::new())
+    }
+
+    fn jobs(&self, _: &str) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn targets<'a>(&'a self, _: &'a str) -> BoxFuture<'a, ListTargetsResponse> {
+        Box::pin(async { Default::default() })
+    }
+}

@@ -96,7 +96,7 @@ fn server_with(change: impl FnOnce(&mut Config)) -> Server {
         pending,
         cluster: fake.clone(),
         access: fake.clone(),
-        scrape: fake.clone(),
+        scrape: Arc::new(quorate_api::NoScraping),
         watch: fake.clone(),
     });
     server

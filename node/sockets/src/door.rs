@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use quorate_api::{ApiError, Caller, Clock, WriteApi, WriteReport, hold, off_worker};
 use quorate_config::{Config, SocketProtocol};
+use quorate_ingest::Batch;
 use quorate_ingest::push::statsd::Gathered;
 use quorate_ingest::push::{Context, Decoded, Format, Naming};
-use quorate_ingest::{Batch, DecodeError};
 use quorate_metrics::Metrics;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -105,9 +105,15 @@ impl Door {
                 SocketProtocol::Influx => Format::Influx,
                 SocketProtocol::OpenTsdb => Format::OpenTsdb,
                 SocketProtocol::Zabbix => Format::Zabbix,
-                SocketProtocol::Statsd => return self.statsd.lock().add(bytes, context, batch),
+                SocketProtocol::Statsd => return Ok(self.statsd.lock().add(bytes, context, batch)?),
             };
-            off_worker(bytes.len() > LARGE_BYTES, || format.decode(bytes, context, batch))
+            let _tree = self
+                .metrics
+                .bytes_in_flight()
+                .charge(format.tree_bytes(bytes.len()) as u64)?;
+            Ok(off_worker(bytes.len() > LARGE_BYTES, || {
+                format.decode(bytes, context, batch)
+            })?)
         };
         self.store(protocol, now_ms, decode).await
     }
@@ -117,7 +123,7 @@ impl Door {
         &self,
         protocol: SocketProtocol,
         now_ms: i64,
-        decode: impl Fn(&Context<'_>, &mut Batch) -> Result<Decoded, DecodeError>,
+        decode: impl Fn(&Context<'_>, &mut Batch) -> Result<Decoded, ApiError>,
     ) -> Taken {
         let tenant = self.config.sockets.tenant.as_str();
         // Each try decodes again, so that only the bytes wait. They give the same samples at the same times.

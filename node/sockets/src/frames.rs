@@ -6,6 +6,7 @@ use std::time::Instant;
 use flate2::bufread::ZlibDecoder;
 use quorate_api::{ApiError, Charge, hold, off_worker};
 use quorate_config::SocketProtocol::{self, GraphitePickle, Zabbix};
+use quorate_ingest::push::Format;
 use quorate_ingest::push::zabbix::{Request, item_id};
 use quorate_proto::ErrorCode;
 use serde_json::{Value, json};
@@ -23,9 +24,18 @@ const COMPRESSED: u8 = 2;
 const LONG_LENGTHS: u8 = 4;
 
 pub(crate) async fn pickles(door: &Door, mut stream: TcpStream) -> io::Result<()> {
+    // A pickle that doesn't fit beside its tree would wait in vain.
+    let fitting_bytes =
+        door.metrics.bytes_in_flight().limit() / (1 + Format::GraphitePickle.tree_bytes(1) as u64);
     while begins(door, &stream).await? {
         let length = timeout(door.config.write.read_body_timeout, stream.read_u32()).await??;
-        let _charge = room(door, GraphitePickle, length.into(), MAX_PICKLE_BYTES).await?;
+        let _charge = room(
+            door,
+            GraphitePickle,
+            length.into(),
+            MAX_PICKLE_BYTES.min(fitting_bytes),
+        )
+        .await?;
         let pickle = read(door, &mut stream, length.into()).await?;
         let _logged = door.take(GraphitePickle, &pickle, door.clock.now_ms()).await;
     }

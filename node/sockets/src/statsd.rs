@@ -31,7 +31,7 @@ pub(crate) async fn flush_until(door: &Door, readers: impl Future) {
         for some in flushed.chunks(SERIES_AT_ONCE) {
             let _logged = door
                 .store(SocketProtocol::Statsd, time_ms, |context, batch| {
-                    statsd::fill(some, context, batch)
+                    Ok(statsd::fill(some, context, batch)?)
                 })
                 .await;
         }

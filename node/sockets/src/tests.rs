@@ -205,6 +205,28 @@ async fn other_addresses_are_turned_away() {
 }
 
 #[tokio::test]
+async fn a_pickle_needs_memory_for_its_tree() {
+    let served = serve(|config| {
+        config.sockets.graphite_pickle_listen = ANY_PORT;
+        config.sockets.hold_timeout = Duration::ZERO;
+    })
+    .await;
+    let pickle = [
+        &1_012u32.to_be_bytes()[..],
+        &[b']'; 1_000],
+        b"]U\x01aK\x01K\x07\x86\x86a.",
+    ]
+    .concat();
+    let budget = served.metrics.bytes_in_flight();
+    let others = budget.charge(budget.limit() - 20_000).unwrap();
+    served.send(&pickle).await.unwrap();
+    served.has_dropped("overloaded", 1).await;
+    drop(others);
+    served.send(&pickle).await.unwrap();
+    served.has_stored(&[7.0]).await;
+}
+
+#[tokio::test]
 async fn a_wrong_pickle_costs_only_itself_and_a_huge_one_its_connection() {
     let served = serve(|config| config.sockets.graphite_pickle_listen = ANY_PORT).await;
     let _closed = served

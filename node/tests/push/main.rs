@@ -7,6 +7,7 @@ mod support;
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader};
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
@@ -15,6 +16,7 @@ use support::{Cluster, get, is_missing, now_ms, packages, wait_for};
 
 const COLLECTD: &str = "/usr/sbin/collectd";
 const ZABBIX_AGENT: &str = "/usr/sbin/zabbix_agentd";
+const RELAY: &str = "carbon-c-relay";
 const SOCKETS: [&str; 6] = [
     "graphite",
     "graphite_pickle",
@@ -34,6 +36,8 @@ fn start(dir: &Path, nodes: usize) -> Cluster {
     let mut settings = vec![
         ("QUORATE_SOCKETS_STATSD_FLUSH_INTERVAL", "1s"),
         ("QUORATE_SOCKETS_ZABBIX_INTERVAL", "1s"),
+        // So long is a request of collectd held. On a busy machine, elections take their time.
+        ("QUORATE_WRITE_REQUEST_TIMEOUT", "25s"),
     ];
     settings.extend(keys.iter().map(|key| (key.as_str(), "127.0.0.1:0")));
     Cluster::start_with(dir, nodes, &settings)
@@ -92,17 +96,31 @@ fn assert_nothing_refused(address: &str) {
 /// ACK-2, ACK-4 and STO-21 for the other protocols.
 #[test]
 fn nothing_is_lost_or_counted_twice_when_a_node_is_killed() {
-    let Some(python) = packages::python("push/requirements.txt") else {
+    let (Some(python), Some(javascript)) = (
+        packages::python("push/requirements.txt"),
+        packages::javascript(&file("tests/push")),
+    ) else {
         return;
     };
-    if is_missing("clients that push", &["zabbix_sender"]) {
+    if is_missing("clients that push", &["zabbix_sender", RELAY]) {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
     let cluster = start(dir.path(), 3);
+    let socket = dir.path().join("relay");
+    let routes = format!(
+        "listen type linemode {} proto unix; cluster all forward 127.0.0.1:{}; match ^relayed send to all;\n",
+        socket.display(),
+        ports(&cluster, 1)["graphite"]
+    );
+    let _relay = Agent::start([RELAY, "-T30000", "-f"], &dir.path().join("relay.conf"), &routes);
+    wait_for("the relay", || UnixStream::connect(&socket).ok());
     let mut senders = Command::new("python3")
+        .arg("-B")
         .arg(file("tests/push/senders.py"))
         .arg(serde_json::to_string(&[0, 1, 2].map(|node| ports(&cluster, node))).unwrap())
+        .arg(socket)
+        .env("NODE_PATH", javascript.join("node_modules"))
         .env("PYTHONPATH", python)
         .env("no_proxy", "127.0.0.1")
         .stdin(Stdio::piped())
@@ -126,6 +144,18 @@ fn nothing_is_lost_or_counted_twice_when_a_node_is_killed() {
             ("influx_1", r#"sum_over_time(influx_1{db="d",a="b, c"}[1h])"#),
             ("influx_2", "sum_over_time(influx_2[1h])"),
             ("datadog", "last_over_time(datadog_total[1h])"),
+            (
+                "telegraf_1",
+                r#"sum_over_time(telegraf_1_sent{db="telegraf",path="/mnt/a b"}[1h])"#,
+            ),
+            ("telegraf_2", "sum_over_time(telegraf_2_sent[1h])"),
+            ("fluentd", "sum(sum_over_time(fluentd_sent[1h])) / 2"),
+            ("logstash", r#"sum_over_time(logstash_sent{host_name="h"}[1h])"#),
+            ("collector", "sum(last_over_time(collector_sent_total[1h])) / 2"),
+            (
+                "datadog_agent",
+                r#"last_over_time({"agent.sent_total",host="h",env="a"}[1h])"#,
+            ),
             ("zabbix", r#"sum_over_time(zabbix{host="h",params="a,b"}[1h])"#),
         ] {
             assert_eq!(value(cluster.http(node), query, 0.0), rounds[sender], "{query}");
@@ -134,6 +164,8 @@ fn nothing_is_lost_or_counted_twice_when_a_node_is_killed() {
         for query in [
             "sum_over_time(opentsdb[1h])",
             "sum_over_time(pickle[1h])",
+            "sum_over_time(relayed[1h])",
+            r#"hot_shots_total{a="b"}"#,
             "statsd_total / 2",
             "histogram_sum(statsd_wait) / 303",
         ] {
@@ -163,13 +195,13 @@ impl Drop for Agent {
 }
 
 #[test]
-fn collectd_and_the_agent_of_zabbix_need_only_an_address() {
+fn collectd_and_the_agent_of_zabbix_go_on_when_a_node_is_killed() {
     if is_missing("agents that push", &[COLLECTD, ZABBIX_AGENT]) {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
-    let cluster = start(&dir.path().join("cluster"), 1);
-    let ports = ports(&cluster, 0);
+    let cluster = start(&dir.path().join("cluster"), 3);
+    let ports = ports(&cluster, 1);
     let filled = |config: &str| {
         let config = config.replace("$dir", dir.path().to_str().unwrap());
         ports.iter().fold(config, |config, (name, port)| {
@@ -188,15 +220,47 @@ fn collectd_and_the_agent_of_zabbix_need_only_an_address() {
             &filled(include_str!("zabbix.conf")),
         ),
     ];
-    for query in [
-        r#"collectd_memory{instance="h",memory="free"}"#,
+    let by_http = ["json", "putval"]
+        .map(|format| format!(r#"collectd_memory{{instance="h",memory="free",format="{format}"}}"#));
+    let queries = [
+        &by_http[0],
+        &by_http[1],
+        r#"collectd_load_midterm{format="putval"}"#,
         r#"{"h.memory.memory-free"}"#,
         r#"{"memory.free.memory",fqdn="h"}"#,
         r#"memory_value{host="h",type_instance="free"}"#,
         r#"{"agent.ping",host="h"}"#,
         r#"{"vm.memory.size",host="h",params="pavailable"}"#,
-    ] {
-        assert!(value(cluster.http(0), query, 0.0) > 0.0, "{query}");
+    ];
+    for query in queries {
+        value(cluster.http(2), query, 0.0);
+    }
+    cluster.kill(0);
+    let until_s = (now_ms() / 1_000 + 2) as f64;
+    for query in queries {
+        value(cluster.http(2), &format!("timestamp({query})"), until_s + 1.0);
+    }
+    // collectd has written what it read to files too, one for each day.
+    let files = std::fs::read_dir(dir.path().join("h/memory"))
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    let free = files.filter(|path| path.to_str().unwrap().contains("memory-free"));
+    let rows: String = free.map(|path| std::fs::read_to_string(path).unwrap()).collect();
+    let read = rows
+        .lines()
+        .filter_map(|row| row.split_once(','))
+        .filter(|(time, _)| time.parse().is_ok_and(|s: f64| s <= until_s));
+    let sum: f64 = read.map(|(_, bytes)| bytes.parse::<f64>().unwrap()).sum();
+    for series in &by_http {
+        assert_eq!(
+            value(
+                cluster.http(2),
+                &format!("sum_over_time({series}[1h] @ {until_s})"),
+                0.0
+            ),
+            sum,
+            "{series}"
+        );
     }
 }
 

@@ -1,4 +1,5 @@
-"""Real clients send to three nodes, of which the test kills the first. The argument has the nodes' ports, as JSON.
+"""Real clients send to three nodes, of which the test kills the first. The arguments are the nodes' ports, as JSON,
+and the socket of a carbon-c-relay.
 
 Prints a line when all are under way. When standard input ends, each sends a few rounds more. Then it prints
 how many rounds each has sent. A round brings a new sample of value 1, or adds 1.
@@ -31,6 +32,8 @@ from opentelemetry.exporter.otlp.proto.http.metric_exporter import OTLPMetricExp
 from opentelemetry.sdk.metrics import Counter, Histogram, MeterProvider
 from opentelemetry.sdk.metrics.export import AggregationTemporality, InMemoryMetricReader, MetricExporter
 from opentelemetry.sdk.metrics.view import ExponentialBucketHistogramAggregation, View
+
+import rebuilt
 
 HOST = "127.0.0.1"
 NODES: list[dict[str, int]] = json.loads(sys.argv[1])
@@ -116,11 +119,17 @@ def zabbix(second: int) -> None:
     deliver(send)
 
 
+def replayed(agent: Callable[[str, int], None]) -> Round:
+    return lambda second: deliver(lambda node: agent(URLS[node], second))
+
+
 def unacknowledged() -> Round:
     """These never send again, so they use the nodes that stay. Those have to hold what comes while leaders change."""
     plain = statsd.TCPStatsClient(HOST, NODES[1]["statsd"])
     dog = DogStatsd(HOST, NODES[2]["statsd"], disable_telemetry=True, origin_detection_enabled=False)
     carbon = socket.create_connection((HOST, NODES[2]["graphite_pickle"]))
+    relay = socket.socket(socket.AF_UNIX)
+    relay.connect(sys.argv[2])
 
     def send(second: int) -> None:
         plain.incr("statsd")
@@ -128,6 +137,8 @@ def unacknowledged() -> Round:
         plain.timing("statsd_wait", 3)
         dog.distribution("statsd_wait", 300)
         tsdb.send("opentsdb", 1, timestamp=second)
+        print(file=hot_shots.stdin, flush=True)
+        relay.sendall(f"relayed 1 {second}\n".encode())
         message = pickle.dumps([("pickle", (second, 1))])
         carbon.sendall(struct.pack("!L", len(message)) + message)
 
@@ -149,6 +160,15 @@ def run(send: Round) -> int:
 logging.disable()
 killed, under_way = threading.Event(), threading.Semaphore(0)
 tsdb = potsdb.Client(HOST, NODES[1]["opentsdb"], host_tag="h")
+HOT_SHOTS = f"""
+const client = new (require("hot-shots"))({{host: "{HOST}", port: {NODES[1]["statsd"]}}});
+require("readline").createInterface(process.stdin)
+  .on("line", () => client.increment("hot_shots", {{a: "b"}}))
+  .on("close", () => client.increment("hot_shots", 0, 1, {{a: "b"}}, () => client.close()));
+console.log("ready");
+"""
+hot_shots = subprocess.Popen(["node", "-e", HOT_SHOTS], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+hot_shots.stdout.readline()
 # The exporters try a dead node again until their time is up.
 timeouts = [0.7, 10, 10]
 by_http = [HttpExporter(f"{url}/v1/metrics", timeout=s, compression=Compression.Gzip) for url, s in zip(URLS, timeouts)]
@@ -164,6 +184,7 @@ senders = {
     "datadog": datadog(),
     "zabbix": zabbix,
     "unacknowledged": unacknowledged(),
+    **{agent.__name__: replayed(agent) for agent in rebuilt.AGENTS},
 }
 with ThreadPoolExecutor(len(senders)) as pool:
     results = pool.map(run, senders.values())
@@ -174,4 +195,5 @@ with ThreadPoolExecutor(len(senders)) as pool:
     killed.set()
     sent = dict(zip(senders, results))
 tsdb.wait()
+hot_shots.communicate()
 print(json.dumps(sent), flush=True)

@@ -50,6 +50,7 @@ const PATHS: &[&str] = &[
     "/api/v1/import/prometheus",
     "/api/v1/import/xml",
     "/api/v1/otlp/v1/metrics",
+    "/api/v2/series",
     "/api/v2/write",
     "/datadog/api/v1/series",
     "/datadog/api/v2/series",
@@ -61,6 +62,7 @@ const PATHS: &[&str] = &[
     "/query",
     "/v1/metrics",
     "/write",
+    "/zabbixconnector/api/v1/history",
 ];
 const METHODS: [&str; 6] = ["DELETE", "GET", "HEAD", "OPTIONS", "POST", "PUT"];
 

@@ -88,7 +88,7 @@ impl Served {
             admin: fake.clone(),
             cluster: fake.clone(),
             access: fake.clone(),
-            scrape: fake.clone(),
+            scrape: Arc::new(quorate_api::NoScraping),
             watch: fake,
             pending: Arc::new(Vec::new),
         };

@@ -13,7 +13,7 @@ use crate::{App, Routes, WRITE, body, write};
 
 pub(super) fn routes(app: &App) -> Routes {
     let mut probes = Router::new();
-    let mut of_senders = Router::new().route("/datadog/api/v1/validate", get(Json(json!({"valid": true}))));
+    let mut of_senders = Router::new();
     for prefix in ["", "/influx"] {
         probes = probes
             .route(
@@ -23,8 +23,16 @@ pub(super) fn routes(app: &App) -> Routes {
             .route(&format!("{prefix}/health"), get(influx_health));
         of_senders = of_senders.route(&format!("{prefix}/query"), get(influx_query).post(influx_query));
     }
-    for path in ["intake", "api/v1/check_run", "api/v1/metadata"] {
-        of_senders = of_senders.route(&format!("/datadog/{path}"), post(discard));
+    for prefix in ["", "/datadog"] {
+        for (path, answer) in [
+            ("api/v1/validate", get(Json(json!({"valid": true})))),
+            ("api/v1/check_run", post(discard)),
+            ("api/v1/metadata", post(discard)),
+            ("api/beta/sketches", post(refuse_sketches)),
+            ("intake", post(discard)),
+        ] {
+            of_senders = of_senders.route(&format!("{prefix}/{path}"), answer);
+        }
     }
     app.observe(probes, "greeting", Need::Nothing)
         .merge(app.observe(of_senders, "greeting", WRITE))
@@ -83,4 +91,11 @@ async fn discard(request: Request) -> Response {
     let (head, unread) = request.into_parts();
     body::refuse(&head.headers, unread).await;
     (StatusCode::ACCEPTED, Json(json!({"status": "ok"}))).into_response()
+}
+
+/// After a 404 the agent would send them again and again, from the queue that its series need.
+async fn refuse_sketches(request: Request) -> Response {
+    discard(request).await;
+    let errors = ["sketches are not taken; send distributions to sockets.statsd_listen"];
+    (StatusCode::BAD_REQUEST, Json(json!({"errors": errors}))).into_response()
 }

@@ -38,6 +38,13 @@ pub(super) const ROUTES: &[(&str, Format, Dialect)] = &[
     ("/api/v1/import/collectd", Format::Collectd, Dialect::Plain),
     ("/datadog/api/v1/series", Format::DatadogJson, Dialect::Datadog),
     ("/datadog/api/v2/series", Format::Datadog, Dialect::Datadog),
+    // Version 1 needs the prefix: `/api/v1/series` is Prometheus's.
+    ("/api/v2/series", Format::Datadog, Dialect::Datadog),
+    (
+        "/zabbixconnector/api/v1/history",
+        Format::ZabbixConnector,
+        Dialect::Zabbix,
+    ),
 ];
 
 impl App {
@@ -140,7 +147,7 @@ impl Decoder for Push<'_> {
     }
 
     fn sender_resends(&self) -> bool {
-        self.format != Format::Collectd
+        !matches!(self.format, Format::Collectd | Format::ZabbixConnector)
     }
 
     fn decode(

@@ -21,6 +21,7 @@ pub(crate) enum Dialect {
     Influx2,
     OpenTsdb,
     Datadog,
+    Zabbix,
     Plain,
 }
 
@@ -67,6 +68,7 @@ impl Reply {
             (Dialect::Influx1 | Dialect::Influx2, Some(why)) => {
                 self.error(StatusCode::BAD_REQUEST, format!("partial write: {why}"))
             }
+            (Dialect::Zabbix, None) => Json(json!({"response": "success"})).into_response(),
             (_, None) => StatusCode::NO_CONTENT.into_response(),
             (_, Some(why)) => self.error(StatusCode::BAD_REQUEST, why),
         }
@@ -88,7 +90,7 @@ impl Reply {
     fn error(&self, status: StatusCode, message: String) -> Response {
         let body = match self.dialect {
             Dialect::Otlp | Dialect::Plain => return plain(status, message),
-            Dialect::Influx1 => json!({"error": message}),
+            Dialect::Influx1 | Dialect::Zabbix => json!({"error": message}),
             Dialect::Influx2 => {
                 let code = match status {
                     StatusCode::SERVICE_UNAVAILABLE => "unavailable",

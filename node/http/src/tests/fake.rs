@@ -274,29 +274,6 @@ impl QueryApi for Fake {
     }
 }
 
-impl quorate_api::ScrapeApi for Fake {
-    fn apply(
-        &self,
-        _: String,
-        _: String,
-        _: quorate_api::Change,
-    ) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
-        Box::pin(async { Ok(Vec::new()) })
-    }
-
-    fn config(&self, _: &str) -> Result<String, ApiError> {
-        Ok(String::new())
-    }
-
-    fn jobs(&self, _: &str) -> Vec<String> {
-        Vec::new()
-    }
-
-    fn targets<'a>(&'a self, _: &'a str) -> BoxFuture<'a, quorate_proto::v1::ListTargetsResponse> {
-        Box::pin(async { Default::default() })
-    }
-}
-
 impl WatchApi for Fake {
     fn ask(&self, tenant: Arc<str>, request: WatchRequest) -> BoxFuture<'_, Result<WatchAnswer, ApiError>> {
         use WatchRequest::{Alerts, Config, Events, Rules, Silences};

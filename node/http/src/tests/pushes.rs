@@ -66,6 +66,14 @@ const SENDERS: &[Sender] = &[
         r#"<metrics><series name="a"><sample value="7"/></series></metrics>"#,
     ),
     COLLECTD,
+    Sender {
+        resends_after: &[],
+        stored: 200,
+        ..plain(
+            "/history",
+            r#"{"host":{"host":"h","name":"h"},"name":"a","clock":1,"value":7,"type":3}"#,
+        )
+    },
 ];
 
 const COLLECTD: Sender = Sender {
@@ -189,7 +197,11 @@ fn every_route_needs_a_token_and_finds_it_where_its_clients_put_it() {
         greetings.map(|path| server.get(path).status),
         [204, 200, 401, 401]
     );
-    assert_eq!(server.get(&format!("/api/v1/labels?p={reader}")).status, 401);
+    // Prometheus's GET and Datadog's POST share this path, but not their roles.
+    let shared = |token: &str| format!("/api/v1/metadata?p={token}");
+    assert_eq!(server.get(&shared(&reader)).status, 401);
+    assert_eq!(server.post(&shared(&reader), &[], b"{}").status, 403);
+    assert_eq!(server.post(&shared(&writer), &[], b"{}").status, 202);
 }
 
 fn packed(encoding: &str, plain: &[u8]) -> Vec<u8> {
@@ -252,7 +264,13 @@ fn answers_have_the_form_that_their_clients_read() {
         r#"{"results":[{"statement_id":0}]}"#
     );
     assert_eq!(server.get("/influx/query?q=SELECT+1").status, 400);
-    assert_eq!(server.post("/datadog/intake/", &[], b"{}").status, 202);
+    for prefix in ["", "/datadog"] {
+        let status = |path| server.post(&format!("{prefix}/{path}"), &[], b"{}").status;
+        assert_eq!(
+            ["intake/", "api/v1/metadata", "api/beta/sketches"].map(status),
+            [202, 202, 400]
+        );
+    }
     assert_eq!(server.post("/write", &[], br#"a b="text""#).status, 204);
     assert!(
         server
