@@ -127,7 +127,7 @@ impl Decoder {
             Push(format) => format.decode(body, context, &mut batch).map(drop),
             Statsd => {
                 let mut gathered = statsd::Gathered::new(2 * LIMITS.max_decompressed_bytes);
-                gathered.add(body, context, &mut batch).unwrap();
+                _ = gathered.add(body, context, &mut batch);
                 statsd::fill(&gathered.flush(0), context, &mut batch).map(drop)
             }
             Snappy => decode_snappy_write_request(body, &LIMITS, &mut batch),
@@ -174,11 +174,11 @@ fn lines_stand_alone(format: Format, body: &[u8], context: &Context<'_>) {
         });
         Some(series.collect::<Vec<_>>())
     };
-    if let (Some(whole), Some(at)) = (read(body), body.iter().position(|byte| *byte == b'\n')) {
-        assert_eq!(
-            whole,
-            [read(&body[..at]).unwrap(), read(&body[at..]).unwrap()].concat()
-        );
+    if let Some(at) = body.iter().position(|byte| *byte == b'\n')
+        && let Some(whole) = read(body)
+    {
+        let parts = [&body[..=at], &body[at..]].map(|part| read(part).unwrap());
+        assert_eq!(whole, parts.concat());
     }
 }
 

@@ -7,8 +7,10 @@ use super::scan::{integer, ms_by_size, number};
 use super::sink::{Flaw, Sink};
 use crate::DecodeError;
 use crate::canonical::shown;
+use crate::text::check_line_ends;
 
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
+    check_line_ends(body).map_err(|what| DecodeError::Unreadable(what.into()))?;
     let context = sink.context;
     let mut reader = Reader {
         rest: body,

@@ -8,6 +8,7 @@ use crate::batch::Entry;
 use crate::canonical::shown;
 use crate::error::too_many_samples;
 use crate::refused::refuse;
+use crate::text::check_line_ends;
 use crate::{Batch, DecodeError, HistogramRef, InvalidReason, METRIC_NAME_LABEL, MetadataRef, Start};
 
 /// Why a line, a data point or an element isn't taken.
@@ -239,6 +240,7 @@ impl<'a> Sink<'a> {
         body: &'b [u8],
         mut read: impl FnMut(&mut Self, &'b [u8]) -> Result<(), Flaw>,
     ) -> Result<(), DecodeError> {
+        check_line_ends(body).map_err(|what| DecodeError::Unreadable(what.into()))?;
         let mut start = 0;
         for (number, end) in (1..).zip(memchr::memchr_iter(b'\n', body).chain([body.len()])) {
             let line = body[start..end].trim_ascii();

@@ -70,7 +70,7 @@ impl Gathered {
     /// Takes lines in. `batch` gets no series, only [`Batch::refused`].
     ///
     /// # Errors
-    /// If a parameter of `context` is wrong.
+    /// If a parameter of `context` is wrong, or the ends of all lines.
     pub fn add(
         &mut self,
         lines: &[u8],

@@ -97,6 +97,16 @@ pub struct TextError {
     pub what: &'static str,
 }
 
+/// Refuses lines that end as on old Macs. They would be one line, and all behind a comment or a tag would be lost.
+pub(crate) fn check_line_ends(text: &[u8]) -> Result<(), &'static str> {
+    match text.strip_suffix(b"\r") {
+        Some(rest) if rest.contains(&b'\r') && !rest.contains(&b'\n') => {
+            Err("lines end with CR alone; end them with LF or CR LF")
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Reads the whole of `input`. Samples without a timestamp get `default_ts_ms` (ms since the Unix
 /// epoch).
 ///

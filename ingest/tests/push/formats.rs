@@ -228,6 +228,8 @@ fn a_wrong_line_costs_only_itself() {
 fn a_body_that_is_wrong_as_a_whole_says_why() {
     for (format, body, why) in [
         (Format::Graphite, &b"\xff\xfea\0"[..], "UTF-16"),
+        (Format::Text, b"# a\rb 1\r", "CR alone"),
+        (Format::Influx, b"# a\rb c=1\r", "CR alone"),
         (
             Format::GraphitePickle,
             b"cbuiltins\nlist\n)R.",

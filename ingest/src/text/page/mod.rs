@@ -125,6 +125,7 @@ fn read_text(page: &[u8], is_openmetrics: bool, reader: &mut dyn PageReader) -> 
         let lines = page[..error.valid_up_to()].split(|byte| *byte == b'\n');
         wrong(lines.count(), "the line is not UTF-8")
     })?;
+    super::check_line_ends(page).map_err(|what| wrong(1, what))?;
     let (mut number, mut has_ended, mut bound_label) = (0, false, None);
     for text in text.trim_start_matches('\u{feff}').split('\n') {
         number += 1;
