@@ -216,6 +216,16 @@ pub type Tested = (&'static str, &'static str, &'static str);
 /// Planted bugs that no scenario shows. The test may be any of the workspace; nodes that it starts have the bug too.
 pub const TESTED: &[Tested] = &[
     (
+        "offset_before_samples",
+        "node/tests/push/kafka.rs",
+        "every_message_is_stored_once_when_its_reader_is_killed",
+    ),
+    (
+        "push_overwrites_push",
+        "node/tests/push/pushgateway.rs",
+        "groups_outlive_a_node_and_end_when_they_should",
+    ),
+    (
         "stale_markers_at_handover",
         "node/scrape/src/tests/slots.rs",
         "only_a_target_that_is_gone_gets_markers_also_from_a_new_owner",
