@@ -43,7 +43,7 @@ pub(super) fn decode_json(body: &[u8], sink: &mut Sink<'_>) -> Result<(), Decode
             "source_type_name",
         ])?;
         let mut series = Series {
-            is_count: matches!(kind.text().as_deref(), Some("count" | "1")),
+            is_count: kind.integer() == Some(1) || kind.text().as_deref() == Some("count"),
             ..Series::default()
         };
         for (name, value) in [("host", host), ("device", device), ("source_type_name", source)] {

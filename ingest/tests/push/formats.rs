@@ -92,7 +92,7 @@ broken v=
     (
         Format::DatadogJson,
         br#"{"series":[{"metric":"a.b","points":[[1,2],[2,null]],"host":"h","device":"d","tags":["host:x","flag","r:b","r:a:1","r:b"]},
-{"metric":"c","type":1,"points":[{"timestamp":3,"value":4}],"resources":[{"type":"host","name":"h"}],"tags":null}]}"#,
+{"metric":"c","type":1.0,"points":[{"timestamp":3,"value":4}],"resources":[{"type":"host","name":"h"}],"tags":null}]}"#,
         &["a.b{device=d exported_host=x flag=no_label_value host=h r=a:1,b} 2@1000", "c_total{host=h} += 4@3000", "1 skipped"],
     ),
     (
