@@ -39,6 +39,8 @@ pub const SIMULATED: [Simulated; 24] = [
         "deletion_not_durable",
         &["undeleted", "diverged", "wrong_outcome"],
     ),
+    // STO-21: a delta that is sent again is added again.
+    bug("delta_added_twice", &["wrong_sum"]),
     bug("eio_ignored", &["crashed", "lost", "two_terms"]),
     // ACK-2: the sum of a native histogram is stored as a whole number.
     bug("histogram_sum_rounded", &["altered", "diverged", "wrong_outcome"]),
