@@ -9,6 +9,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "quorate/v1/query.proto",
         "quorate/v1/cluster.proto",
         "quorate/v1/alerts.proto",
+        "quorate/v1/cleaning.proto",
         "quorate/v1/scrape.proto",
         "quorate/internal/v1/internal.proto",
     ];

@@ -27,6 +27,13 @@ enum What {
         /// The file.
         file: PathBuf,
     },
+    /// Check a file for `quorate cleaning apply`.
+    Cleaning {
+        /// The file.
+        file: PathBuf,
+        /// Series like 'up{job="node"}'. Prints what becomes of each.
+        series: Vec<String>,
+    },
     /// Print a configuration file with every key, its default and its meaning.
     Example,
 }
@@ -35,6 +42,7 @@ enum What {
 pub async fn run(args: CheckArgs) -> anyhow::Result<()> {
     match args.what {
         What::Example => print::text(config::example()),
+        What::Cleaning { file, series } => crate::cleaning::check(&file, &series),
         What::Scrape { file } => {
             let (_, config) = crate::scrape::read(&file)?;
             print::line(format!(

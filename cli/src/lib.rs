@@ -9,6 +9,7 @@ pub mod audit;
 pub mod cert;
 mod chart;
 pub mod check;
+pub mod cleaning;
 pub mod cluster;
 mod connect;
 pub mod dev;

@@ -6,6 +6,7 @@ use crate::error::ClientError;
 use crate::token::Bearer;
 use quorate_proto::TENANT_HEADER;
 use quorate_proto::v1::alerts_client::AlertsClient;
+use quorate_proto::v1::cleaning_client::CleaningClient;
 use quorate_proto::v1::cluster_client::ClusterClient;
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::scrape_client::ScrapeClient;
@@ -72,6 +73,10 @@ impl Attempt {
 
     pub(crate) fn alerts(&self) -> AlertsClient<Channel> {
         AlertsClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
+    }
+
+    pub(crate) fn cleaning(&self) -> CleaningClient<Channel> {
+        CleaningClient::new(self.channel.clone()).max_decoding_message_size(self.max_response_bytes)
     }
 
     pub(crate) fn scrape(&self) -> ScrapeClient<Channel> {

@@ -20,6 +20,7 @@
 
 mod alerts;
 mod call;
+mod cleaning;
 mod cluster;
 mod encoded;
 mod endpoints;
@@ -48,6 +49,7 @@ pub use quorate_proto::v1::{
     NamedCount, NodeStatus, Percentiles, ReplicaStatus, RuleGroupStatus, SeriesMemory, Silence, SpanChurn,
     StatusResponse, Token, ToldAlert, User, histogram,
 };
+pub use quorate_proto::v1::{ElectedReplica, GetCleaningResponse};
 pub use quorate_proto::v1::{LastScrape, ListTargetsResponse, ScrapeJob, ScrapeTarget};
 pub use quorate_proto::v1::{NodeRefusals, Refusal};
 pub use quorate_ring::balance;

@@ -29,6 +29,9 @@ pub const MUTANTS: &[&str] = &[
     "no_vote_guard",
     "no_wait_for_old_leader",
     "old_answer_confirms",
+    "pair_overlap_unchecked",
+    "pair_standby_not_held",
+    "pair_takeover_unfenced",
     "partial_acked_whole",
     "purge_beyond_snapshot",
     "quota_given_twice",
@@ -49,6 +52,8 @@ pub const MUTANTS: &[&str] = &[
     "vote_not_fsynced",
     "wal_checksum_skipped",
     "watch_takes_old_changes",
+    "window_closed_before_stored",
+    "window_missed_but_acked",
     "wiped_keeps_id",
 ];
 

@@ -1,5 +1,7 @@
 //! The columnar form of one write request.
 
+mod copy;
+
 use std::ops::Range;
 
 use crate::error::too_many_samples;

@@ -79,6 +79,13 @@ impl ExemplarEntry {
 }
 
 impl<'a> ExemplarRef<'a> {
+    /// Appends it to the bytes of another batch.
+    pub(crate) fn copy_to(&self, bytes: &mut Vec<u8>) -> ExemplarEntry {
+        let start = bytes.len();
+        bytes.extend_from_slice(self.message);
+        ExemplarEntry::new(start..bytes.len(), self.timestamp_ms, self.value)
+    }
+
     /// Names and values of its labels, in the order sent.
     pub fn labels(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
         let (msg, mut pos) = (self.message, 0);

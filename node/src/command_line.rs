@@ -40,6 +40,8 @@ enum Command {
     Export(cli::export::ExportArgs),
     /// Have the cluster scrape targets, and see how they are.
     Scrape(cli::scrape::ScrapeArgs),
+    /// Relabel, deduplicate and aggregate what is pushed.
+    Cleaning(cli::cleaning::CleaningArgs),
     /// Send this machine's metrics and scraped ones to a cluster, through a buffer on disk.
     Agent(cli::agent::AgentArgs),
     /// Check and test rule files, and have the cluster evaluate them.
@@ -107,6 +109,7 @@ pub fn run() -> ExitCode {
             Command::Import(args) => cli::import::run(args).await,
             Command::Export(args) => cli::export::run(args).await,
             Command::Scrape(args) => cli::scrape::run(args).await,
+            Command::Cleaning(args) => cli::cleaning::run(args).await,
             Command::Agent(args) => {
                 tracing_subscriber::fmt()
                     .with_ansi(false)

@@ -1,6 +1,7 @@
 //! The quorate node: the assembly of log, storage, queries and frontends into one process.
 
 mod bootstrap;
+mod cleaning;
 mod cluster_api;
 #[deny(clippy::print_stdout, clippy::print_stderr)]
 pub mod command_line;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_clean::CleaningOptions;
 use quorate_cli::files::seed;
 use quorate_cluster::{ClusterLimits, NodeInfo};
 use quorate_config::{Balance, Config, LimitsConfig, ReadBalance, WriteConfig};
@@ -154,6 +155,16 @@ pub(crate) fn query_limits(config: &Config) -> QueryLimits {
         lookback_ms: signed_millis(config.lookback),
         features,
         cache_bytes: config.cache_bytes.0,
+    }
+}
+
+/// The bounds of cleaning.
+pub(crate) fn cleaning_options(config: &Config) -> CleaningOptions {
+    CleaningOptions {
+        cache_bytes: config.write.cleaning_cache_bytes.bytes(),
+        max_window_bytes: config.write.max_aggregation_bytes.bytes(),
+        // The requests that they wait for need room too.
+        max_held_bytes: config.write.max_bytes_in_flight.0 / 4,
     }
 }
 

@@ -23,6 +23,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("storage", &["fault", "series"]),
     ("ingest", &[]),
     ("query", &["series"]),
+    ("relabel", &["yaml", "series", "query"]),
     ("alerting", &["yaml", "series", "query"]),
     ("outgoing", &[]),
     ("client", &["proto", "ring", "outgoing"]),
@@ -41,14 +42,22 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ),
     (
         "scrape",
-        &["yaml", "fault", "series", "proto", "ingest", "query", "outgoing"],
+        &[
+            "yaml", "fault", "series", "proto", "ingest", "query", "relabel", "outgoing",
+        ],
+    ),
+    (
+        "clean",
+        &[
+            "yaml", "fault", "series", "proto", "ingest", "query", "relabel", "api",
+        ],
     ),
     ("collect", &["series", "ingest", "client", "outgoing", "scrape"]),
     (
         "cli",
         &[
             "series", "proto", "ingest", "query", "alerting", "client", "outgoing", "api", "config",
-            "access", "scrape", "collect",
+            "access", "scrape", "clean", "collect",
         ],
     ),
     (
@@ -88,8 +97,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
         "node",
         &[
             "fault", "series", "proto", "ring", "raft-log", "storage", "ingest", "query", "api", "replica",
-            "cluster", "config", "metrics", "access", "scrape", "cli", "http", "grpc", "sockets", "watch",
-            "write", "read",
+            "cluster", "config", "metrics", "access", "scrape", "clean", "cli", "http", "grpc", "sockets",
+            "watch", "write", "read",
         ],
     ),
     ("jepsen-like-tests", &["proto", "client"]),
@@ -111,6 +120,7 @@ const NESTED: &[(&str, &str)] = &[
     ("metrics", "node/metrics"),
     ("access", "node/access"),
     ("scrape", "node/scrape"),
+    ("clean", "node/clean"),
     ("collect", "node/collect"),
     ("http", "node/http"),
     ("grpc", "node/grpc"),
@@ -144,6 +154,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "cluster",
             "access",
             "scrape",
+            "clean",
             "collect",
             "cli",
             "http",

@@ -45,6 +45,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("alerts config apply FILE", "alerts config apply alertmanager.yml"),
     ("rules apply FILE", "rules apply alerts.yml"),
     ("scrape apply FILE", "scrape apply prometheus.yml"),
+    ("cleaning apply FILE", "cleaning apply cleaning.yml"),
     ("FILE...", "script.test"),
     ("FILE", "quorate.yaml"),
     ("{name}=N", "max_series=7"),
@@ -281,6 +282,7 @@ fn every_command_that_needs_only_a_node_succeeds() {
     let config = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
     std::fs::write(home.join("alertmanager.yml"), config).unwrap();
     std::fs::write(home.join("prometheus.yml"), "scrape_configs: [{job_name: none}]").unwrap();
+    std::fs::copy(root().join("deploy/cleaning.yml"), home.join("cleaning.yml")).unwrap();
     run("gzip -k samples.om; quorate check example > quorate.yaml", home);
 
     let written = documents();

@@ -159,6 +159,16 @@ impl AccessApi for Hollow {
     }
 }
 
+impl quorate_api::CleaningApi for Hollow {
+    fn apply(&self, _: String, _: String, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn describe(&self, _: &str) -> Result<quorate_proto::v1::GetCleaningResponse, ApiError> {
+        Ok(Default::default())
+    }
+}
+
 impl quorate_api::ScrapeApi for Hollow {
     fn apply(&self, _: String, _: String, _: Change) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
         Box::pin(async { Ok(Vec::new()) })
@@ -195,6 +205,7 @@ impl Core for Hollow {
             pending: Arc::new(Vec::new),
             cluster: own.clone(),
             access: own.clone(),
+            cleaning: own.clone(),
             scrape: own.clone(),
             watch: own,
         }

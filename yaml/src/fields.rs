@@ -91,6 +91,15 @@ impl<'a> Fields<'a> {
         }
     }
 
+    /// No entries, at the place of `node`: every key has its default.
+    pub fn none(node: &'a Node, mistakes: &'a Mistakes) -> Fields<'a> {
+        Fields {
+            node,
+            entries: Vec::new(),
+            mistakes,
+        }
+    }
+
     /// Where mistakes are noted.
     pub fn mistakes(&self) -> &'a Mistakes {
         self.mistakes
@@ -103,9 +112,14 @@ impl<'a> Fields<'a> {
 
     /// The value of a key.
     pub fn take(&mut self, name: &str) -> Option<&'a Node> {
+        self.section(name)
+            .filter(|node| !matches!(node.value, Value::Null))
+    }
+
+    /// The value of a key that means something even if nothing follows it.
+    pub fn section(&mut self, name: &str) -> Option<&'a Node> {
         let at = self.entries.iter().position(|(key, _)| key.name == name)?;
-        let (_, value) = self.entries.remove(at);
-        (!matches!(value.value, Value::Null)).then_some(value)
+        Some(self.entries.remove(at).1)
     }
 
     /// A single value as text, with its place.
@@ -179,6 +193,50 @@ impl<'a> Fields<'a> {
             }
         }
         texts
+    }
+
+    /// A whole number; 0 counts as absent.
+    pub fn count(&mut self, name: &str) -> Option<usize> {
+        let parse = |text: &str| {
+            text.replace('_', "")
+                .parse()
+                .map_err(|_| format!("expected a whole number, found {text:?}"))
+        };
+        self.read(name, parse).filter(|count| *count > 0)
+    }
+
+    /// A text; `default` if its key isn't written at all.
+    pub fn text_or(&mut self, name: &str, default: &str) -> String {
+        let is_written =
+            matches!(&self.node.value, Value::Mapping(all) if all.iter().any(|(key, _)| key.name == name));
+        if is_written {
+            self.text(name)
+        } else {
+            default.to_owned()
+        }
+    }
+
+    /// The items of a list of texts.
+    pub fn strings(&mut self, name: &str) -> Vec<String> {
+        self.texts(name)
+            .into_iter()
+            .map(|(_, text)| text.to_owned())
+            .collect()
+    }
+
+    /// A text or a list of texts, with their places.
+    pub fn one_or_more(&mut self, name: &str) -> Vec<(&'a Node, &'a str)> {
+        match self.has_list(name) {
+            true => self.texts(name),
+            false => self.scalar(name).into_iter().collect(),
+        }
+    }
+
+    /// Whether the value of a key that wasn't read yet is a list.
+    pub fn has_list(&self, name: &str) -> bool {
+        self.entries
+            .iter()
+            .any(|(key, node)| key.name == name && matches!(node.value, Value::Sequence(_)))
     }
 
     /// A mapping from names to texts. An entry without a value is an empty text.

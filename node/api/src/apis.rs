@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
-use crate::{AccessApi, AdminApi, ClusterApi, QueryApi, ScrapeApi, WatchApi, WriteApi};
+use crate::{AccessApi, AdminApi, CleaningApi, ClusterApi, QueryApi, ScrapeApi, WatchApi, WriteApi};
 
 /// What the node offers to frontends.
 #[derive(Clone)]
 pub struct Apis {
     /// The way in.
     pub write: Arc<dyn WriteApi>,
+    /// What is done to samples on the way in.
+    pub cleaning: Arc<dyn CleaningApi>,
     /// The way out.
     pub query: Arc<dyn QueryApi>,
     /// Administration of what is stored.

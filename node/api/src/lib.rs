@@ -7,6 +7,7 @@ mod apis;
 mod batches;
 mod caller;
 mod cardinality;
+mod cleaning;
 mod clock;
 mod cluster;
 mod error;
@@ -34,6 +35,7 @@ pub use caller::{Caller, MAX_TENANT_BYTES, check_tenant};
 pub use cardinality::{
     Cardinality, ChunkStats, Churn, CodecStats, Counts, HeadStats, Percentiles, SeriesMemory, SpanChurn,
 };
+pub use cleaning::{CleaningApi, INPUTS_SUFFIX};
 pub use clock::{Clock, SystemClock};
 pub use cluster::{
     ClusterApi, ClusterStatus, GroupChecksum, GroupStatus, LimitChanges, LimitValue, LimitsInForce,

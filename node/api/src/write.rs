@@ -24,6 +24,24 @@ pub struct WriteReport {
 }
 
 impl WriteReport {
+    /// Adds what became of another part of the write.
+    pub fn add(&mut self, part: WriteReport) {
+        self.stored += part.stored;
+        self.duplicates += part.duplicates;
+        self.histograms += part.histograms;
+        self.exemplars += part.exemplars;
+        for refused in part.rejections {
+            match self
+                .rejections
+                .iter_mut()
+                .find(|known| known.reason == refused.reason)
+            {
+                Some(known) => known.samples += refused.samples,
+                None => self.rejections.push(refused),
+            }
+        }
+    }
+
     /// Samples refused for good.
     pub fn refused_samples(&self) -> u64 {
         self.rejections.iter().map(|refused| refused.samples).sum()

@@ -198,6 +198,10 @@ section! {
         /// How often leaders close their batches and propose them, all shards together. A round costs the
         /// same for many samples as for few, and a write waits half of this for company on average.
         pub linger: Duration = Duration::from_millis(10),
+        /// Most memory for remembering what the cleaning of tenants makes of each series.
+        pub cleaning_cache_bytes: ByteSize = ByteSize::mib(256),
+        /// Most memory for aggregating one window of one rule. A window that needs more has no results.
+        pub max_aggregation_bytes: ByteSize = ByteSize::mib(256),
         /// Stores since when counters count, where remote write 2.0 or OpenTelemetry says so, and uses it in queries.
         /// Each series that has it counts as two.
         pub start_timestamps: bool = false,

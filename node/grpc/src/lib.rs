@@ -1,4 +1,4 @@
-//! The gRPC frontend: the public services Write, Query, Cluster, Alerts and Scrape, and that of OpenTelemetry.
+//! The gRPC frontend: the public services Write, Query, Cluster, Alerts, Scrape and Cleaning, and that of OpenTelemetry.
 //!
 //! The node behind them is reached through the traits in [`quorate_api`] alone.
 
@@ -6,6 +6,7 @@ mod admission;
 mod alerts;
 mod caller;
 mod cardinality;
+mod cleaning;
 mod cluster;
 mod gate;
 mod health;
@@ -22,6 +23,7 @@ use quorate_api::{ApiError, Apis, BytesInFlight, Clock};
 use quorate_ingest::push::Naming;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::alerts_server::{Alerts, AlertsServer};
+use quorate_proto::v1::cleaning_server::{Cleaning, CleaningServer};
 use quorate_proto::v1::cluster_server::{Cluster, ClusterServer};
 use quorate_proto::v1::query_server::{Query, QueryServer};
 use quorate_proto::v1::scrape_server::{Scrape, ScrapeServer};
@@ -75,6 +77,11 @@ impl Frontend {
     /// `quorate.v1.Alerts`.
     pub fn alerts(&self) -> AlertsServer<impl Alerts + use<>> {
         AlertsServer::new(alerts::AlertsService(self.clone()))
+    }
+
+    /// `quorate.v1.Cleaning`.
+    pub fn cleaning(&self) -> CleaningServer<impl Cleaning + use<>> {
+        CleaningServer::new(cleaning::CleaningService(self.clone()))
     }
 
     /// `quorate.v1.Scrape`.

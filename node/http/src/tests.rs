@@ -96,6 +96,7 @@ fn server_with(change: impl FnOnce(&mut Config)) -> Server {
         pending,
         cluster: fake.clone(),
         access: fake.clone(),
+        cleaning: fake.clone(),
         scrape: fake.clone(),
         watch: fake.clone(),
     });

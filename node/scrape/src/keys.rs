@@ -77,13 +77,9 @@ pub(crate) fn named<T: Copy>(table: &[(&'static str, T)], text: &str) -> Result<
 pub(crate) trait Keys {
     fn switch(&mut self, name: &str) -> Option<bool>;
     /// 0 counts as absent.
-    fn count(&mut self, name: &str) -> Option<usize>;
-    /// 0 counts as absent.
     fn duration_ms(&mut self, name: &str) -> Option<i64>;
     fn refresh_interval(&mut self, default_seconds: u64) -> Duration;
     fn one_of(&mut self, name: &str, words: &[&'static str]) -> Option<&'static str>;
-    fn text_or(&mut self, name: &str, default: &str) -> String;
-    fn strings(&mut self, name: &str) -> Vec<String>;
     /// A key of Prometheus that is a mistake here unless it is off.
     fn unsupported(&mut self, name: &str, advice: &str);
 }
@@ -91,15 +87,6 @@ pub(crate) trait Keys {
 impl Keys for Fields<'_> {
     fn switch(&mut self, name: &str) -> Option<bool> {
         self.read(name, parse_flag)
-    }
-
-    fn count(&mut self, name: &str) -> Option<usize> {
-        let parse = |text: &str| {
-            text.replace('_', "")
-                .parse()
-                .map_err(|_| format!("expected a whole number, found {text:?}"))
-        };
-        self.read(name, parse).filter(|count| *count > 0)
     }
 
     fn duration_ms(&mut self, name: &str) -> Option<i64> {
@@ -115,23 +102,6 @@ impl Keys for Fields<'_> {
     fn one_of(&mut self, name: &str, words: &[&'static str]) -> Option<&'static str> {
         let table: Vec<_> = words.iter().map(|word| (*word, ())).collect();
         self.read(name, |text| named(&table, text)).map(|(word, ())| word)
-    }
-
-    fn text_or(&mut self, name: &str, default: &str) -> String {
-        let is_written =
-            matches!(&self.node.value, Value::Mapping(all) if all.iter().any(|(key, _)| key.name == name));
-        if is_written {
-            self.text(name)
-        } else {
-            default.to_owned()
-        }
-    }
-
-    fn strings(&mut self, name: &str) -> Vec<String> {
-        self.texts(name)
-            .into_iter()
-            .map(|(_, text)| text.to_owned())
-            .collect()
     }
 
     fn unsupported(&mut self, name: &str, advice: &str) {

@@ -12,7 +12,6 @@ mod keys;
 mod messages;
 mod metrics;
 mod pool;
-mod relabel;
 mod samples;
 mod scraper;
 mod slots;

@@ -109,6 +109,7 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .add_service(public.cluster())
         .add_service(public.alerts())
         .add_service(public.scrape())
+        .add_service(public.cleaning())
         .serve_with_incoming_shutdown(port::incoming(port), stop.clone().cancelled_owned());
     // Streams of peers end when the peers notice, which nobody has to wait for.
     let cut_off = async {

@@ -10,6 +10,7 @@ use anyhow::Context as _;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_api::{Apis, Clock, Readiness, SystemClock};
+use quorate_clean::Cleaner;
 use quorate_cluster as cluster;
 use quorate_cluster::memory::watch_memory;
 use quorate_cluster::meta::WATCH_GROUP;
@@ -27,6 +28,7 @@ use quorate_watch::Watch;
 use quorate_write::{Admin, Batchers, Forwarder, Quotas, ShardCommands, WriteFrontend, WritePath};
 
 use crate::bootstrap::bootstrap;
+use crate::cleaning::CleaningGround;
 use crate::cluster_api::{Administration, Credentials, Reports, follow_tokens};
 use crate::grpc;
 use crate::own_metrics::OwnMetrics;
@@ -42,6 +44,8 @@ struct Node {
     reader: Arc<Reader>,
     queries: Queries,
     write: Arc<WriteFrontend>,
+    /// In front of `write`, for all that is pushed.
+    cleaner: Arc<Cleaner>,
     commands: Arc<ShardCommands>,
     admin: Arc<Admin>,
     reconciler: Arc<Reconciler>,
@@ -175,6 +179,7 @@ impl Node {
         node.run_in_background(config, identity, tasks)?;
         metrics.collect_from(Arc::new(metrics::NodeMetrics::new(&node)));
         metrics.register(|registry| node.queries.register(registry));
+        metrics.register(|registry| node.cleaner.register(registry));
         metrics.register(|registry| node.watch.metrics().register(registry));
         metrics.register(|registry| node.scraping.scraper.metrics().register(registry));
         if !config.own_metrics_interval.is_zero() {
@@ -265,6 +270,7 @@ impl Node {
         let write = Arc::new(WriteFrontend::new(write, metrics.clone(), memory.clone()));
         let queries = Queries::new(reader.clone(), settings::query_limits(config));
         Node {
+            cleaner: cleaner(config, &groups, &write, &queries),
             scraping: scraping(config, &groups, &write, &queries),
             write,
             admin,
@@ -365,6 +371,7 @@ impl Node {
             .clone()
             .run(Arc::new(self.queries.clone()), self.write.clone());
         essential(tasks, "rules", rules);
+        essential(tasks, "aggregation", self.cleaner.clone().run());
         essential(tasks, "rule flushes", watch.run_flushes());
         essential(tasks, "scraping", self.scraping.clone().run());
         essential(tasks, "meta flushes", cluster::run_meta_flushes(meta, log));
@@ -423,7 +430,8 @@ impl Core for Node {
     fn apis(&self) -> Apis {
         let audit = self.groups.audit();
         Apis {
-            write: self.write.clone(),
+            write: self.cleaner.clone(),
+            cleaning: self.cleaner.clone(),
             query: Arc::new(self.queries.clone()),
             admin: self.admin.clone(),
             pending: self.pending.clone(),
@@ -516,6 +524,22 @@ fn shard_commands(groups: &Groups) -> Arc<ShardCommands> {
     );
     let (shards, leaders) = (groups.shards.clone(), groups.leaders.clone());
     Arc::new(ShardCommands::new(shards, leaders, peers, gate, quotas))
+}
+
+fn cleaner(config: &Config, groups: &Groups, write: &Arc<WriteFrontend>, queries: &Queries) -> Arc<Cleaner> {
+    let ground = CleaningGround {
+        view: groups.view.clone(),
+        peers: groups.peers.clone(),
+        meta: groups.meta.clone(),
+        leaders: groups.leaders.clone(),
+        audit: groups.audit(),
+        query: Arc::new(queries.clone()),
+    };
+    Arc::new(Cleaner::new(
+        Arc::new(ground),
+        write.clone(),
+        settings::cleaning_options(config),
+    ))
 }
 
 fn scraping(

@@ -385,18 +385,7 @@ fn learn<'a>(
 }
 
 fn add(outcome: &mut WriteOutcome, part: WriteOutcome) {
-    let report = &mut outcome.report;
-    report.stored += part.report.stored;
-    report.duplicates += part.report.duplicates;
-    report.histograms += part.report.histograms;
-    for Refused {
-        reason,
-        samples,
-        first,
-    } in part.report.rejections
-    {
-        refuse(&mut report.rejections, reason, samples, || first);
-    }
+    outcome.report.add(part.report);
     outcome.receipts.extend(part.receipts);
     outcome.failure = outcome.failure.take().or(part.failure);
 }

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_api::LIMITS;
+use quorate_api::{INPUTS_SUFFIX, LIMITS};
 use quorate_fault::mutant;
 use quorate_raft_log::GroupId;
 use quorate_storage::TenantRetentions;
@@ -66,7 +66,9 @@ pub struct LeaseRequest {
 impl Tenants {
     /// The limits in force for a tenant, given those of all.
     pub fn limits_of(&self, tenant: &str, all: &ClusterLimits) -> TenantLimits {
-        let own = self.limits.get(tenant);
+        let own = self
+            .limits
+            .get(tenant.strip_suffix(INPUTS_SUFFIX).unwrap_or(tenant));
         let value = |name: &str| own.and_then(|own| own.get(name).copied());
         TenantLimits {
             max_series: value("max_series").unwrap_or(all.max_series),
@@ -84,7 +86,10 @@ impl Tenants {
 
     /// The tenants that have limits of their own.
     pub fn with_limits(&self) -> impl Iterator<Item = &str> {
-        self.limits.keys().map(String::as_str)
+        self.limits
+            .keys()
+            .map(String::as_str)
+            .filter(|tenant| !tenant.ends_with(INPUTS_SUFFIX))
     }
 
     /// The epoch of quotas that shards have to be in; 0 while no tenant's series are limited.

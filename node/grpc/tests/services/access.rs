@@ -56,6 +56,8 @@ const ROWS: &[(&str, Needs)] = &[
     ("/quorate.v1.Alerts/ApplyConfig", Scope("rules@a")),
     ("/quorate.v1.Alerts/ListAlertEvents", Scope("read@a")),
     ("/quorate.v1.Alerts/TestReceiver", Scope("rules@a")),
+    ("/quorate.v1.Cleaning/GetCleaning", Scope("admin@a")),
+    ("/quorate.v1.Cleaning/ApplyCleaning", Scope("admin@*")),
     ("/quorate.v1.Scrape/ListTargets", Scope("read@a")),
     ("/quorate.v1.Scrape/GetScrapeConfig", Scope("admin@a")),
     ("/quorate.v1.Scrape/ApplyScrapeConfig", Scope("admin@*")),

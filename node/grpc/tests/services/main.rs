@@ -88,6 +88,7 @@ impl Served {
             admin: fake.clone(),
             cluster: fake.clone(),
             access: fake.clone(),
+            cleaning: fake.clone(),
             scrape: fake.clone(),
             watch: fake,
             pending: Arc::new(Vec::new),

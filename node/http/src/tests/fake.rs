@@ -274,6 +274,16 @@ impl QueryApi for Fake {
     }
 }
 
+impl quorate_api::CleaningApi for Fake {
+    fn apply(&self, _: String, _: String, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn describe(&self, _: &str) -> Result<quorate_proto::v1::GetCleaningResponse, ApiError> {
+        Ok(Default::default())
+    }
+}
+
 impl quorate_api::ScrapeApi for Fake {
     fn apply(
         &self,

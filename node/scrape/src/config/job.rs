@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_relabel::Relabelling;
 use quorate_yaml::{Fields, Value};
 
 use super::Protocol;
 use crate::discovery::Source;
 use crate::http_client::HttpClient;
 use crate::keys::{Keys as _, Reading, parse_bytes, plain_text};
-use crate::relabel::Relabelling;
 
 /// The keys that a job takes from `global` unless it has its own. Fields have their names.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

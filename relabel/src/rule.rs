@@ -4,9 +4,9 @@ use quorate_series::regex::Replacement;
 use quorate_series::{GoRegex, LabelsBuilder};
 use quorate_yaml::Fields;
 
-use crate::keys::Keys as _;
+use crate::selectors::Selectors;
 
-const ACTIONS: [&str; 11] = [
+const ACTIONS: [&str; 13] = [
     "replace",
     "keep",
     "drop",
@@ -18,14 +18,17 @@ const ACTIONS: [&str; 11] = [
     "labelkeep",
     "lowercase",
     "uppercase",
+    "keep_metrics",
+    "drop_metrics",
 ];
 
 /// Rules, in their order.
 #[derive(Debug, Default)]
-pub(crate) struct Relabelling(Vec<Rule>);
+pub struct Relabelling(Vec<Rule>);
 
 #[derive(Debug)]
 struct Rule {
+    condition: Selectors,
     sources: Vec<String>,
     separator: String,
     regex: GoRegex,
@@ -51,7 +54,7 @@ enum Action {
 
 impl Relabelling {
     /// The rules under a key.
-    pub(crate) fn read(fields: &mut Fields<'_>, key: &str) -> Relabelling {
+    pub fn read(fields: &mut Fields<'_>, key: &str) -> Relabelling {
         let mistakes = fields.mistakes();
         let rules = fields.list(key).iter().filter_map(|node| {
             Rule::read(Fields::of(node, mistakes))
@@ -61,12 +64,13 @@ impl Relabelling {
         Relabelling(rules.collect())
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    /// Whether there is no rule.
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Changes the labels. `false`: what they name is dropped.
-    pub(crate) fn apply(&self, labels: &mut LabelsBuilder) -> bool {
+    pub fn apply(&self, labels: &mut LabelsBuilder) -> bool {
         self.0.iter().all(|rule| rule.apply(labels))
     }
 }
@@ -74,9 +78,13 @@ impl Relabelling {
 impl Rule {
     fn read(mut fields: Fields<'_>) -> Result<Rule, String> {
         let name = fields.text_or("action", "replace").to_ascii_lowercase();
-        let sources = fields.strings("source_labels");
+        let condition = Selectors::read(&mut fields, "if");
+        let mut sources = fields.strings("source_labels");
         let separator = fields.text_or("separator", ";");
-        let pattern = fields.text_or("regex", "(.*)");
+        let pattern = match fields.has_list("regex") {
+            true => fields.strings("regex").join("|"),
+            false => fields.text_or("regex", "(.*)"),
+        };
         let target = fields.text("target_label");
         let replacement = fields.text_or("replacement", "$1");
         let modulus = fields.count("modulus");
@@ -94,6 +102,15 @@ impl Rule {
                 value: template(&replacement)?,
             },
             "keep" | "drop" => Action::KeepIfMatch(name == "keep"),
+            "keep_metrics" | "drop_metrics" => {
+                if !sources.is_empty() || (pattern == "(.*)" && condition.sets().is_empty()) {
+                    return Err(format!(
+                        "action {name} needs `regex` or `if`, and takes no `source_labels`"
+                    ));
+                }
+                sources.push("__name__".into());
+                Action::KeepIfMatch(name == "keep_metrics")
+            }
             "keepequal" | "dropequal" => Action::KeepIfEqual(name == "keepequal"),
             "labelkeep" | "labeldrop" => Action::KeepLabelsIfMatch(name == "labelkeep"),
             "hashmod" => Action::HashMod(modulus.ok_or("action hashmod needs a `modulus` above 0")? as u64),
@@ -124,6 +141,7 @@ impl Rule {
         match wrong {
             Some(wrong) => Err(format!("action {name} {wrong}")),
             None => Ok(Rule {
+                condition,
                 sources,
                 separator,
                 regex,
@@ -134,6 +152,10 @@ impl Rule {
     }
 
     fn apply(&self, labels: &mut LabelsBuilder) -> bool {
+        if !self.condition.select(labels) {
+            // Who keeps what meets a condition wants nothing else.
+            return !matches!(self.action, Action::KeepIfMatch(true));
+        }
         let values: Vec<&str> = self
             .sources
             .iter()

@@ -1,0 +1,117 @@
+//! `quorate cleaning`: relabel, deduplicate and aggregate what is pushed.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, anyhow, ensure};
+use clap::{Args, Subcommand};
+use quorate_clean::Cleaning;
+use quorate_client::GetCleaningResponse;
+
+use super::connect::ConnectArgs;
+use super::files::wrong;
+use super::time::show_time;
+use super::{print, table};
+
+/// Flags of `quorate cleaning`.
+#[derive(Debug, Args)]
+pub struct CleaningArgs {
+    #[command(subcommand)]
+    command: CleaningCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum CleaningCommand {
+    /// Clean the tenant's samples as a file says. It replaces the one before.
+    Apply {
+        /// The file.
+        file: PathBuf,
+        #[command(flatten)]
+        connect: ConnectArgs,
+    },
+    /// Print what was applied.
+    Show(ConnectArgs),
+    /// Show which server of each pair is elected, and how far aggregation is.
+    Status(ConnectArgs),
+    /// Store the tenant's samples as they come again. What is stored stays.
+    Delete(ConnectArgs),
+}
+
+/// Runs `quorate cleaning`.
+pub async fn run(args: CleaningArgs) -> anyhow::Result<()> {
+    match args.command {
+        CleaningCommand::Apply { file, connect } => {
+            let (text, cleaning) = read(&file)?;
+            let applied = connect
+                .client()
+                .await?
+                .set_cleaning(connect.tenant(), &text)
+                .await;
+            applied.with_context(|| format!("can't apply {}", file.display()))?;
+            print::line(format!(
+                "cleaning of tenant {}: {}",
+                connect.tenant(),
+                cleaning.steps().join(", ")
+            ))
+        }
+        CleaningCommand::Show(connect) => print::text(applied(&connect).await?.yaml),
+        CleaningCommand::Status(connect) => print::line(status(&applied(&connect).await?)),
+        CleaningCommand::Delete(connect) => {
+            connect.client().await?.set_cleaning(connect.tenant(), "").await?;
+            print::line(format!(
+                "samples of tenant {} are stored as they come",
+                connect.tenant()
+            ))
+        }
+    }
+}
+
+/// Runs `quorate check cleaning`.
+pub(crate) fn check(file: &Path, series: &[String]) -> anyhow::Result<()> {
+    let (_, cleaning) = read(file)?;
+    print::line(format!("the file is right: {}", cleaning.steps().join(", ")))?;
+    for series in series {
+        let lines = cleaning
+            .explain(series)
+            .map_err(|why| anyhow!("{series} is no series: {why}"))?;
+        print::line(format!("{series}\n  {}", lines.join("\n  ")))?;
+    }
+    Ok(())
+}
+
+fn read(file: &Path) -> anyhow::Result<(String, Cleaning)> {
+    let text = quorate_config::read_file(file)?;
+    let cleaning = Cleaning::read(&text).map_err(|mistakes| wrong(file, &mistakes))?;
+    Ok((text, cleaning))
+}
+
+async fn applied(connect: &ConnectArgs) -> anyhow::Result<GetCleaningResponse> {
+    let applied = connect.client().await?.cleaning().await?;
+    ensure!(
+        !applied.yaml.is_empty(),
+        "nothing is cleaned for this tenant; `quorate cleaning apply FILE` begins"
+    );
+    Ok(applied)
+}
+
+fn status(applied: &GetCleaningResponse) -> String {
+    let mut rows = table::table(["pair", "elected", "since", "last heard"], &[]);
+    for one in &applied.elected {
+        rows.add_row([
+            one.pair.escape_debug().to_string(),
+            one.replica.escape_debug().to_string(),
+            show_time(one.elected_ms, true),
+            show_time(one.renewed_ms, true),
+        ]);
+    }
+    let mut out = match applied.elected.is_empty() {
+        true => "no server of a pair is elected".to_owned(),
+        false => rows.to_string(),
+    };
+    if let Some(until_ms) = applied.aggregated_until_ms {
+        out += &format!("\naggregated until {}", show_time(until_ms, true));
+    }
+    if !applied.aggregation_problem.is_empty() {
+        out += &format!("\nresults are missing: {}", applied.aggregation_problem);
+    }
+    out
+}

@@ -1,0 +1,133 @@
+//! A batch made of parts of another.
+
+use super::{Batch, Entry, push_label};
+use crate::{DecodeError, DecodeLimits, Start};
+
+impl Batch {
+    /// Labels in the form of [`SeriesRef::raw_labels`](crate::SeriesRef::raw_labels).
+    pub fn raw_labels<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<u8> {
+        let mut raw = Vec::new();
+        for (name, value) in labels {
+            push_label(&mut raw, name, value, usize::MAX).expect("there is no limit to exceed");
+        }
+        raw
+    }
+
+    /// Appends the series at `position` of another batch, under `raw_labels` if there are any. Only samples at `wanted`
+    /// times are copied.
+    ///
+    /// # Errors
+    /// [`DecodeError::TooLarge`] when the labels would exceed the bytes of a request.
+    pub fn copy_series(
+        &mut self,
+        (from, position): (&Batch, u32),
+        raw_labels: Option<&[u8]>,
+        wanted: impl Fn(i64) -> bool,
+        limits: &DecodeLimits,
+    ) -> Result<(), DecodeError> {
+        let Some(series) = from.get(position as usize) else {
+            return Ok(());
+        };
+        self.forget_stale_bytes();
+        let raw_labels = raw_labels.unwrap_or(series.raw_labels());
+        let labels = self.bytes.len()..self.bytes.len() + raw_labels.len();
+        if labels.end > limits.request_bytes() {
+            return Err(DecodeError::too_large(
+                "max_decompressed_bytes",
+                labels.end,
+                limits.request_bytes(),
+            ));
+        }
+        self.bytes.extend_from_slice(raw_labels);
+        let (samples, exemplars, histograms) =
+            (self.timestamps.len(), self.exemplars.len(), self.histograms.len());
+        for (time_ms, value) in series.timestamps().iter().zip(series.values()) {
+            if wanted(*time_ms) {
+                self.timestamps.push(*time_ms);
+                self.values.push(*value);
+            }
+        }
+        for histogram in series
+            .histograms()
+            .filter(|histogram| wanted(histogram.timestamp_ms))
+        {
+            self.histograms.push(&histogram);
+        }
+        for exemplar in series.exemplars() {
+            self.exemplars.push(exemplar.copy_to(&mut self.bytes));
+        }
+        let series = self.entries.len() as u32;
+        let starts = from
+            .starts_of(position)
+            .iter()
+            .filter(|start| wanted(start.timestamp_ms));
+        self.starts.extend(starts.map(|start| Start { series, ..*start }));
+        self.deltas.extend(from.is_delta(position).then_some(series));
+        self.entries.push(Entry::new(
+            labels,
+            samples..self.timestamps.len(),
+            exemplars..self.exemplars.len(),
+            histograms..self.histograms.len(),
+        ));
+        Ok(())
+    }
+
+    /// Takes over what another batch holds beside series: metadata, and what could not be read.
+    ///
+    /// # Errors
+    /// As [`Batch::push_metadata`].
+    pub fn copy_rest(&mut self, from: &Batch, limits: &DecodeLimits) -> Result<(), DecodeError> {
+        self.refused.clone_from(&from.refused);
+        self.metadata_repeats = from.metadata_repeats;
+        from.metadata()
+            .try_for_each(|metadata| self.push_metadata(&metadata, limits))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::push::{Context, Format, Naming};
+
+    #[test]
+    fn all_that_a_series_has_moves_with_it() {
+        let body = r#"{"resourceMetrics":[{"scopeMetrics":[{"metrics":[
+            {"name":"left","gauge":{"dataPoints":[{"timeUnixNano":2000000,"asDouble":1}]}},
+            {"name":"delta","sum":{"aggregationTemporality":1,"dataPoints":[{"timeUnixNano":2000000,"asDouble":3,
+                "exemplars":[{"timeUnixNano":2000000,"asDouble":1,"spanId":"0102030405060708"}]}]}},
+            {"name":"native","exponentialHistogram":{"aggregationTemporality":2,"dataPoints":[
+                {"startTimeUnixNano":1000000,"timeUnixNano":2000000,"count":1,"positive":{"bucketCounts":[1]}}]}}]}]}]}"#;
+        let limits = &DecodeLimits::DEFAULT;
+        let context = Context {
+            now_ms: 0,
+            limits,
+            naming: &Naming::default(),
+            parameters: &[],
+        };
+        let (mut from, mut to) = (Batch::new(), Batch::new());
+        Format::OtlpJson
+            .decode(body.as_bytes(), &context, &mut from)
+            .unwrap();
+        let renamed = Batch::raw_labels([("__name__", "renamed")]);
+        to.copy_series((&from, 1), Some(&renamed), |_| true, limits)
+            .unwrap();
+        to.copy_series((&from, 2), None, |_| true, limits).unwrap();
+        to.copy_series((&from, 2), None, |_| false, limits).unwrap();
+        to.copy_rest(&from, limits).unwrap();
+        let delta = to.get(0).unwrap();
+        assert_eq!((delta.raw_labels(), delta.values()), (&renamed[..], &[3.0][..]));
+        assert_eq!(
+            delta.exemplars().next().unwrap().labels().next().unwrap().1,
+            b"0102030405060708"
+        );
+        assert!(
+            to.get(1)
+                .unwrap()
+                .histograms()
+                .eq(from.get(2).unwrap().histograms())
+        );
+        assert_eq!((to.samples(), &to.deltas[..]), (2, &[0][..]));
+        assert_eq!(to.starts, [Start::of_sample(1, 2, 1).unwrap()]);
+        assert!(to.metadata().eq(from.metadata()) && to.metadata_repeats());
+    }
+}

@@ -1,0 +1,234 @@
+//! Aggregates the windows of a tenant one after the other (CLN-2). It keeps nothing in memory between them, so any node
+//! can go on at any moment, and doing a window twice changes nothing.
+
+use std::time::{Duration, Instant};
+
+use futures_util::TryStreamExt as _;
+use hashbrown::HashMap;
+use quorate_api::{ApiError, Caller, hold, off_worker};
+use quorate_fault::mutant;
+use quorate_proto::ErrorCode;
+use quorate_series::Labels;
+use tokio::sync::Semaphore;
+
+use super::group::Output;
+use super::rule::Rule;
+use super::window::Window;
+use super::{Aggregation, inputs_tenant};
+use crate::documents::{self, Progress};
+use crate::ground::{Key, Node};
+use crate::stored::{self, Sample};
+
+/// Under which results are counted.
+const PROTOCOL: &str = "aggregation";
+/// After a failure, and between looks at a window that is another node's.
+const PAUSE_MS: i64 = 1_000;
+/// Of one read or write.
+const TIMEOUT: Duration = Duration::from_secs(60);
+const RESULTS_PER_WRITE: usize = 5_000;
+
+pub(crate) struct Aggregator<'a> {
+    pub node: &'a Node,
+    pub tenant: &'a str,
+    pub aggregation: &'a Aggregation,
+    pub applied_ms: i64,
+    pub turns: &'a Semaphore,
+}
+
+fn caller(tenant: &str) -> Caller {
+    Caller {
+        tenant: tenant.into(),
+        deadline: Instant::now() + TIMEOUT,
+    }
+}
+
+impl Aggregator<'_> {
+    pub(crate) async fn run(&self) {
+        let mut has_failed = false;
+        loop {
+            let step = self.step().await;
+            if let Err(error) = &step {
+                self.node.metrics.retries.inc();
+                if !has_failed {
+                    tracing::warn!(tenant = self.tenant, %error, "aggregation is held up, and tries again");
+                }
+            }
+            has_failed = step.is_err();
+            tokio::time::sleep(Duration::from_millis(step.unwrap_or(PAUSE_MS).unsigned_abs())).await;
+        }
+    }
+
+    /// Aggregates the windows that end next, if they are due. Returns how many milliseconds to wait.
+    async fn step(&self) -> Result<i64, ApiError> {
+        let Aggregator {
+            node,
+            tenant,
+            aggregation,
+            ..
+        } = *self;
+        let (ground, now_ms) = (&*node.ground, node.ground.now_ms());
+        let (Some(mut progress), revision) = documents::get::<Progress>(ground, tenant, Key::Progress)?
+        else {
+            let first = Progress {
+                done_ms: self.applied_ms - aggregation.delay_ms,
+                resumed_ms: 0,
+                problem: None,
+            };
+            return self.advance(0, &first).await;
+        };
+        if progress.done_ms < now_ms - aggregation.input_retention_ms / 2 {
+            progress.resumed_ms = now_ms;
+        }
+        if progress.done_ms < now_ms - aggregation.input_retention_ms {
+            progress.done_ms = now_ms - aggregation.input_retention_ms;
+            progress.problem = Some((
+                progress.done_ms,
+                "aggregation had stood still for longer than `input_retention`".into(),
+            ));
+        }
+        let ends = aggregation
+            .rules
+            .iter()
+            .map(|rule| (progress.done_ms.div_euclid(rule.interval_ms) + 1) * rule.interval_ms);
+        let end_ms = ends.min().unwrap_or(now_ms);
+        if now_ms < aggregation.due_ms(end_ms) {
+            return Ok(aggregation.due_ms(end_ms) - now_ms);
+        }
+        if !ground.aggregates(tenant) {
+            return Ok(PAUSE_MS);
+        }
+        let _turn = self.turns.acquire().await;
+        progress.done_ms = end_ms;
+        if mutant!("window_closed_before_stored") {
+            self.advance(revision, &progress).await?;
+        }
+        for rule in &aggregation.rules {
+            if end_ms % rule.interval_ms != 0 {
+                continue;
+            }
+            match self
+                .aggregate(rule, end_ms, progress.resumed_ms.max(self.applied_ms))
+                .await
+            {
+                Ok(()) => {}
+                // It would be the same each time, and hold up all later windows.
+                Err(error)
+                    if matches!(
+                        error.code,
+                        ErrorCode::QueryLimit | ErrorCode::TooLarge | ErrorCode::Rejected
+                    ) =>
+                {
+                    tracing::warn!(
+                        tenant,
+                        rule = rule.name,
+                        error = error.message,
+                        "results of aggregation are missing"
+                    );
+                    node.metrics.incomplete.inc();
+                    progress.problem = Some((
+                        end_ms,
+                        format!("rule {:.100}: {:.1000}", rule.name, error.message),
+                    ));
+                }
+                Err(error) => return Err(error),
+            }
+            node.metrics.windows.inc();
+        }
+        self.advance(revision, &progress).await
+    }
+
+    async fn advance(&self, revision: u64, progress: &Progress) -> Result<i64, ApiError> {
+        let put = self
+            .node
+            .ground
+            .put(self.tenant, Key::Progress, documents::replace(revision, progress));
+        Ok(if put.await? { 0 } else { PAUSE_MS })
+    }
+
+    async fn aggregate(&self, rule: &Rule, end_ms: i64, since_ms: i64) -> Result<(), ApiError> {
+        let (inputs, max_bytes) = (inputs_tenant(self.tenant), self.node.options.max_window_bytes);
+        let mut window = Window::new(rule, end_ms, since_ms);
+        let mut parts = stored::read(
+            &*self.node.ground,
+            &caller(&inputs),
+            rule.selectors.sets().to_vec(),
+            window.span(),
+        );
+        while let Some(part) = parts.try_next().await? {
+            off_worker(true, || {
+                part.series.into_iter().for_each(|input| window.add(input))
+            });
+            if window.bytes > max_bytes {
+                let what = format!(
+                    "a window needs more than write.max_aggregation_bytes={max_bytes}; raise it, or split the rule"
+                );
+                return Err(ApiError::new(ErrorCode::TooLarge, what));
+            }
+        }
+        let earlier = self
+            .last_before(&inputs, window.unmatched(), window.span().0, rule)
+            .await?;
+        let results = off_worker(true, || window.finish(&earlier));
+        let twice = results.windows(2).find(|two| two[0].0 == two[1].0);
+        let mut problem = twice.map(|two| {
+            format!(
+                "`output_relabel_configs` gives several results the labels {}",
+                two[0].0
+            )
+        });
+        for results in results.chunks(RESULTS_PER_WRITE) {
+            problem = problem.or(self.store(rule, end_ms, results).await?);
+        }
+        problem.map_or(Ok(()), |what| Err(ApiError::new(ErrorCode::Rejected, what)))
+    }
+
+    /// Returns what was refused.
+    async fn store(
+        &self,
+        rule: &Rule,
+        end_ms: i64,
+        results: &[(Labels, Output, f64)],
+    ) -> Result<Option<String>, ApiError> {
+        let totals = results
+            .iter()
+            .filter(|(_, output, _)| output.is_total())
+            .map(|(labels, ..)| labels.clone())
+            .collect();
+        let totals = self.last_before(self.tenant, totals, end_ms, rule).await?;
+        let write = &self.node.write;
+        let (mut batch, limits, caller) = (
+            write.batch()?,
+            write.decode_limits(self.tenant),
+            caller(self.tenant),
+        );
+        for (labels, _, value) in results {
+            let value = totals.get(labels).map_or(*value, |(_, before)| before + value);
+            batch.push_series(labels, [(end_ms, value)], &limits)?;
+        }
+        // Beginning the window again would never get past a tenant's rate.
+        let stored = hold(caller.deadline, || async {
+            let outcome = write.store(PROTOCOL, &caller, &batch).await;
+            outcome.failure.map_or(Ok(outcome.report), Err)
+        });
+        Ok(stored.await?.refusals())
+    }
+
+    /// The last finite sample of each series, as far back as inputs are kept. Most are near, so it looks there first.
+    async fn last_before(
+        &self,
+        tenant: &str,
+        mut series: Vec<Labels>,
+        before_ms: i64,
+        rule: &Rule,
+    ) -> Result<HashMap<Labels, Sample>, ApiError> {
+        let (mut found, most_ms) = (HashMap::new(), self.aggregation.input_retention_ms);
+        for back_ms in [rule.interval_ms, most_ms.min(16 * rule.interval_ms), most_ms] {
+            let span = (before_ms - back_ms, before_ms - 1);
+            found.extend(
+                stored::newest(&*self.node.ground, &caller(tenant), &series, span, f64::is_finite).await?,
+            );
+            series.retain(|labels| !found.contains_key(labels));
+        }
+        Ok(found)
+    }
+}

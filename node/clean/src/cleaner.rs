@@ -1,0 +1,276 @@
+//! Keeps the files of tenants, and stands between frontends and the write path.
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use hashbrown::HashMap;
+use parking_lot::RwLock;
+use prometheus_client::registry::Registry;
+use quorate_api::{
+    ApiError, BytesInFlight, Caller, Change, CleaningApi, INPUTS_SUFFIX, LentBatch, MAX_TENANT_BYTES,
+    WriteApi, WriteOutcome, off_worker,
+};
+use quorate_ingest::{Batch, DecodeLimits};
+use quorate_proto::ErrorCode;
+use quorate_proto::v1::{ElectedReplica, GetCleaningResponse};
+use quorate_series::show_time_ms;
+use tokio::sync::Semaphore;
+use tokio::task::{AbortHandle, JoinSet};
+
+use crate::aggregation::{Aggregator, inputs_tenant};
+use crate::cache::Cache;
+use crate::documents::{self, Election, File, Progress};
+use crate::file::Cleaning;
+use crate::ground::{CleaningOptions, Ground, Key, Node, Put};
+use crate::pairs::Elections;
+use crate::request::Request;
+
+const MISTAKES_TOLD: usize = 20;
+/// Tenants that a node aggregates for at once.
+const AGGREGATING: usize = 2;
+
+/// Cleaning on one node.
+pub struct Cleaner {
+    pub(crate) node: Node,
+    tenants: RwLock<HashMap<Arc<str>, Arc<Tenant>>>,
+    cache: Cache,
+    held: BytesInFlight,
+    aggregating: Semaphore,
+}
+
+/// A file, ready for use.
+struct Tenant {
+    revision: u64,
+    applied_ms: i64,
+    cleaning: Cleaning,
+    elections: Elections,
+}
+
+impl Cleaner {
+    /// In front of `write`.
+    pub fn new(ground: Arc<dyn Ground>, write: Arc<dyn WriteApi>, options: CleaningOptions) -> Cleaner {
+        Cleaner {
+            node: Node {
+                ground,
+                write,
+                options,
+                metrics: Default::default(),
+            },
+            tenants: RwLock::default(),
+            cache: Cache::new(),
+            held: BytesInFlight::new(options.max_held_bytes),
+            aggregating: Semaphore::new(AGGREGATING),
+        }
+    }
+
+    /// Adds its metrics to those of the process.
+    pub fn register(&self, registry: &mut Registry) {
+        self.node.metrics.register(registry);
+    }
+
+    /// Aggregates for the tenants that ask for it. Without them, only a change of a document wakes it. It ends only by a
+    /// defect.
+    pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let ground = &self.node.ground;
+            let (mut tasks, mut by_revision) = (JoinSet::new(), HashMap::<u64, AbortHandle>::new());
+            loop {
+                let revision = ground.revision();
+                let mut outdated = std::mem::take(&mut by_revision);
+                for name in ground.tenants() {
+                    // Its writes tell what is wrong with a file.
+                    let Ok(Some(tenant)) = self.tenant(&name) else {
+                        continue;
+                    };
+                    let (revision, task) = (tenant.revision, outdated.remove(&tenant.revision));
+                    by_revision.insert(
+                        revision,
+                        task.unwrap_or_else(|| tasks.spawn(self.clone().aggregate(name, tenant))),
+                    );
+                }
+                if !outdated.is_empty() {
+                    outdated.values().for_each(AbortHandle::abort);
+                    self.tenants
+                        .write()
+                        .retain(|_, tenant| by_revision.contains_key(&tenant.revision));
+                    if by_revision.is_empty() {
+                        off_worker(true, || self.cache.clear(&self.node));
+                    }
+                }
+                tokio::select! {
+                    () = ground.changed(revision) => {}
+                    Some(ended) = tasks.join_next() => if ended.is_err_and(|error| error.is_panic()) { return },
+                }
+            }
+        })
+    }
+
+    async fn aggregate(self: Arc<Self>, name: Arc<str>, tenant: Arc<Tenant>) {
+        if let Some(aggregation) = &tenant.cleaning.aggregation {
+            let aggregator = Aggregator {
+                node: &self.node,
+                tenant: &name,
+                aggregation,
+                applied_ms: tenant.applied_ms,
+                turns: &self.aggregating,
+            };
+            aggregator.run().await;
+        }
+    }
+
+    fn tenant(&self, name: &Arc<str>) -> Result<Option<Arc<Tenant>>, ApiError> {
+        let Some((revision, bytes)) = self.node.ground.document(name, Key::File)? else {
+            return Ok(None);
+        };
+        if let Some(known) = self
+            .tenants
+            .read()
+            .get(name)
+            .filter(|known| known.revision >= revision)
+        {
+            return Ok(Some(known.clone()));
+        }
+        let File { applied_ms, yaml } = documents::decode(&bytes)?;
+        let unusable = |why| {
+            ApiError::new(
+                ErrorCode::Internal,
+                format!("this node can't use the cleaning of tenant {name}: {why}"),
+            )
+        };
+        let tenant = Arc::new(Tenant {
+            revision,
+            applied_ms,
+            cleaning: read(&yaml).map_err(unusable)?,
+            elections: Elections::default(),
+        });
+        self.tenants.write().insert(name.clone(), tenant.clone());
+        Ok(Some(tenant))
+    }
+}
+
+fn read(yaml: &str) -> Result<Cleaning, String> {
+    off_worker(true, || Cleaning::read(yaml)).map_err(|mistakes| {
+        Vec::from_iter(mistakes.iter().take(MISTAKES_TOLD).map(ToString::to_string)).join("\n")
+    })
+}
+
+impl WriteApi for Cleaner {
+    fn batch(&self) -> Result<LentBatch, ApiError> {
+        self.node.write.batch()
+    }
+
+    fn decode_limits(&self, tenant: &str) -> DecodeLimits {
+        self.node.write.decode_limits(tenant)
+    }
+
+    fn store<'a>(
+        &'a self,
+        protocol: &'static str,
+        caller: &'a Caller,
+        batch: &'a Batch,
+    ) -> BoxFuture<'a, WriteOutcome> {
+        let node = &self.node;
+        let Some(tenant) = self.tenant(&caller.tenant).transpose() else {
+            return node.write.store(protocol, caller, batch);
+        };
+        let stored = async move {
+            let tenant = tenant?;
+            let cleaning = &tenant.cleaning;
+            let fates = self.cache.fates(node, tenant.revision, cleaning, batch);
+            let request = Request {
+                node,
+                cleaning,
+                protocol,
+                caller,
+                batch,
+                fates,
+            };
+            request.store(&tenant.elections, &self.held).await
+        };
+        Box::pin(async {
+            stored.await.unwrap_or_else(|error| WriteOutcome {
+                failure: Some(error),
+                ..WriteOutcome::default()
+            })
+        })
+    }
+}
+
+impl CleaningApi for Cleaner {
+    fn apply(&self, tenant: String, yaml: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async move {
+            let ground = &*self.node.ground;
+            let bad = |why| ApiError::new(ErrorCode::BadData, why);
+            let cleaning = if yaml.is_empty() {
+                Cleaning::default()
+            } else {
+                read(&yaml).map_err(bad)?
+            };
+            if let Some(aggregation) = &cleaning.aggregation {
+                let longest = MAX_TENANT_BYTES - INPUTS_SUFFIX.len();
+                if tenant.len() > longest {
+                    return Err(bad(format!(
+                        "aggregation needs a tenant whose name has at most {longest} bytes"
+                    )));
+                }
+                ground
+                    .set_retention(
+                        inputs_tenant(&tenant),
+                        aggregation.input_retention_ms.unsigned_abs(),
+                    )
+                    .await?;
+            }
+            // The same file again changes nothing.
+            let (old, _) = documents::get::<File>(ground, &tenant, Key::File)?;
+            let file = old.filter(|old| old.yaml == yaml).unwrap_or(File {
+                applied_ms: ground.now_ms(),
+                yaml,
+            });
+            let body = (!file.yaml.is_empty()).then(|| documents::encode(&file));
+            ground
+                .put(
+                    &tenant,
+                    Key::File,
+                    Put {
+                        body,
+                        expected: None,
+                        record: Some(record),
+                    },
+                )
+                .await?;
+            if cleaning.aggregation.is_none() {
+                ground.put(&tenant, Key::Progress, Put::default()).await?;
+            }
+            if cleaning.pairs.is_none() {
+                for pair in ground.pairs(&tenant) {
+                    ground.put(&tenant, Key::Election(&pair), Put::default()).await?;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn describe(&self, tenant: &str) -> Result<GetCleaningResponse, ApiError> {
+        let (ground, mut out) = (&*self.node.ground, GetCleaningResponse::default());
+        let (Some(File { applied_ms, yaml }), _) = documents::get(ground, tenant, Key::File)? else {
+            return Ok(out);
+        };
+        out.yaml = yaml;
+        for pair in ground.pairs(tenant) {
+            let (election, _) = documents::get::<Election>(ground, tenant, Key::Election(&pair))?;
+            out.elected.extend(election.map(|one| ElectedReplica {
+                pair: pair.to_string(),
+                replica: one.replica,
+                elected_ms: one.elected_ms,
+                renewed_ms: one.renewed_ms,
+            }));
+        }
+        if let (Some(progress), _) = documents::get::<Progress>(ground, tenant, Key::Progress)? {
+            out.aggregated_until_ms = Some(progress.done_ms);
+            if let Some((end_ms, why)) = progress.problem.filter(|(end_ms, _)| *end_ms >= applied_ms) {
+                out.aggregation_problem = format!("at {}, {why}", show_time_ms(end_ms));
+            }
+        }
+        Ok(out)
+    }
+}

@@ -1,0 +1,123 @@
+//! What is replicated: a version, then the fields in postcard. The meta group adds the checksum.
+
+use std::sync::Arc;
+
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::ground::{Ground, Key, Put};
+
+const VERSION: u8 = 1;
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct File {
+    pub applied_ms: i64,
+    pub yaml: String,
+}
+
+/// The first two times are of nodes' clocks, the others of samples.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Election {
+    pub replica: String,
+    pub elected_ms: i64,
+    pub renewed_ms: i64,
+    /// No node stores later samples without changing this first.
+    pub lease_ms: i64,
+    /// All until here is taken to be stored, so no standby's samples are needed.
+    pub complete_ms: i64,
+    /// Until here, samples may meet those of a server that was elected before.
+    pub overlap_ms: i64,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Progress {
+    /// The results of all windows that end until here are stored.
+    pub done_ms: i64,
+    /// When aggregation last went on after a pause in which inputs may have expired.
+    pub resumed_ms: i64,
+    /// The end of the last window that lacks results, and why.
+    pub problem: Option<(i64, String)>,
+}
+
+pub(crate) fn encode(value: &impl Serialize) -> Arc<[u8]> {
+    postcard::to_extend(value, vec![VERSION])
+        .expect("numbers and texts can be written")
+        .into()
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ApiError> {
+    let value = bytes
+        .strip_prefix(&[VERSION])
+        .and_then(|fields| postcard::from_bytes(fields).ok());
+    value.ok_or_else(|| {
+        ApiError::new(
+            ErrorCode::Internal,
+            "this version can't read the tenant's cleaning; upgrade this node",
+        )
+    })
+}
+
+/// A document and its revision, which is 0 if there is none.
+pub(crate) fn get<T: DeserializeOwned>(
+    ground: &dyn Ground,
+    tenant: &str,
+    key: Key<'_>,
+) -> Result<(Option<T>, u64), ApiError> {
+    match ground.document(tenant, key)? {
+        Some((revision, bytes)) => Ok((Some(decode(&bytes)?), revision)),
+        None => Ok((None, 0)),
+    }
+}
+
+/// Puts `value` in the place of `revision`.
+pub(crate) fn replace(revision: u64, value: &impl Serialize) -> Put {
+    Put {
+        body: Some(encode(value)),
+        expected: Some(revision),
+        record: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: T, golden: &[u8]) {
+        assert_eq!(&*encode(&value), golden);
+        assert_eq!(decode(golden), Ok(value));
+        assert!((0..golden.len()).all(|cut| decode::<T>(&golden[..cut]).is_err()));
+        assert!(decode::<T>(&[&[VERSION + 1], &golden[1..]].concat()).is_err());
+    }
+
+    #[test]
+    fn documents_keep_their_bytes() {
+        check(
+            File {
+                applied_ms: 1,
+                yaml: "y".into(),
+            },
+            b"\x01\x02\x01y",
+        );
+        check(
+            Election {
+                replica: "r".into(),
+                elected_ms: 1,
+                renewed_ms: 2,
+                lease_ms: 3,
+                complete_ms: 4,
+                overlap_ms: -1,
+            },
+            b"\x01\x01r\x02\x04\x06\x08\x01",
+        );
+        check(
+            Progress {
+                done_ms: 1,
+                resumed_ms: 2,
+                problem: Some((3, "p".into())),
+            },
+            b"\x01\x02\x04\x01\x06\x01p",
+        );
+    }
+}

@@ -1,0 +1,124 @@
+//! A tenant's file, and what it makes of the labels of a series.
+
+use quorate_ingest::METRIC_NAME_LABEL;
+use quorate_relabel::{Relabelling, parse_series};
+use quorate_series::{Labels, LabelsBuilder};
+use quorate_yaml::{Fields, Mistake, Mistakes, Value};
+
+use crate::aggregation::Aggregation;
+use crate::pairs::{Pairs, Server};
+
+/// What is done to a tenant's samples.
+#[derive(Debug, Default)]
+pub struct Cleaning {
+    pub(crate) pairs: Option<Pairs>,
+    relabelling: Relabelling,
+    pub(crate) aggregation: Option<Aggregation>,
+}
+
+/// A series that relabelling keeps.
+pub(crate) struct Kept {
+    pub server: Option<Server>,
+    pub labels: Labels,
+    pub is_input: bool,
+}
+
+impl Cleaning {
+    /// Reads a file. One that is a list holds rules of aggregation, as in VictoriaMetrics.
+    pub fn read(text: &str) -> Result<Cleaning, Vec<Mistake>> {
+        Mistakes::gather(text, |root, mistakes| {
+            let mut cleaning = Cleaning::default();
+            let mut is_empty = false;
+            let aggregation = if let Value::Sequence(_) = root.value {
+                Some(root)
+            } else {
+                let mut fields = Fields::of(root, mistakes);
+                cleaning.pairs = fields
+                    .section("pairs")
+                    .map(|node| Pairs::read(Fields::of(node, mistakes)));
+                is_empty = cleaning.pairs.is_none() && !fields.has_list("relabel_configs");
+                cleaning.relabelling = Relabelling::read(&mut fields, "relabel_configs");
+                let aggregation = fields.section("aggregation");
+                fields.finish();
+                aggregation
+            };
+            // The samples that a standby brings at a takeover must not be too late.
+            let least_delay_ms = cleaning
+                .pairs
+                .as_ref()
+                .map_or(1_000, |pairs| 2 * pairs.failover_timeout_ms);
+            cleaning.aggregation = aggregation.map(|node| Aggregation::read(node, mistakes, least_delay_ms));
+            if is_empty && aggregation.is_none() {
+                mistakes.at(root, "expected `pairs`, `relabel_configs` or `aggregation`");
+            }
+            cleaning
+        })
+    }
+
+    /// The names of the steps that are in use, in their order.
+    pub fn steps(&self) -> Vec<&'static str> {
+        let steps = [
+            self.pairs.is_some().then_some("pairs"),
+            (!self.relabelling.is_empty()).then_some("relabelling"),
+            self.aggregation.is_some().then_some("aggregation"),
+        ];
+        steps.into_iter().flatten().collect()
+    }
+
+    /// `None`: the series is dropped.
+    pub(crate) fn apply(&self, sent: &Labels) -> Option<Kept> {
+        let mut builder = LabelsBuilder::from(sent);
+        let server = self
+            .pairs
+            .as_ref()
+            .and_then(|pairs| pairs.take_server(&mut builder));
+        let labels = self.relabelling.apply(&mut builder).then(|| builder.build())?;
+        let mut rules = self.aggregation.iter().flat_map(|aggregation| &aggregation.rules);
+        (!labels.is_empty()).then(|| Kept {
+            server,
+            labels,
+            is_input: rules.any(|rule| rule.selectors.select(&builder)),
+        })
+    }
+
+    /// What becomes of a series like `up{job="node"}`, in lines for people.
+    pub fn explain(&self, series: &str) -> Result<Vec<String>, String> {
+        let Some(Kept {
+            server,
+            labels,
+            is_input,
+        }) = self.apply(&parse_series(series)?)
+        else {
+            return Ok(vec!["is dropped".into()]);
+        };
+        if labels.get(METRIC_NAME_LABEL).is_none() {
+            return Ok(vec![format!("is refused, because {labels} has no name")]);
+        }
+        let mut lines = Vec::new();
+        if !is_input
+            || self
+                .aggregation
+                .as_ref()
+                .is_some_and(|aggregation| aggregation.keep_input)
+        {
+            lines.push(format!("is stored as {labels}"));
+        }
+        let rules = self.aggregation.iter().flat_map(|aggregation| &aggregation.rules);
+        for rule in rules.filter(|rule| rule.selectors.select(&(&labels).into())) {
+            if let Some(group) = rule.group_of(&labels) {
+                lines.extend(
+                    rule.results_of(&group)
+                        .map(|(_, result)| format!("counts in {result}")),
+                );
+            }
+        }
+        match server {
+            _ if lines.is_empty() => lines.push("is dropped by the relabelling of aggregation".into()),
+            Some(Server { pair, replica }) => {
+                lines.push(format!("while {replica:?} is elected in pair {pair:?}"))
+            }
+            None => {}
+        }
+        Ok(lines)
+    }
+}

@@ -1,0 +1,317 @@
+//! The way of one request of a tenant that has a file.
+
+use std::sync::Arc;
+
+use hashbrown::HashMap;
+use quorate_api::{ApiError, BytesInFlight, Caller, LentBatch, Refused, WriteOutcome, WriteReport};
+use quorate_fault::mutant;
+use quorate_ingest::{Batch, SeriesRef};
+use quorate_proto::ErrorCode;
+use quorate_series::{Labels, show_time_ms};
+
+use crate::aggregation::{Aggregation, inputs_tenant};
+use crate::cache::{Fate, labels_of};
+use crate::file::Cleaning;
+use crate::ground::Node;
+use crate::keys::show_ms;
+use crate::pairs::{Ballot, Elections, Pairs};
+use crate::stored::{self, Sample};
+
+/// A sample further in the future says nothing of how far its server is.
+const AHEAD_MS: i64 = 60_000;
+/// How many times the largest request may grow by its new labels.
+const GROWTH: usize = 4;
+
+pub(crate) struct Request<'a> {
+    pub node: &'a Node,
+    pub cleaning: &'a Cleaning,
+    pub protocol: &'static str,
+    pub caller: &'a Caller,
+    pub batch: &'a Batch,
+    /// One for each series.
+    pub fates: Vec<Arc<Fate>>,
+}
+
+/// What is left of a request.
+struct Sorted {
+    plain: LentBatch,
+    inputs: LentBatch,
+    /// Of what is in neither.
+    report: WriteReport,
+}
+
+/// Floats, and native histograms as NaN.
+fn samples(series: SeriesRef<'_>) -> impl Iterator<Item = Sample> {
+    let floats = series
+        .timestamps()
+        .iter()
+        .copied()
+        .zip(series.values().iter().copied());
+    floats.chain(
+        series
+            .histograms()
+            .map(|histogram| (histogram.timestamp_ms, f64::NAN)),
+    )
+}
+
+impl Request<'_> {
+    pub(crate) async fn store(
+        &self,
+        elections: &Elections,
+        held: &BytesInFlight,
+    ) -> Result<WriteOutcome, ApiError> {
+        let Request {
+            node,
+            protocol,
+            caller,
+            ..
+        } = *self;
+        if self.fates.iter().all(|fate| fate.changes_nothing()) {
+            return Ok(node.write.store(protocol, caller, self.batch).await);
+        }
+        let mut from_ms = vec![Some(i64::MIN); self.fates.len()];
+        if let Some(pairs) = &self.cleaning.pairs {
+            // Whatever keeps a pair from being judged, its samples are good.
+            let judged = self.deduplicate(pairs, elections, held, &mut from_ms).await;
+            judged.map_err(|error| match error.code.retryable() {
+                true => error,
+                false => ApiError::new(ErrorCode::Overloaded, error.message),
+            })?;
+        }
+        let Sorted {
+            plain,
+            inputs,
+            report,
+        } = self.sort(&from_ms)?;
+        let (mut outcome, aside) = tokio::join!(
+            node.write.store(protocol, caller, &plain),
+            self.store_inputs(&inputs)
+        );
+        outcome.report.add(report);
+        // Kept inputs are counted once.
+        if !self.keeps_input() {
+            outcome.report.add(aside.report);
+        } else if outcome.report.rejections.is_empty() {
+            outcome.report.rejections = aside.report.rejections;
+        }
+        outcome.receipts.extend(aside.receipts);
+        outcome.failure = outcome.failure.or(aside.failure);
+        Ok(outcome)
+    }
+
+    fn keeps_input(&self) -> bool {
+        self.cleaning
+            .aggregation
+            .as_ref()
+            .is_some_and(|aggregation| aggregation.keep_input)
+    }
+
+    fn series(&self) -> impl Iterator<Item = (SeriesRef<'_>, &Fate)> {
+        self.batch.iter().zip(self.fates.iter().map(Arc::as_ref))
+    }
+
+    /// Sets for each series of a pair from when on its samples are wanted, if at all.
+    async fn deduplicate(
+        &self,
+        pairs: &Pairs,
+        elections: &Elections,
+        held: &BytesInFlight,
+        from_ms: &mut [Option<i64>],
+    ) -> Result<(), ApiError> {
+        let Request { node, caller, .. } = *self;
+        let now_ms = node.ground.now_ms();
+        let mut ballot = Ballot {
+            node,
+            pairs,
+            caller,
+            servers: HashMap::new(),
+            has_others: false,
+            bytes: self.batch.retained_bytes() as u64,
+        };
+        for (series, fate) in self.series() {
+            let Some(server) = &fate.server else {
+                ballot.has_others |= !fate.is_dropped;
+                continue;
+            };
+            let newest_ms = ballot.servers.entry(server).or_insert(i64::MIN);
+            for (time_ms, _) in samples(series) {
+                *newest_ms = (*newest_ms).max(if time_ms > now_ms + AHEAD_MS {
+                    now_ms
+                } else {
+                    time_ms
+                });
+            }
+        }
+        let elected = elections.elected(&ballot, held).await?;
+
+        let (mut overlapping, mut span) = (Vec::new(), (i64::MAX, i64::MIN));
+        for ((series, fate), from_ms) in self.series().zip(from_ms) {
+            let Some(server) = fate.server.as_deref() else {
+                continue;
+            };
+            match (
+                elected.get(server),
+                samples(series).map(|(time_ms, _)| time_ms).min(),
+            ) {
+                (None, _) => *from_ms = None,
+                (Some(&overlap_ms), Some(oldest_ms))
+                    if oldest_ms <= overlap_ms && !mutant!("pair_overlap_unchecked") =>
+                {
+                    span = (
+                        span.0.min(oldest_ms.saturating_sub(pairs.max_skew_ms)),
+                        span.1.max(overlap_ms),
+                    );
+                    let is_aside = is_input(series, fate) && !self.keeps_input();
+                    overlapping.extend(
+                        cleaned_labels(series, fate).map(|labels| (is_aside, labels, series, from_ms)),
+                    );
+                }
+                _ => {}
+            }
+        }
+        let mut last = HashMap::new();
+        for (aside, caller) in [(false, caller), (true, &self.inputs_caller())] {
+            let series: Vec<Labels> = overlapping
+                .iter()
+                .filter(|(is_aside, ..)| *is_aside == aside)
+                .map(|(_, labels, ..)| labels.clone())
+                .collect();
+            last.extend(stored::newest(&*node.ground, caller, &series, span, |_| true).await?);
+        }
+        for (_, labels, series, from_ms) in overlapping {
+            let Some(&(last_ms, last_value)) = last.get(&labels) else {
+                continue;
+            };
+            // A lower value just after the last one may have been read before it, and would look like a counter's reset.
+            let follows = |(time_ms, value): &Sample| {
+                *time_ms > last_ms + pairs.max_skew_ms || (*time_ms > last_ms && *value >= last_value)
+            };
+            *from_ms = samples(series).filter(follows).map(|(time_ms, _)| time_ms).min();
+        }
+        Ok(())
+    }
+
+    fn sort(&self, from_ms: &[Option<i64>]) -> Result<Sorted, ApiError> {
+        let Request {
+            node, caller, batch, ..
+        } = *self;
+        let mut limits = node.write.decode_limits(&caller.tenant);
+        limits.max_decompressed_bytes = limits.max_decompressed_bytes.saturating_mul(GROWTH);
+        let aggregation = self.cleaning.aggregation.as_ref();
+        let open_ms = aggregation.map_or(Ok(i64::MIN), |aggregation| {
+            aggregation.open_ms(&*node.ground, &caller.tenant)
+        })?;
+        let (mut plain, mut inputs, mut report) =
+            (node.write.batch()?, node.write.batch()?, WriteReport::default());
+        let (mut dropped, mut late) = (0, None);
+        for ((position, (series, fate)), from_ms) in (0..).zip(self.series()).zip(from_ms) {
+            let from_ms = from_ms.filter(|_| !fate.is_dropped);
+            let wanted = |time_ms| from_ms.is_some_and(|from_ms| time_ms >= from_ms);
+            if from_ms != Some(i64::MIN) {
+                // As if they were there already: senders compare these numbers with what they sent.
+                let left_out = samples(series).filter(|(time_ms, _)| !wanted(*time_ms)).count() as u64;
+                report.duplicates += left_out;
+                report.histograms += series
+                    .histograms()
+                    .filter(|histogram| !wanted(histogram.timestamp_ms))
+                    .count() as u64;
+                dropped += if fate.is_dropped { left_out } else { 0 };
+            }
+            if from_ms.is_none() {
+                report.exemplars += series.exemplars().len() as u64;
+                continue;
+            }
+            let (source, raw_labels) = ((batch, position), fate.raw_labels.as_deref());
+            if let Some(aggregation) = aggregation.filter(|_| is_input(series, fate)) {
+                inputs.copy_series(
+                    source,
+                    raw_labels,
+                    |time_ms| wanted(time_ms) && time_ms >= open_ms,
+                    &limits,
+                )?;
+                for time_ms in series
+                    .timestamps()
+                    .iter()
+                    .filter(|time_ms| **time_ms < open_ms && wanted(**time_ms))
+                {
+                    late.get_or_insert_with(|| {
+                        too_late(
+                            aggregation,
+                            &cleaned_labels(series, fate).unwrap_or_default(),
+                            *time_ms,
+                        )
+                    })
+                    .samples += 1;
+                }
+                if !aggregation.keep_input {
+                    continue;
+                }
+            }
+            plain.copy_series(source, raw_labels, wanted, &limits)?;
+        }
+        plain.copy_rest(batch, &limits)?;
+        node.metrics.dropped.inc_by(dropped);
+        node.metrics.deduplicated.inc_by(report.duplicates - dropped);
+        node.metrics
+            .late
+            .inc_by(late.as_ref().map_or(0, |late| late.samples));
+        report.rejections.extend(late.filter(|_| !self.keeps_input()));
+        Ok(Sorted {
+            plain,
+            inputs,
+            report,
+        })
+    }
+
+    fn inputs_caller(&self) -> Caller {
+        Caller {
+            tenant: inputs_tenant(&self.caller.tenant).into(),
+            deadline: self.caller.deadline,
+        }
+    }
+
+    /// Acknowledges only what was stored before its window is read (CLN-2).
+    async fn store_inputs(&self, inputs: &Batch) -> WriteOutcome {
+        let Some(aggregation) = self.cleaning.aggregation.as_ref().filter(|_| !inputs.is_empty()) else {
+            return WriteOutcome::default();
+        };
+        let mut outcome = self
+            .node
+            .write
+            .store(self.protocol, &self.inputs_caller(), inputs)
+            .await;
+        let oldest_ms = inputs.timestamps().iter().min();
+        if oldest_ms.is_some_and(|oldest_ms| !aggregation.is_in_time(*oldest_ms, self.node.ground.now_ms()))
+            && !mutant!("window_missed_but_acked")
+        {
+            outcome.failure.get_or_insert(ApiError::new(
+                ErrorCode::Timeout,
+                "the write took so long that samples may have missed their aggregation",
+            ));
+        }
+        outcome
+    }
+}
+
+/// Native histograms are not aggregated, so they are stored.
+fn is_input(series: SeriesRef<'_>, fate: &Fate) -> bool {
+    fate.is_input && series.histograms().len() == 0
+}
+
+fn cleaned_labels(series: SeriesRef<'_>, fate: &Fate) -> Option<Labels> {
+    labels_of(fate.raw_labels.as_deref().unwrap_or(series.raw_labels()))
+}
+
+fn too_late(aggregation: &Aggregation, labels: &Labels, time_ms: i64) -> Refused {
+    let first = format!(
+        "{:.256} at {} is older than the `delay` of aggregation, {}",
+        labels.to_string(),
+        show_time_ms(time_ms),
+        show_ms(aggregation.delay_ms)
+    );
+    Refused {
+        reason: "too_late_for_aggregation",
+        samples: 0,
+        first,
+    }
+}

@@ -1,0 +1,87 @@
+//! Reads what is stored, with all that was acknowledged before.
+
+use std::collections::BTreeSet;
+
+use futures_util::TryStreamExt as _;
+use futures_util::stream::BoxStream;
+use hashbrown::{HashMap, HashSet};
+use quorate_api::{ApiError, Caller, RawParams, RawPart, ReadLevel, ReadOptions};
+use quorate_ingest::METRIC_NAME_LABEL;
+use quorate_series::{Labels, MatchOp, Matcher};
+
+use crate::ground::Ground;
+
+const SERIES_PER_READ: usize = 2_000;
+
+/// Time and value.
+pub(crate) type Sample = (i64, f64);
+
+/// The samples from the first to the last millisecond, of series that any set selects. No set selects all.
+pub(crate) fn read(
+    ground: &dyn Ground,
+    caller: &Caller,
+    mut matchers: Vec<Vec<Matcher>>,
+    (start_ms, end_ms): (i64, i64),
+) -> BoxStream<'static, Result<RawPart, ApiError>> {
+    if matchers.is_empty() {
+        matchers.push(Vec::new());
+    }
+    for set in matchers
+        .iter_mut()
+        .filter(|set| set.iter().all(Matcher::matches_empty))
+    {
+        set.extend(Matcher::new(MatchOp::Re, METRIC_NAME_LABEL, ".+"));
+    }
+    let read = ReadOptions {
+        level: Some(ReadLevel::Linearizable),
+        ..ReadOptions::default()
+    };
+    ground.read(
+        caller.clone(),
+        RawParams {
+            matchers,
+            start_ms,
+            end_ms,
+            read,
+        },
+    )
+}
+
+/// The newest sample of each series within `span`, among those whose value `counts`.
+pub(crate) async fn newest(
+    ground: &dyn Ground,
+    caller: &Caller,
+    series: &[Labels],
+    span: (i64, i64),
+    counts: fn(f64) -> bool,
+) -> Result<HashMap<Labels, Sample>, ApiError> {
+    let mut found = HashMap::new();
+    for chunk in series.chunks(SERIES_PER_READ) {
+        let wanted: HashSet<&Labels> = chunk.iter().collect();
+        let mut parts = read(ground, caller, vec![covering(chunk)], span);
+        while let Some(part) = parts.try_next().await? {
+            for one in part.series.into_iter().filter(|one| wanted.contains(&one.labels)) {
+                let last = one.samples.iter().filter(|(_, value)| counts(*value)).last();
+                found.extend(last.map(|sample| (one.labels, sample)));
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// One selector for all of these series, and few others.
+fn covering(series: &[Labels]) -> Vec<Matcher> {
+    let matcher = |(name, first): (&str, &str)| {
+        let values: BTreeSet<&str> = series
+            .iter()
+            .map(|labels| labels.get(name))
+            .collect::<Option<_>>()?;
+        if values.len() == 1 {
+            return Matcher::new(MatchOp::Eq, name, first).ok();
+        }
+        let values: Vec<String> = values.into_iter().map(regex_syntax::escape).collect();
+        // Without a pattern that is too long, more is read.
+        Matcher::new(MatchOp::Re, name, &values.join("|")).ok()
+    };
+    series.first().into_iter().flatten().filter_map(matcher).collect()
+}

@@ -1,0 +1,6 @@
+//! Cleaners of several nodes, in virtual time.
+
+mod aggregation;
+mod files;
+mod pairs;
+mod world;

@@ -1,0 +1,135 @@
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_api::CleaningApi as _;
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::time::sleep;
+
+use super::world::{TENANT, World, send};
+use crate::Ground as _;
+
+const A: &str = "m{cluster='eu',__replica__='a'}";
+const B: &str = "m{cluster='eu',__replica__='b'}";
+const INTERVAL_MS: i64 = 5_000;
+const END_MS: i64 = 300_000;
+
+/// CLN-1. Each server has a queue for each counter, with a lag of its own. `a` is cut off, and later sends all that it
+/// has kept; then `b` dies. A counter's value is the true time, and clocks differ.
+#[tokio::test(start_paused = true)]
+async fn a_takeover_leaves_no_gap_and_no_reset() {
+    for seed in 0..30 {
+        let (world, mut random) = (&World::with("pairs:").await, StdRng::seed_from_u64(seed));
+        let nodes = &[world.node(), world.node(), world.slow_node(300)];
+        let cut_ms = random.random_range(40_000..60_000);
+        let mut queues = Vec::new();
+        for (replica, begins_ms, away) in [
+            ("a", 0, cut_ms..120_000),
+            ("b", 20_000, cut_ms + 130_000..2 * END_MS),
+        ] {
+            let skew_ms = random.random_range(0..2_000);
+            for queue in 0..4 {
+                let (offset_ms, lag_ms, away) = (
+                    random.random_range(0..INTERVAL_MS),
+                    random.random_range(0..10_000),
+                    away.clone(),
+                );
+                queues.push(async move {
+                    let series = format!("m{queue}{{cluster='eu',__replica__='{replica}'}}");
+                    let mut nodes = nodes.iter().cycle().skip(queue);
+                    for time_ms in (begins_ms + offset_ms..END_MS).step_by(INTERVAL_MS as usize) {
+                        world.at(time_ms + lag_ms).await;
+                        loop {
+                            if away.contains(&world.now_ms()) {
+                                world.at(away.end).await;
+                            }
+                            if world.now_ms() >= 2 * END_MS
+                                || send(
+                                    nodes.next().unwrap(),
+                                    &[(&series, time_ms + skew_ms, time_ms as f64)],
+                                )
+                                .await
+                                .failure
+                                .is_none()
+                            {
+                                break;
+                            }
+                            sleep(Duration::from_millis(100)).await;
+                        }
+                    }
+                });
+            }
+        }
+        join_all(queues).await;
+        for queue in 0..4 {
+            let stored = world.samples(&format!("m{queue}{{cluster='eu'}}"));
+            for two in stored.windows(2) {
+                assert!(
+                    two[1].0 - two[0].0 <= INTERVAL_MS + 2_000,
+                    "seed {seed}: a gap: {two:?}"
+                );
+                assert!(two[1].1 >= two[0].1, "seed {seed}: a reset: {two:?}");
+            }
+            assert!(
+                (stored.len() as i64).abs_diff(END_MS / INTERVAL_MS) <= 2,
+                "seed {seed}: {stored:?}"
+            );
+        }
+        assert_eq!(
+            nodes
+                .iter()
+                .map(|node| node.node.metrics.takeovers.get())
+                .sum::<u64>(),
+            2,
+            "seed {seed}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_missed_a_takeover_stores_nothing_new_of_the_old_server() {
+    let world = World::with("pairs:").await;
+    send(&world.node(), &[(A, 0, 1.0)]).await;
+    let deaf = world.deaf_node();
+    world.at(40_000).await;
+    send(&world.node(), &[(B, 39_000, 3.0)]).await;
+    assert!(
+        send(&deaf, &[(A, 39_500, 2.0)])
+            .await
+            .failure
+            .unwrap()
+            .code
+            .retryable()
+    );
+    assert_eq!(world.values("m{cluster='eu'}"), [1.0, 3.0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_series_is_judged_and_only_a_standby_alone_waits() {
+    let world = World::with("pairs:").await;
+    let node = world.node();
+    send(&node, &[(A, i64::MIN, 1.0), (A, i64::MAX, 1.0)]).await;
+    for other in [A, "m{cluster='us',__replica__='b'}", "m{__replica__='b'}"] {
+        let report = send(&node, &[(B, 1, 2.0), (other, 2, 1.0)]).await.report;
+        assert_eq!((report.stored, report.duplicates), (1, 1), "{other}");
+    }
+    let too_large_to_wait = send(&node, &[(B, 1, 2.0); 500]).await;
+    assert!(too_large_to_wait.failure.unwrap().code.retryable() && world.now_ms() < 1_000);
+    world.apply("pairs: {hold_standby: false}").await.unwrap();
+    assert_eq!(send(&node, &[(B, 1, 2.0)]).await.report.duplicates, 1);
+    assert_eq!(world.values("m{cluster='eu'}"), [1.0; 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn pairs_are_bounded_and_forgotten() {
+    let world = World::with("pairs: {max_pairs: 1}").await;
+    let (node, second) = (world.node(), [("m{cluster='us',__replica__='c'}", 0, 1.0)]);
+    send(&node, &[(A, 0, 1.0)]).await;
+    let refusal = send(&node, &second).await.failure.unwrap();
+    assert!(refusal.code.retryable() && refusal.message.contains("max_pairs=1"));
+    world.at(4_000_000).await;
+    assert_eq!(send(&node, &second).await.report.stored, 1);
+    assert_eq!(node.describe(TENANT).unwrap().elected[0].replica, "c");
+    world.apply("").await.unwrap();
+    assert!(world.pairs(TENANT).is_empty());
+}

@@ -1,0 +1,9 @@
+//! Prometheus's relabelling, with VictoriaMetrics's `if`, `keep_metrics` and `drop_metrics`.
+
+mod rule;
+mod selectors;
+#[cfg(test)]
+mod tests;
+
+pub use rule::Relabelling;
+pub use selectors::{Selectors, parse_series};

@@ -1,0 +1,42 @@
+//! Series, named as in PromQL.
+
+use quorate_query::parse_selector;
+use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
+use quorate_yaml::Fields;
+
+/// Selects what any of its selectors does, and everything if it has none.
+#[derive(Debug)]
+pub struct Selectors(Vec<Vec<Matcher>>);
+
+impl Selectors {
+    /// The selector under a key, or the list of them.
+    pub fn read(fields: &mut Fields<'_>, key: &str) -> Selectors {
+        let sets = fields.one_or_more(key).into_iter().filter_map(|(node, text)| {
+            parse_selector(text)
+                .map_err(|error| fields.mistakes().at(node, format!("`{key}`: {error}")))
+                .ok()
+        });
+        Selectors(sets.collect())
+    }
+
+    /// The matchers of each selector.
+    pub fn sets(&self) -> &[Vec<Matcher>] {
+        &self.0
+    }
+
+    /// Whether a series is selected.
+    pub fn select(&self, labels: &LabelsBuilder) -> bool {
+        let holds = |matcher: &Matcher| matcher.matches(labels.get(matcher.name()).unwrap_or_default());
+        self.0.is_empty() || self.0.iter().any(|set| set.iter().all(holds))
+    }
+}
+
+/// The labels of a series like `up{job="node"}`.
+pub fn parse_series(text: &str) -> Result<Labels, String> {
+    let matchers = parse_selector(text).map_err(|error| error.to_string())?;
+    if let Some(matcher) = matchers.iter().find(|matcher| matcher.op() != MatchOp::Eq) {
+        return Err(format!("expected a label and its value, found {matcher}"));
+    }
+    Labels::from_pairs(matchers.iter().map(|matcher| (matcher.name(), matcher.value())))
+        .map_err(|error| error.to_string())
+}
