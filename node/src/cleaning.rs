@@ -7,7 +7,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use quorate_api::{ApiError, Caller, Change, Clock as _, QueryApi, RawParams, RawPart, SystemClock};
-use quorate_clean::{Ground, Key, Put};
+use quorate_clean::{Document, Ground, Key, Put};
 use quorate_cluster::meta::{Command, DocumentBody, DocumentChange, DocumentKind, DocumentOutcome, Reply};
 use quorate_cluster::{CurrentView, Leaders, MetaReplica, Peers, level};
 use quorate_proto::ErrorCode;
@@ -89,7 +89,7 @@ impl Ground for CleaningGround {
             .collect()
     }
 
-    fn document(&self, tenant: &str, key: Key<'_>) -> Result<Option<(u64, Arc<[u8]>)>, ApiError> {
+    fn document(&self, tenant: &str, key: Key<'_>) -> Result<Option<Document>, ApiError> {
         let ((kind, name), view) = (place(key), self.view.known()?);
         Ok(view
             .documents

@@ -30,6 +30,9 @@ pub enum Key<'a> {
     Election(&'a str),
 }
 
+/// Revision and content.
+pub type Document = (u64, Arc<[u8]>);
+
 /// A change of a document. The default removes it.
 #[derive(Debug, Default)]
 pub struct Put {
@@ -53,8 +56,8 @@ pub trait Ground: Send + Sync {
     fn tenants(&self) -> Vec<Arc<str>>;
     /// The pairs that have an election, sorted.
     fn pairs(&self, tenant: &str) -> Vec<Arc<str>>;
-    /// Its revision and content.
-    fn document(&self, tenant: &str, key: Key<'_>) -> Result<Option<(u64, Arc<[u8]>)>, ApiError>;
+    /// As this node knows it.
+    fn document(&self, tenant: &str, key: Key<'_>) -> Result<Option<Document>, ApiError>;
     /// Changes a document, and waits a while for this node to hear of it. `false`: it has another revision than expected.
     fn put<'a>(&'a self, tenant: &'a str, key: Key<'a>, put: Put) -> BoxFuture<'a, Result<bool, ApiError>>;
     /// Sets how long a tenant's samples are kept.

@@ -19,4 +19,4 @@ mod tests;
 
 pub use cleaner::Cleaner;
 pub use file::Cleaning;
-pub use ground::{CleaningOptions, Ground, Key, Put};
+pub use ground::{CleaningOptions, Document, Ground, Key, Put};

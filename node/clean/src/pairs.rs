@@ -5,7 +5,7 @@
 //! missing when it takes over, and the lease tells until when it must look at what is stored.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use hashbrown::HashMap;
 use parking_lot::Mutex;
@@ -14,6 +14,7 @@ use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_series::LabelsBuilder;
 use quorate_yaml::Fields;
+use tokio::time::Instant;
 
 use crate::documents::{self, Election};
 use crate::ground::{Key, Node, Put};
@@ -159,7 +160,12 @@ impl Elections {
     ) -> Result<HashMap<&'a Server, i64>, ApiError> {
         let ground = &ballot.node.ground;
         // The rest of its time is for storing it.
-        let patience = ballot.caller.deadline.saturating_duration_since(Instant::now()) * 4 / 5;
+        let patience = ballot
+            .caller
+            .deadline
+            .saturating_duration_since(Instant::now().into_std())
+            * 4
+            / 5;
         let until_ms = ground.now_ms() + patience.as_millis() as i64;
         let may_wait = ballot.pairs.hold_standby && !ballot.has_others && !mutant!("pair_standby_not_held");
         loop {

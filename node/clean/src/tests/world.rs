@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::cache::labels_of;
 use crate::stored::Sample;
-use crate::{Cleaner, CleaningOptions, Ground, Key, Put};
+use crate::{Cleaner, CleaningOptions, Document, Ground, Key, Put};
 
 pub(super) const TENANT: &str = "team";
 pub(super) const OPTIONS: CleaningOptions = CleaningOptions {
@@ -30,7 +30,7 @@ pub(super) const OPTIONS: CleaningOptions = CleaningOptions {
 };
 
 /// The last revision, and the documents of [`TENANT`].
-type Documents = (u64, BTreeMap<String, (u64, Arc<[u8]>)>);
+type Documents = (u64, BTreeMap<String, Document>);
 type Samples = BTreeMap<(Arc<str>, Labels), BTreeMap<i64, f64>>;
 
 /// As one node sees it. Time begins at 0.
@@ -130,7 +130,7 @@ pub(super) async fn send(node: &Cleaner, samples: &[(impl AsRef<str>, i64, f64)]
     }
     let caller = Caller {
         tenant: TENANT.into(),
-        deadline: std::time::Instant::now() + Duration::from_secs(10),
+        deadline: Instant::now().into_std() + Duration::from_secs(10),
     };
     node.store("test", &caller, &batch).await
 }
@@ -167,7 +167,7 @@ impl Ground for World {
             .collect()
     }
 
-    fn document(&self, _: &str, key: Key<'_>) -> Result<Option<(u64, Arc<[u8]>)>, ApiError> {
+    fn document(&self, _: &str, key: Key<'_>) -> Result<Option<Document>, ApiError> {
         Ok(self.known().1.remove(&format!("{key:?}")))
     }
 

@@ -1,5 +1,7 @@
 //! Two real Prometheus servers write to the cluster; every node returns every sample that they hold, bit for bit.
 
+mod cleaning;
+
 use std::path::Path;
 use std::time::{Duration, Instant};
 
