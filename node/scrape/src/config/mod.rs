@@ -12,7 +12,7 @@ pub(crate) use job::Job;
 use job::Settings;
 pub(crate) use protocol::Protocol;
 
-use crate::keys::{Keys as _, Reading, plain_text, rewrite};
+use crate::keys::{Reading, plain_text, rewrite};
 
 const MASK: &str = "<secret>";
 /// Keys with secrets in or below them, in lower case. The last ones are common in `params`.
