@@ -27,7 +27,7 @@ enum What {
         /// The file.
         file: PathBuf,
     },
-    /// Check a file for `quorate cleaning apply`.
+    /// Check a file that says how pushed samples are cleaned.
     Cleaning {
         /// The file.
         file: PathBuf,

@@ -212,7 +212,7 @@ impl Scenario {
 
 /// Planted bugs that no scenario shows, each with the test that fails by it and its file.
 #[cfg(test)]
-const TESTED: [(&str, &str, &str); 7] = [
+const TESTED: [(&str, &str, &str); 12] = [
     (
         "stale_markers_at_handover",
         "jepsen-like-tests/tests/takeover.rs",
@@ -227,6 +227,31 @@ const TESTED: [(&str, &str, &str); 7] = [
         "any_caller",
         "node/src/grpc/guard_tests.rs",
         "without_certificates_a_node_is_asked_whether_it_calls",
+    ),
+    (
+        "pair_overlap_unchecked",
+        "node/clean/src/tests/pairs.rs",
+        "a_takeover_leaves_no_gap_and_no_reset",
+    ),
+    (
+        "pair_standby_not_held",
+        "node/clean/src/tests/pairs.rs",
+        "a_takeover_leaves_no_gap_and_no_reset",
+    ),
+    (
+        "pair_takeover_unfenced",
+        "node/clean/src/tests/pairs.rs",
+        "a_node_that_missed_a_takeover_stores_nothing_new_of_the_old_server",
+    ),
+    (
+        "window_closed_before_stored",
+        "node/clean/src/tests/aggregation.rs",
+        "each_input_counts_once_while_nodes_die",
+    ),
+    (
+        "window_missed_but_acked",
+        "node/clean/src/tests/aggregation.rs",
+        "what_misses_its_window_is_not_acknowledged",
     ),
     (
         "any_node_certificate",

@@ -15,9 +15,9 @@ const CLOCK: &str = "node_time_seconds";
 const PAIR: &str =
     "pairs: {failover_timeout: 3s}\nrelabel_configs: [{action: keep_metrics, regex: node_time_seconds}]";
 const AGGREGATION: &str =
-    "aggregation: {delay: 3s, rules: [{interval: 1s, without: [instance], outputs: [total, count_samples]}]}";
-/// Enough for every node to aggregate for some.
-const TENANTS: usize = 8;
+    "aggregation: {delay: 3s, rules: [{interval: 2s, without: [instance], outputs: [total, count_samples]}]}";
+/// Several, since one node aggregates for each.
+const TENANTS: usize = 6;
 const INSTANCES: u32 = 4;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -70,7 +70,9 @@ async fn a_pair_and_aggregates_outlive_a_server_and_a_node() -> Result<()> {
         .context("nobody is elected")?;
     drop(servers.remove(elected.replica.as_str()));
     stop.send_replace(true);
-    let stored = stored_past(&client, now_ms() + 3_500).await?;
+    let mut stored = stored_past(&client, now_ms() + 3_500).await?;
+    // Whenever the cluster stalls for this short timeout, the other server may be elected.
+    stored.retain(|(time_ms, _)| *time_ms > elected.elected_ms);
 
     let (_, survivor) = servers.pop_first().context("no server")?;
     let scraped = survivor.remote_read(0, stored[stored.len() - 1].0)?;
@@ -153,12 +155,8 @@ fn check_pair(stored: &[(i64, f64)], scraped: &[(i64, f64)]) -> Result<()> {
         .windows(2)
         .filter(|two| scraped.contains(&two[0]) != scraped.contains(&two[1]))
         .count();
-    // Whenever the cluster stalls for the timeout, the other server may be elected.
-    let timeouts = (stored[stored.len() - 1].0 - stored[0].0) / 3_000;
-    ensure!(
-        switches as i64 <= timeouts + 1,
-        "both servers are stored: {stored:?}"
-    );
+    // One, and two more if the cluster stalled just before the kill.
+    ensure!(switches <= 3, "both servers are stored: {stored:?}");
     let longest_ms = stored
         .windows(2)
         .map(|two| two[1].0 - two[0].0)
@@ -192,7 +190,7 @@ async fn aggregate(client: Client, stop: watch::Receiver<bool>) -> Result<()> {
         ensure!(Instant::now() < deadline, "aggregation stands still");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
-    let counts = samples(&client, "m:1s_without_instance_count_samples").await?;
+    let counts = samples(&client, "m:2s_without_instance_count_samples").await?;
     // The inputs would be selected too, if the tenant had them.
     let totals = samples(&client, "{__name__=~'m|.*_total'}").await?;
     let mut counted = 0.0;

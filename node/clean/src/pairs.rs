@@ -104,6 +104,13 @@ impl Pairs {
         let known = known.ok_or_else(first)?;
         let takeover_ms = known.renewed_ms + self.failover_timeout_ms;
         match known.replica == replica {
+            // A write has to end before a standby can take over and look at what is stored.
+            true if newest_ms <= known.lease_ms && now_ms > takeover_ms - self.failover_timeout_ms / 2 => {
+                Err(Election {
+                    renewed_ms: now_ms,
+                    ..known
+                })
+            }
             true if newest_ms <= known.lease_ms => Ok(Verdict::Store {
                 overlap_ms: known.overlap_ms,
             }),

@@ -104,6 +104,20 @@ async fn a_node_that_missed_a_takeover_stores_nothing_new_of_the_old_server() {
     assert_eq!(world.values("m{cluster='eu'}"), [1.0, 3.0]);
 }
 
+/// After an outage of the cluster, both servers send again at the same moment.
+#[tokio::test(start_paused = true)]
+async fn nobody_takes_over_while_a_write_is_under_way() {
+    let world = World::with("pairs:").await;
+    let (slow, quick) = (world.slow_node(1_000), world.node());
+    send(&quick, &[(A, 0, 1.0)]).await;
+    world.at(100_000).await;
+    tokio::join!(send(&slow, &[(A, 2_000, 3.0)]), async {
+        world.at(100_500).await;
+        send(&quick, &[(B, 2_100, 2.0)]).await
+    });
+    assert_eq!(world.values("m{cluster='eu'}"), [1.0, 3.0]);
+}
+
 #[tokio::test(start_paused = true)]
 async fn each_series_is_judged_and_only_a_standby_alone_waits() {
     let world = World::with("pairs:").await;
