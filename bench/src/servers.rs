@@ -206,6 +206,18 @@ impl Product {
             Product::VictoriaMetrics => running.await_ok("/health"),
         };
         started.with_context(|| std::fs::read_to_string(&errors).unwrap_or_default())?;
+        if let Some(file) = std::env::var_os("QUORATE_BENCH_CLEANING").filter(|_| self == Product::Quorate) {
+            let announced: serde_json::Value = serde_json::from_slice(&std::fs::read(&out)?)?;
+            let endpoint = announced["nodes"][0]["grpc"]
+                .as_str()
+                .context("no node was announced")?;
+            let mut apply = Command::new(self.program()?);
+            apply
+                .args(["cleaning", "apply"])
+                .arg(file)
+                .env("QUORATE_ENDPOINT", endpoint);
+            ensure!(apply.status()?.success(), "{apply:?} failed");
+        }
         Ok(running)
     }
 }

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use hashbrown::HashMap;
-use quorate_api::{ApiError, BytesInFlight, Caller, LentBatch, Refused, WriteOutcome, WriteReport};
+use quorate_api::{
+    ApiError, BytesInFlight, Caller, INPUTS_SUFFIX, LentBatch, Refused, WriteOutcome, WriteReport,
+};
 use quorate_fault::mutant;
 use quorate_ingest::{Batch, SeriesRef};
 use quorate_proto::ErrorCode;
@@ -280,6 +282,15 @@ impl Request<'_> {
             .write
             .store(self.protocol, &self.inputs_caller(), inputs)
             .await;
+        // Advice on limits has to name the tenant that they are set for.
+        let refusals = outcome
+            .report
+            .rejections
+            .iter_mut()
+            .map(|refused| &mut refused.first);
+        for text in refusals.chain(outcome.failure.as_mut().map(|error| &mut error.message)) {
+            text.truncate(text.strip_suffix(INPUTS_SUFFIX).unwrap_or(text).len());
+        }
         let oldest_ms = inputs.timestamps().iter().min();
         if oldest_ms.is_some_and(|oldest_ms| !aggregation.is_in_time(*oldest_ms, self.node.ground.now_ms()))
             && !mutant!("window_missed_but_acked")
