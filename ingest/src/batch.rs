@@ -1,5 +1,6 @@
 //! The columnar form of one write request.
 
+mod append;
 mod copy;
 
 use std::ops::Range;

@@ -79,7 +79,7 @@ impl ExemplarEntry {
 }
 
 impl<'a> ExemplarRef<'a> {
-    /// Appends it to the bytes of another batch.
+    /// As an exemplar of the batch that has these bytes.
     pub(crate) fn copy_to(&self, bytes: &mut Vec<u8>) -> ExemplarEntry {
         let start = bytes.len();
         bytes.extend_from_slice(self.message);

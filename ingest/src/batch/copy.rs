@@ -1,10 +1,12 @@
 //! A batch made of parts of another.
 
-use super::{Batch, Entry, push_label};
+use super::{Batch, Entry, SeriesRef, push_label};
+use crate::extras::MetadataEntry;
+use crate::refused::refuse;
 use crate::{DecodeError, DecodeLimits, Start};
 
 impl Batch {
-    /// Labels in the form of [`SeriesRef::raw_labels`](crate::SeriesRef::raw_labels).
+    /// Labels in the form of [`SeriesRef::raw_labels`].
     pub fn raw_labels<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<u8> {
         let mut raw = Vec::new();
         for (name, value) in labels {
@@ -30,14 +32,26 @@ impl Batch {
         };
         self.forget_stale_bytes();
         let raw_labels = raw_labels.unwrap_or(series.raw_labels());
-        let labels = self.bytes.len()..self.bytes.len() + raw_labels.len();
-        if labels.end > limits.request_bytes() {
+        let bytes = self.bytes.len() + raw_labels.len();
+        if bytes > limits.request_bytes() {
             return Err(DecodeError::too_large(
                 "max_decompressed_bytes",
-                labels.end,
+                bytes,
                 limits.request_bytes(),
             ));
         }
+        self.push_copy((position, series), raw_labels, wanted);
+        Ok(())
+    }
+
+    pub(super) fn push_copy(
+        &mut self,
+        (position, series): (u32, SeriesRef<'_>),
+        raw_labels: &[u8],
+        wanted: impl Fn(i64) -> bool,
+    ) {
+        let from = series.batch;
+        let labels = self.bytes.len()..self.bytes.len() + raw_labels.len();
         self.bytes.extend_from_slice(raw_labels);
         let (samples, exemplars, histograms) =
             (self.timestamps.len(), self.exemplars.len(), self.histograms.len());
@@ -69,18 +83,22 @@ impl Batch {
             exemplars..self.exemplars.len(),
             histograms..self.histograms.len(),
         ));
-        Ok(())
     }
 
     /// Takes over what another batch holds beside series: metadata, and what could not be read.
-    ///
-    /// # Errors
-    /// As [`Batch::push_metadata`].
-    pub fn copy_rest(&mut self, from: &Batch, limits: &DecodeLimits) -> Result<(), DecodeError> {
-        self.refused.clone_from(&from.refused);
-        self.metadata_repeats = from.metadata_repeats;
-        from.metadata()
-            .try_for_each(|metadata| self.push_metadata(&metadata, limits))
+    pub fn copy_rest(&mut self, other: &Batch) {
+        self.forget_stale_bytes();
+        self.metadata.extend(
+            other
+                .metadata()
+                .map(|sent| MetadataEntry::push(&sent, &mut self.bytes)),
+        );
+        self.metadata_repeats |= other.metadata_repeats;
+        for refused in &other.refused {
+            refuse(&mut self.refused, refused.first.reason, refused.samples, || {
+                refused.first.detail.clone()
+            });
+        }
     }
 }
 
@@ -113,7 +131,7 @@ mod tests {
             .unwrap();
         to.copy_series((&from, 2), None, |_| true, limits).unwrap();
         to.copy_series((&from, 2), None, |_| false, limits).unwrap();
-        to.copy_rest(&from, limits).unwrap();
+        to.copy_rest(&from);
         let delta = to.get(0).unwrap();
         assert_eq!((delta.raw_labels(), delta.values()), (&renamed[..], &[3.0][..]));
         assert_eq!(

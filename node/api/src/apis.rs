@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::{AccessApi, AdminApi, CleaningApi, ClusterApi, QueryApi, ScrapeApi, WatchApi, WriteApi};
+use crate::{
+    AccessApi, AdminApi, CleaningApi, ClusterApi, PushgatewayApi, QueryApi, ScrapeApi, WatchApi, WriteApi,
+};
 
 /// What the node offers to frontends.
 #[derive(Clone)]
@@ -11,6 +13,8 @@ pub struct Apis {
     pub write: Arc<dyn WriteApi>,
     /// What is done to samples on the way in.
     pub cleaning: Arc<dyn CleaningApi>,
+    /// The way in for groups that stay.
+    pub pushgateway: Arc<dyn PushgatewayApi>,
     /// The way out.
     pub query: Arc<dyn QueryApi>,
     /// Administration of what is stored.

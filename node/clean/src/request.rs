@@ -251,7 +251,7 @@ impl Request<'_> {
             }
             plain.copy_series(source, raw_labels, wanted, &limits)?;
         }
-        plain.copy_rest(batch, &limits)?;
+        plain.copy_rest(batch);
         node.metrics.dropped.inc_by(dropped);
         node.metrics.deduplicated.inc_by(report.duplicates - dropped);
         node.metrics

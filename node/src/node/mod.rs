@@ -21,6 +21,7 @@ use quorate_cluster::{
 use quorate_config::Config;
 use quorate_grpc::{Frontend, PublicGate};
 use quorate_metrics::Metrics;
+use quorate_pushgateway::Pushgateway;
 use quorate_raft_log::GroupConfig;
 use quorate_read::{Freshness, Queries, ReadIndexes, Reader};
 use quorate_replica::{CompactionStats, FlushPolicy, flush_and_purge, run_flushes};
@@ -46,6 +47,7 @@ struct Node {
     write: Arc<WriteFrontend>,
     /// In front of `write`, for all that is pushed.
     cleaner: Arc<Cleaner>,
+    pushgateway: Arc<Pushgateway>,
     commands: Arc<ShardCommands>,
     admin: Arc<Admin>,
     reconciler: Arc<Reconciler>,
@@ -182,6 +184,15 @@ impl Node {
         metrics.register(|registry| node.cleaner.register(registry));
         metrics.register(|registry| node.watch.metrics().register(registry));
         metrics.register(|registry| node.scraping.scraper.metrics().register(registry));
+        let kafka = quorate_kafka::consume(
+            config.clone(),
+            node.groups.documents(),
+            node.groups.leaders.clone(),
+            node.cleaner.clone(),
+            cells.clock.clone(),
+            metrics.clone(),
+        );
+        essential(tasks, "kafka", kafka);
         if !config.own_metrics_interval.is_zero() {
             let own_metrics = OwnMetrics {
                 metrics: metrics.clone(),
@@ -269,9 +280,13 @@ impl Node {
         });
         let write = Arc::new(WriteFrontend::new(write, metrics.clone(), memory.clone()));
         let queries = Queries::new(reader.clone(), settings::query_limits(config));
+        let cleaner = cleaner(config, &groups, &write, &queries);
+        let (documents, clock) = (groups.documents(), cells.clock.clone());
+        let pushgateway = Pushgateway::new(&config.pushgateway, documents, cleaner.clone(), clock, metrics);
         Node {
-            cleaner: cleaner(config, &groups, &write, &queries),
+            cleaner,
             scraping: scraping(config, &groups, &write, &queries),
+            pushgateway: Arc::new(pushgateway),
             write,
             admin,
             commands,
@@ -374,6 +389,7 @@ impl Node {
         essential(tasks, "aggregation", self.cleaner.clone().run());
         essential(tasks, "rule flushes", watch.run_flushes());
         essential(tasks, "scraping", self.scraping.clone().run());
+        essential(tasks, "pushed groups", self.pushgateway.clone().run());
         essential(tasks, "meta flushes", cluster::run_meta_flushes(meta, log));
         essential(tasks, "memory watch", watch_memory(memory, stop.clone()));
         let (dir, reserve) = (config.data_dir.clone(), config.disk_reserve_bytes.0);
@@ -432,6 +448,7 @@ impl Core for Node {
         Apis {
             write: self.cleaner.clone(),
             cleaning: self.cleaner.clone(),
+            pushgateway: self.pushgateway.clone(),
             query: Arc::new(self.queries.clone()),
             admin: self.admin.clone(),
             pending: self.pending.clone(),
