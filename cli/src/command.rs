@@ -25,6 +25,8 @@ pub enum Command {
     Export(crate::export::ExportArgs),
     /// Have the cluster scrape targets, and see how they are.
     Scrape(crate::scrape::ScrapeArgs),
+    /// Relabel, deduplicate and aggregate what is pushed.
+    Cleaning(crate::cleaning::CleaningArgs),
     /// Send this machine's metrics and scraped ones to a cluster, through a buffer on disk.
     Agent(crate::agent::AgentArgs),
     /// Check and test rule files, and have the cluster evaluate them.
@@ -58,6 +60,7 @@ impl Command {
                 Command::Import(args) => crate::import::run(args).await,
                 Command::Export(args) => crate::export::run(args).await,
                 Command::Scrape(args) => crate::scrape::run(args).await,
+                Command::Cleaning(args) => crate::cleaning::run(args).await,
                 Command::Agent(args) => crate::agent::run(args).await,
                 Command::Rules(args) => crate::rules::run(args).await,
                 Command::Alerts(args) => crate::alerts::run(args).await,

@@ -241,6 +241,31 @@ pub const TESTED: &[Tested] = &[
         "without_certificates_a_node_is_asked_whether_it_calls",
     ),
     (
+        "pair_overlap_unchecked",
+        "node/clean/src/tests/pairs.rs",
+        "a_takeover_leaves_no_gap_and_no_reset",
+    ),
+    (
+        "pair_standby_not_held",
+        "node/clean/src/tests/pairs.rs",
+        "a_takeover_leaves_no_gap_and_no_reset",
+    ),
+    (
+        "pair_takeover_unfenced",
+        "node/clean/src/tests/pairs.rs",
+        "a_node_that_missed_a_takeover_stores_nothing_new_of_the_old_server",
+    ),
+    (
+        "window_closed_before_stored",
+        "node/clean/src/tests/aggregation.rs",
+        "each_input_counts_once_while_nodes_die",
+    ),
+    (
+        "window_missed_but_acked",
+        "node/clean/src/tests/aggregation.rs",
+        "what_misses_its_window_is_not_acknowledged",
+    ),
+    (
         "left_before_commit",
         "raft-log/tests/it/departure.rs",
         "a_replica_has_left_when_the_membership_without_it_is_committed",

@@ -80,7 +80,8 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .add_service(public.query())
         .add_service(public.cluster())
         .add_service(public.alerts())
-        .add_service(public.scrape());
+        .add_service(public.scrape())
+        .add_service(public.cleaning());
     let server = quorate_port::serve(port, raft, routes, cells.access, stop);
     tokio::select! {
         served = server => served.context("gRPC server"),

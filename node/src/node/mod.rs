@@ -10,6 +10,7 @@ use anyhow::Context as _;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_api::{Apis, Clock, Readiness, SystemClock};
+use quorate_clean::Cleaner;
 use quorate_cluster as cluster;
 use quorate_cluster::memory::watch_memory;
 use quorate_cluster::meta::WATCH_GROUP;
@@ -28,6 +29,7 @@ use quorate_watch::Watch;
 use quorate_write::{Admin, Batchers, Forwarder, Quotas, ShardCommands, WriteFrontend, WritePath};
 
 use crate::bootstrap::bootstrap;
+use crate::cleaning::CleaningGround;
 use crate::cluster_api::{Administration, Credentials, Reports, follow_tokens};
 use crate::grpc;
 use crate::own_metrics::OwnMetrics;
@@ -43,6 +45,8 @@ struct Node {
     reader: Arc<Reader>,
     queries: Queries,
     write: Arc<WriteFrontend>,
+    /// In front of `write`, for all that is pushed.
+    cleaner: Arc<Cleaner>,
     pushgateway: Arc<Pushgateway>,
     commands: Arc<ShardCommands>,
     admin: Arc<Admin>,
@@ -177,13 +181,14 @@ impl Node {
         node.run_in_background(config, identity, tasks)?;
         metrics.collect_from(Arc::new(metrics::NodeMetrics::new(&node)));
         metrics.register(|registry| node.queries.register(registry));
+        metrics.register(|registry| node.cleaner.register(registry));
         metrics.register(|registry| node.watch.metrics().register(registry));
         metrics.register(|registry| node.scraping.scraper.metrics().register(registry));
         let kafka = quorate_kafka::consume(
             config.clone(),
             node.groups.documents(),
             node.groups.leaders.clone(),
-            node.write.clone(),
+            node.cleaner.clone(),
             cells.clock.clone(),
             metrics.clone(),
         );
@@ -274,10 +279,12 @@ impl Node {
             last: Default::default(),
         });
         let write = Arc::new(WriteFrontend::new(write, metrics.clone(), memory.clone()));
-        let (documents, clock) = (groups.documents(), cells.clock.clone());
-        let pushgateway = Pushgateway::new(&config.pushgateway, documents, write.clone(), clock, metrics);
         let queries = Queries::new(reader.clone(), settings::query_limits(config));
+        let cleaner = cleaner(config, &groups, &write, &queries);
+        let (documents, clock) = (groups.documents(), cells.clock.clone());
+        let pushgateway = Pushgateway::new(&config.pushgateway, documents, cleaner.clone(), clock, metrics);
         Node {
+            cleaner,
             scraping: scraping(config, &groups, &write, &queries),
             pushgateway: Arc::new(pushgateway),
             write,
@@ -379,6 +386,7 @@ impl Node {
             .clone()
             .run(Arc::new(self.queries.clone()), self.write.clone());
         essential(tasks, "rules", rules);
+        essential(tasks, "aggregation", self.cleaner.clone().run());
         essential(tasks, "rule flushes", watch.run_flushes());
         essential(tasks, "scraping", self.scraping.clone().run());
         essential(tasks, "pushed groups", self.pushgateway.clone().run());
@@ -438,7 +446,8 @@ impl Core for Node {
     fn apis(&self) -> Apis {
         let audit = self.groups.audit();
         Apis {
-            write: self.write.clone(),
+            write: self.cleaner.clone(),
+            cleaning: self.cleaner.clone(),
             pushgateway: self.pushgateway.clone(),
             query: Arc::new(self.queries.clone()),
             admin: self.admin.clone(),
@@ -532,6 +541,22 @@ fn shard_commands(groups: &Groups) -> Arc<ShardCommands> {
     );
     let (shards, leaders) = (groups.shards.clone(), groups.leaders.clone());
     Arc::new(ShardCommands::new(shards, leaders, peers, gate, quotas))
+}
+
+fn cleaner(config: &Config, groups: &Groups, write: &Arc<WriteFrontend>, queries: &Queries) -> Arc<Cleaner> {
+    let ground = CleaningGround {
+        view: groups.view.clone(),
+        peers: groups.peers.clone(),
+        meta: groups.meta.clone(),
+        leaders: groups.leaders.clone(),
+        audit: groups.audit(),
+        query: Arc::new(queries.clone()),
+    };
+    Arc::new(Cleaner::new(
+        Arc::new(ground),
+        write.clone(),
+        settings::cleaning_options(config),
+    ))
 }
 
 fn scraping(

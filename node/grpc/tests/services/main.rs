@@ -89,6 +89,7 @@ impl Served {
             admin: fake.clone(),
             cluster: fake.clone(),
             access: fake.clone(),
+            cleaning: fake.clone(),
             scrape: Arc::new(quorate_api::NoScraping),
             watch: fake,
             pending: Arc::new(Vec::new),
