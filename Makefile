@@ -46,13 +46,10 @@ package: build ## Make a Debian package of the binary, with unit and completions
 
 # The node and the simulation with planted bugs, which share raft-log and storage. Only our crates are built again;
 # RocksDB is the one that everything shares, because quorate-proto gives it the same features here.
-# Their load is light, so what stands above the write path isn't optimised.
-UNOPTIMISED := access clean cli collect grpc http kafka node pushgateway read scrape watch
 .PHONY: quorate-mutant
 quorate-mutant:
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-proto --package quorate-sim \
-		$(UNOPTIMISED:%=--config profile.dev.package.quorate-%.opt-level=0) \
-		--features quorate-node/mutants,quorate-sim/mutants --bin quorate-mutant --bin sim-mutant
+		--config .cargo/mutants.toml --features quorate-node/mutants,quorate-sim/mutants --bin quorate-mutant --bin sim-mutant
 
 .PHONY: sim
 sim: ## Simulate clusters under faults, seed by seed: make sim ARGS="--seed 482"
@@ -64,7 +61,7 @@ sim: ## Simulate clusters under faults, seed by seed: make sim ARGS="--seed 482"
 .PHONY: watch-mutant
 watch-mutant:
 	@program=$$($(CARGO) test $(LOCKED) --package quorate-watch --package quorate-node --package quorate-proto --lib --no-run \
-		--features quorate-watch/mutants --message-format json-render-diagnostics | \
+		--config .cargo/mutants.toml --features quorate-watch/mutants --message-format json-render-diagnostics | \
 		sed -n 's/.*"executable":"\([^"]*quorate_watch-[^"]*\)".*/\1/p') && \
 		ln -f "$$program" "$(dir $(QUORATE))watch-mutant"
 

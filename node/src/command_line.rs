@@ -21,7 +21,7 @@ enum Command {
     /// Run a node.
     Server(ServerArgs),
     #[command(flatten)]
-    Client(quorate_cli::Command),
+    Client(Box<quorate_cli::Command>),
     /// Print what a shell needs to complete these commands.
     Completions {
         /// The shell.
@@ -64,7 +64,7 @@ pub fn run() -> ExitCode {
         match command {
             Command::Server(args) => server::run(args.load()?, node::start).await,
             Command::Client(command) => {
-                if matches!(command, quorate_cli::Command::Agent(_)) {
+                if matches!(*command, quorate_cli::Command::Agent(_)) {
                     tracing_subscriber::fmt()
                         .with_ansi(false)
                         .with_writer(std::io::stderr)

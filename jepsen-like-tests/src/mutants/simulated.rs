@@ -27,7 +27,7 @@ const fn bug(name: &'static str, expected: &'static [&'static str]) -> Simulated
 /// Every planted bug of the log and the store, but for those that take what the simulation leaves out: a crash
 /// inside a call of the store (`meta_before_slab`, `snapshot_not_atomic`) and bit rot (`wal_checksum_skipped`).
 /// Those that real nodes show too are explained at [`MUTANTS`](super::MUTANTS).
-pub const SIMULATED: [Simulated; 24] = [
+pub const SIMULATED: [Simulated; 25] = [
     bug(
         "ack_before_fsync",
         &["lost", "two_terms", "truncated_committed", "vote_lost"],

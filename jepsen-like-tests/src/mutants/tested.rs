@@ -24,7 +24,7 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
             "--package=quorate-node",
             "--package=quorate-proto",
         ])
-        .arg("--features=quorate-node/mutants")
+        .args(["--config=.cargo/mutants.toml", "--features=quorate-node/mutants"])
         .args(target_of(file).with_context(|| format!("{file} is in no test program"))?)
         .arg(test)
         .current_dir(ROOT)

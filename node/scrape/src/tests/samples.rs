@@ -116,10 +116,8 @@ async fn only_an_empty_page_needs_no_content_type() {
     let job = read("").unwrap().jobs.remove(0);
     for page in ["", "a 1"] {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let target = Target {
-            url: format!("http://{}/", listener.local_addr().unwrap()),
-            ..(*target(&job)).clone()
-        };
+        let mut target = Target::clone(&target(&job));
+        target.url = format!("http://{}/", listener.local_addr().unwrap());
         std::thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
             std::io::BufReader::new(&stream)
