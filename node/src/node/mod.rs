@@ -220,7 +220,6 @@ impl Node {
             shards,
             leaders,
             memory,
-            db,
             meta,
             gate,
             ..
@@ -236,15 +235,7 @@ impl Node {
             settings::write_options(config),
             rand::random(),
         );
-        let clock = cells.clock.clone();
-        let options = settings::watch_options(config);
-        let watch = Arc::new(Watch::new(
-            db.clone(),
-            peers.clone(),
-            view.clone(),
-            clock,
-            options,
-        ));
+        let watch = watch(config, &groups, cells.clock.clone());
         let others = OtherGroups::new([(WATCH_GROUP, watch.clone() as Arc<dyn GroupKind>)]);
         let others = Arc::new(others);
         let reconciler = Arc::new(Reconciler::new(
@@ -541,6 +532,17 @@ fn shard_commands(groups: &Groups) -> Arc<ShardCommands> {
     );
     let (shards, leaders) = (groups.shards.clone(), groups.leaders.clone());
     Arc::new(ShardCommands::new(shards, leaders, peers, gate, quotas))
+}
+
+fn watch(config: &Config, groups: &Groups, clock: Arc<dyn Clock>) -> Arc<Watch> {
+    let (db, peers, view) = (groups.db.clone(), groups.peers.clone(), groups.view.clone());
+    Arc::new(Watch::new(
+        db,
+        peers,
+        view,
+        clock,
+        settings::watch_options(config),
+    ))
 }
 
 fn cleaner(config: &Config, groups: &Groups, write: &Arc<WriteFrontend>, queries: &Queries) -> Arc<Cleaner> {
