@@ -1,9 +1,6 @@
 //! Many small requests as one batch: a write costs about the same for one sample as for thousands.
 
-use super::{Batch, Entry};
-use crate::extras::MetadataEntry;
-use crate::refused::refuse;
-use crate::starts::Start;
+use super::Batch;
 
 /// Beyond these, gathering more saves nothing.
 const GATHERED_ITEMS: usize = 50_000;
@@ -21,46 +18,10 @@ impl Batch {
         {
             return false;
         }
-        let first = self.len() as u32;
-        for series in other.iter() {
-            let labels = self.bytes.len()..self.bytes.len() + series.raw_labels().len();
-            let (samples, exemplars, histograms) =
-                (self.timestamps.len(), self.exemplars.len(), self.histograms.len());
-            self.bytes.extend_from_slice(series.raw_labels());
-            self.timestamps.extend_from_slice(series.timestamps());
-            self.values.extend_from_slice(series.values());
-            self.exemplars.extend(
-                series
-                    .exemplars()
-                    .map(|exemplar| exemplar.copy_to(&mut self.bytes)),
-            );
-            series
-                .histograms()
-                .for_each(|histogram| self.histograms.push(&histogram));
-            self.entries.push(Entry::new(
-                labels,
-                samples..self.timestamps.len(),
-                exemplars..self.exemplars.len(),
-                histograms..self.histograms.len(),
-            ));
+        for series in (0..).zip(other.iter()) {
+            self.push_copy(series, series.1.raw_labels(), |_| true);
         }
-        self.metadata.extend(
-            other
-                .metadata()
-                .map(|sent| MetadataEntry::push(&sent, &mut self.bytes)),
-        );
-        self.metadata_repeats |= other.metadata_repeats;
-        self.starts.extend(other.starts.iter().map(|start| Start {
-            series: first + start.series,
-            ..*start
-        }));
-        self.deltas
-            .extend(other.deltas.iter().map(|position| first + position));
-        for refused in &other.refused {
-            refuse(&mut self.refused, refused.first.reason, refused.samples, || {
-                refused.first.detail.clone()
-            });
-        }
+        self.copy_rest(other);
         true
     }
 }

@@ -2,13 +2,17 @@
 
 use std::sync::Arc;
 
-use crate::{AccessApi, AdminApi, ClusterApi, PushgatewayApi, QueryApi, ScrapeApi, WatchApi, WriteApi};
+use crate::{
+    AccessApi, AdminApi, CleaningApi, ClusterApi, PushgatewayApi, QueryApi, ScrapeApi, WatchApi, WriteApi,
+};
 
 /// What the node offers to frontends.
 #[derive(Clone)]
 pub struct Apis {
     /// The way in.
     pub write: Arc<dyn WriteApi>,
+    /// What is done to samples on the way in.
+    pub cleaning: Arc<dyn CleaningApi>,
     /// The way in for groups that stay.
     pub pushgateway: Arc<dyn PushgatewayApi>,
     /// The way out.
