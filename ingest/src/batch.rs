@@ -1,6 +1,7 @@
 //! The columnar form of one write request.
 
 mod append;
+mod copy;
 
 use std::ops::Range;
 
