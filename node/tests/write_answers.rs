@@ -306,3 +306,23 @@ async fn a_stream_of_writes_hears_that_its_node_stops() {
     );
     stopped.await.unwrap();
 }
+
+/// The entry that brought a shard its retention first moved the cut by the default of 15 days.
+#[test]
+fn a_new_cluster_takes_samples_as_old_as_its_retention() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start_with(dir.path(), 1, &[("QUORATE_LIMITS_RETENTION", "45d")]);
+    for (days, expected) in [(46, 400), (44, 204)] {
+        let sample = Sample {
+            timestamp: now_ms() - days * 86_400_000,
+            ..Sample::default()
+        };
+        let old = series(&[("__name__", "old")], vec![sample], Vec::new());
+        let (status, text) = wait_for("an answer that stands", || {
+            Some(support::remote_write(cluster.http(0), vec![old.clone()]))
+                .filter(|(status, _)| *status != 503)
+        });
+        assert_eq!(status, expected, "{days} days: {text}");
+    }
+    cluster.stop();
+}

@@ -277,7 +277,16 @@ pub fn missing_limits<E>(
     let mut entries = Vec::new();
     let wanted = storage_limits(view);
     if shard.limits() != Some(wanted) {
-        entries.push(encode_limits_entry(stamp()?, &wanted));
+        // Apply takes an entry's time before its limits, and the retention cut never goes back. So the first limits are
+        // dated back: else the default retention would rule out older samples for ever.
+        let back_ms = match shard.limits() {
+            None => wanted.retention_ms.saturating_sub(Limits::default().retention_ms),
+            Some(_) => 0,
+        };
+        entries.push(encode_limits_entry(
+            stamp()?.saturating_sub_unsigned(back_ms),
+            &wanted,
+        ));
     }
     if !shard.has_retentions(&view.retentions) {
         entries.push(encode_retentions_entry(stamp()?, &view.retentions));
