@@ -150,6 +150,10 @@ write:
   # How often leaders close their batches and propose them, all shards together. A round costs the
   # same for many samples as for few, and a write waits half of this for company on average.
   linger: 10ms
+  # Most memory for remembering what the cleaning of tenants makes of each series.
+  cleaning_cache_bytes: 256MiB
+  # Most memory for aggregating one window of one rule. A window that needs more has no results.
+  max_aggregation_bytes: 256MiB
   # Stores since when counters count, where remote write 2.0 or OpenTelemetry says so, and uses it in queries.
   # Each series that has it counts as two.
   start_timestamps: false

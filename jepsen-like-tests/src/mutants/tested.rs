@@ -24,7 +24,12 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
             "--package=quorate-node",
             "--package=quorate-proto",
         ])
-        .args(["--config=.cargo/mutants.toml", "--features=quorate-node/mutants"])
+        // Tests of the assembled node build `quorate`, which refuses the feature. They start `node` instead.
+        .args(
+            ["--config=.cargo/mutants.toml", "--features=quorate-node/mutants"]
+                .iter()
+                .filter(|_| !file.starts_with("node/tests/")),
+        )
         .args(target_of(file).with_context(|| format!("{file} is in no test program"))?)
         .arg(test)
         .current_dir(ROOT)

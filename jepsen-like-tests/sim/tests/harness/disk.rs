@@ -47,7 +47,7 @@ impl Bench {
     fn entries_after(&self, mounted: Mounted, device: Arc<FaultyDevice>, survival: Survival) -> usize {
         self.disk.crash(&mounted.db, survival).unwrap();
         // What the dying process still writes reaches nobody.
-        device.write(&[entry(1_000)], true).unwrap();
+        device.write(&[DeviceOp::Erase(LOG)], true).unwrap();
         drop((mounted, device));
         self.disk.forget_old().unwrap();
         let (_mounted, device) = self.mount();

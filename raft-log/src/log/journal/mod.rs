@@ -33,7 +33,7 @@ use crate::position::LogKey;
 use changes::{Marks, Place};
 pub(super) use index::Index;
 use record::Encoder;
-use segments::{FIRST, LAST, Segments, set_number};
+use segments::{FIRST, LAST, Segments, reserve, set_number};
 
 /// A [`LogDevice`] that writes to the database until it is told to [begin](Self::begin) its journal.
 pub struct JournalDevice {
@@ -71,6 +71,9 @@ impl JournalDevice {
             .map(|number| segments.resume(number, last_at))
             .transpose()?
             .unzip();
+        if let Some(file) = &file {
+            reserve(file, segment_bytes);
+        }
         Ok(JournalDevice {
             database: RocksDevice::new(db)?,
             segments,
@@ -108,6 +111,7 @@ impl JournalDevice {
             Some(file) if end.length < self.segment_bytes || !end.is_synced => file,
             _ => {
                 let file = self.segments.create(end.segment + 1)?;
+                reserve(&file, self.segment_bytes);
                 self.database.write(&[set_number(LAST, end.segment + 1)], true)?;
                 (end.segment, end.length) = (end.segment + 1, 0);
                 end.file.insert(file)

@@ -109,6 +109,12 @@ impl Segments {
     }
 }
 
+/// Sets the space of a segment aside. If something else fills the disk, the node has time to refuse writes.
+pub(super) fn reserve(file: &File, bytes: u64) {
+    // Not every file system can. A disk that is full already fails the write itself.
+    let _ = rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, bytes);
+}
+
 /// The segments that count. None until the journal begins.
 pub(super) fn numbers(db: &Db) -> io::Result<Range<u32>> {
     let number = |key| {
