@@ -129,10 +129,14 @@ impl Pushgateway {
             if group.time_ms >= slot_ms {
                 continue;
             }
+            if let Err(error) = group.fill(&mut one, slot_ms, &limits) {
+                // A limit was lowered. The tenant's other groups go on.
+                self.metrics.failed(Some(&caller.tenant), &error.into());
+                continue;
+            }
             if self.has_expired(&group) || group.families.is_empty() || !group.ended.is_empty() {
                 unfinished.push(document);
             }
-            group.fill(&mut one, slot_ms, &limits)?;
             while !batch.append(&one) {
                 self.store(caller, &batch).await?;
                 batch.clear();
