@@ -63,6 +63,12 @@ struct Args {
         default_value = "quorate,quorate-tls,victoria-metrics,prometheus"
     )]
     products: Vec<Product>,
+    /// How often each load is run. Ratios of medians follow.
+    #[arg(long, default_value_t = 1)]
+    runs: usize,
+    /// Measure neither idle servers nor half of the speed.
+    #[arg(long)]
+    quick: bool,
     #[command(flatten)]
     data: DataArgs,
     #[command(flatten)]
@@ -94,7 +100,7 @@ struct Cost {
     p50_ms: f64,
     p99_ms: f64,
     /// Of requests sent at half of `samples_per_second`.
-    p99_at_half_ms: f64,
+    p99_at_half_ms: Option<f64>,
     peak_memory_bytes: u64,
     /// Resident memory of a process at the end, less that of an empty one, for each active series.
     memory_bytes_per_series: f64,
@@ -103,25 +109,33 @@ struct Cost {
     disk_bytes: u64,
     wire_bytes_per_sample: f64,
     /// CPU of a process that has all these series and nothing to do, in percent of a core.
-    idle_percent: f64,
+    idle_percent: Option<f64>,
 }
 
 fn main() -> Result<()> {
     let args = Args::parse();
     ensure!(args.batch > 0 && args.connections > 0, "nothing to send");
     for kind in &args.loads {
-        run(&args, *kind)?;
+        let mut all = Vec::new();
+        for _ in 0..args.runs {
+            all.extend(run(&args, *kind)?);
+        }
+        if args.runs > 1 {
+            println!(
+                "{kind:?}: medians of {} runs\n{}",
+                args.runs,
+                medians(&args.products, &all)
+            );
+        }
     }
     Ok(())
 }
 
-fn run(args: &Args, kind: Kind) -> Result<()> {
+fn run(args: &Args, kind: Kind) -> Result<Vec<Cost>> {
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
     let load = options(args, kind, i64::try_from(now_s)? * 1_000);
     ensure!(load.series > 0 && load.scrapes > 0, "nothing to send");
-    let mut results = measure_each(&args.products, |product| {
-        measure_product(product, load, &args.data)
-    })?;
+    let mut results = measure_each(&args.products, |product| measure_product(product, load, args))?;
     let base = base(&results).map(|cost| cost.cpu_us_per_sample);
     for cost in &mut results {
         cost.cpu_ratio = base.map(|base| cost.cpu_us_per_sample / base);
@@ -139,7 +153,8 @@ fn run(args: &Args, kind: Kind) -> Result<()> {
         connections: load.connections,
         results,
     };
-    args.history.record("cost", &run)
+    args.history.record("cost", &run)?;
+    Ok(run.results)
 }
 
 fn options(args: &Args, kind: Kind, now_ms: i64) -> LoadOptions {
@@ -168,14 +183,14 @@ fn options(args: &Args, kind: Kind, now_ms: i64) -> LoadOptions {
     }
 }
 
-fn measure_product(product: Product, load: LoadOptions, data: &DataArgs) -> Result<Cost> {
+fn measure_product(product: Product, load: LoadOptions, args: &Args) -> Result<Cost> {
     eprintln!(
         "{}: {} series, {} scrapes ...",
         product.name(),
         load.series,
         load.scrapes
     );
-    let directory = data.directory()?;
+    let directory = args.data.directory()?;
     let running = product.start(directory.path())?;
     let processes = running.pids.len() as f64;
     let empty_bytes: u64 = sum(&running, measure::memory_bytes)?;
@@ -189,11 +204,14 @@ fn measure_product(product: Product, load: LoadOptions, data: &DataArgs) -> Resu
         .await_samples(&load)
         .with_context(|| format!("{} does not have what it took", product.name()))?;
 
-    std::thread::sleep(IDLE.0);
-    let idle_from_s = running.cpu_seconds()?;
-    std::thread::sleep(IDLE.1);
-    let idle_s = running.cpu_seconds()? - idle_from_s;
-    let half = running.send(&at_half(&load, &sent))?;
+    let (mut idle_s, mut half) = (None, None);
+    if !args.quick {
+        std::thread::sleep(IDLE.0);
+        let idle_from_s = running.cpu_seconds()?;
+        std::thread::sleep(IDLE.1);
+        idle_s = Some(running.cpu_seconds()? - idle_from_s);
+        half = Some(running.send(&at_half(&load, &sent))?);
+    }
     let data = running.directory.clone();
     running
         .stop()
@@ -210,7 +228,7 @@ fn measure_product(product: Product, load: LoadOptions, data: &DataArgs) -> Resu
         samples_per_second: acked / sent.wall.as_secs_f64(),
         p50_ms: quantile_ms(&sent, 0.5),
         p99_ms: quantile_ms(&sent, 0.99),
-        p99_at_half_ms: quantile_ms(&half, 0.99),
+        p99_at_half_ms: half.map(|half| quantile_ms(&half, 0.99)),
         peak_memory_bytes,
         memory_bytes_per_series: full_bytes.saturating_sub(empty_bytes) as f64
             / processes
@@ -219,7 +237,7 @@ fn measure_product(product: Product, load: LoadOptions, data: &DataArgs) -> Resu
         // After an orderly end, when nothing waits in memory for its way to the disk.
         disk_bytes: measure::disk_bytes(&data),
         wire_bytes_per_sample: sent.sent_bytes as f64 / acked,
-        idle_percent: idle_s / IDLE.1.as_secs_f64() / processes * 100.0,
+        idle_percent: idle_s.map(|idle_s| idle_s / IDLE.1.as_secs_f64() / processes * 100.0),
     })
 }
 
@@ -260,6 +278,24 @@ fn base(results: &[Cost]) -> Option<&Cost> {
     of(Product::VictoriaMetrics).or_else(|| of(Product::Prometheus))
 }
 
+/// The median CPU time of each product, and its ratio to that of [`base`].
+fn medians(products: &[Product], all: &[Cost]) -> String {
+    let median_us = |name: &str| {
+        let own = all.iter().filter(|cost| cost.product == name);
+        let mut own_us: Vec<f64> = own.map(|cost| cost.cpu_us_per_sample).collect();
+        own_us.sort_by(f64::total_cmp);
+        own_us.get(own_us.len() / 2).copied()
+    };
+    let base_us = base(all).and_then(|base| median_us(base.product));
+    let mut rows = vec![["", "CPU µs/sample", "ratio"].map(str::to_owned).to_vec()];
+    rows.extend(products.iter().filter_map(|product| {
+        let own_us = median_us(product.name())?;
+        let ratio = base_us.map_or("-".into(), |base_us| format!("{:.2}", own_us / base_us));
+        Some(vec![product.name().into(), format!("{own_us:.3}"), ratio])
+    }));
+    table::render(&rows)
+}
+
 /// The results beside one another, with ratios to [`base`].
 fn show(results: &[Cost]) -> String {
     let base = base(results);
@@ -294,14 +330,15 @@ fn show(results: &[Cost]) -> String {
             ratio(|cost| cost.samples_per_second),
             format!("{:.1}", cost.p50_ms),
             format!("{:.1}", cost.p99_ms),
-            format!("{:.1}", cost.p99_at_half_ms),
+            cost.p99_at_half_ms.map_or("-".into(), |ms| format!("{ms:.1}")),
             format!("{:.0}", cost.peak_memory_bytes as f64 / 1e6),
             ratio(|cost| cost.peak_memory_bytes as f64),
             format!("{:.0}", cost.memory_bytes_per_series),
             format!("{:.1}", cost.written_bytes_per_sample),
             format!("{:.2}", cost.disk_bytes as f64 / cost.acked_samples as f64),
             ratio(|cost| cost.disk_bytes as f64),
-            format!("{:.2}", cost.idle_percent),
+            cost.idle_percent
+                .map_or("-".into(), |percent| format!("{percent:.2}")),
         ]);
     }
     table::render(&rows)
