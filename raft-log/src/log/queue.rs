@@ -16,6 +16,10 @@ use super::writer::Request;
 /// How long operations without urgency wait for one that has it, about.
 const MAX_DELAY: Duration = Duration::from_secs(1);
 
+/// How long a thread that was idle waits for the other entries of a tick, from this node and from its peers. It halves
+/// the syncs.
+const GATHER: Duration = Duration::from_millis(1);
+
 #[derive(Default)]
 pub(super) struct Queue {
     state: Mutex<State>,
@@ -88,6 +92,9 @@ impl Queue {
                 Look::Batch(batch) => return Some(batch),
                 Look::Closed => return None,
                 Look::Patience => patient = !self.thread.wait_for(&mut state, MAX_DELAY).timed_out(),
+            }
+            if state.urgent > 0 {
+                self.thread.wait_for(&mut state, GATHER);
             }
         }
     }
