@@ -35,6 +35,11 @@ impl Index {
             let named =
                 |e: io::Error| io::Error::new(e.kind(), format!("{}: {e}", segments.path(number).display()));
             read.map_err(named)?;
+            if self.sizes[&number] == 0 && number + 1 < numbers.end {
+                return Err(named(damaged(
+                    "it is empty, though a later one was begun".to_owned(),
+                )));
+            }
         }
         // A segment is written to only after the database has named it.
         let next = segments.path(numbers.end);

@@ -33,7 +33,7 @@ use crate::position::LogKey;
 use changes::{Marks, Place};
 pub(super) use index::Index;
 use record::Encoder;
-use segments::{FIRST, LAST, Segments, reserve, set_number};
+use segments::{FIRST, LAST, Segments, reserve, set_number, uncache};
 
 /// A [`LogDevice`] that writes to the database until it is told to [begin](Self::begin) its journal.
 pub struct JournalDevice {
@@ -119,6 +119,7 @@ impl JournalDevice {
         };
         let at = format::frame(record, end.length, &mut end.framed);
         end.is_synced = false;
+        uncache(file, end.length..end.length + end.framed.len() as u64);
         file.write_all_at(&end.framed, end.length)?;
         end.length += end.framed.len() as u64;
         self.index.lock().take(end.segment, at, record)

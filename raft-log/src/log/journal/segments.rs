@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io;
+use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -113,6 +114,17 @@ impl Segments {
 pub(super) fn reserve(file: &File, bytes: u64) {
     // Not every file system can. A disk that is full already fails the write itself.
     let _ = rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, bytes);
+}
+
+/// Frees the page cache of a segment, a piece at a time, before it grows by the bytes `added`. Entries are seldom read
+/// again, and pages that were just freed are the cheapest to fill.
+pub(super) fn uncache(file: &File, added: Range<u64>) {
+    const PIECE_BYTES: u64 = 1 << 20;
+    if added.start / PIECE_BYTES < added.end / PIECE_BYTES {
+        // Not the last page, which the write would have to read again.
+        let length = NonZeroU64::new(added.start.saturating_sub(1));
+        let _ = rustix::fs::fadvise(file, 0, length, rustix::fs::Advice::DontNeed);
+    }
 }
 
 /// The segments that count. None until the journal begins.

@@ -204,7 +204,8 @@ fn a_torn_record_is_cut_off_and_the_journal_goes_on() {
 
 #[test]
 fn a_journal_that_lost_synced_bytes_is_refused() {
-    let harms: [fn(&Segments); 6] = [
+    let harms: [fn(&Segments); 7] = [
+        |all| change(&all.path(1), Vec::clear),
         |all| fs::remove_file(all.path(1)).unwrap(),
         |all| fs::remove_file(all.path(5)).unwrap(),
         |all| change(&all.path(3), Vec::clear),
