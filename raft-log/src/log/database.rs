@@ -16,6 +16,9 @@ use super::wal::{self, LogDamage};
 /// (`VersionSet::ProcessManifestWrites`).
 const MANIFEST_FAILED: &str = "Error in committing version edit to MANIFEST";
 
+/// RocksDB warns with these words when it has chosen the size of a buffer. Nothing is wrong.
+const PREFETCH_CHOSEN: &str = "Tail prefetch size";
+
 /// Why a database can't be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum DatabaseError {
@@ -94,12 +97,10 @@ fn logger(is_open: Arc<AtomicBool>) -> InfoLogger {
             std::process::abort();
         }
         match level {
-            LogLevel::Warn | LogLevel::Error | LogLevel::Fatal => {
+            LogLevel::Warn | LogLevel::Error | LogLevel::Fatal if !message.contains(PREFETCH_CHOSEN) => {
                 tracing::warn!(target: "rocksdb", "{message}");
             }
-            LogLevel::Debug | LogLevel::Info | LogLevel::Header => {
-                tracing::debug!(target: "rocksdb", "{message}");
-            }
+            _ => tracing::debug!(target: "rocksdb", "{message}"),
         }
     })
 }
