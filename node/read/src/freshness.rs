@@ -18,8 +18,8 @@ use super::index::ReadIndexes;
 
 /// How often the leaders are asked.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How often while nobody wants to know: each question makes every leader hear its followers.
-const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How often while nobody wants to know. A query that needs a fresher replica then asks the leader itself.
+const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// After how long without a question that is so.
 const IDLE_AFTER: Duration = Duration::from_secs(10);
 
@@ -76,7 +76,7 @@ impl ShardPolls {
 pub struct Freshness {
     polls: RwLock<BTreeMap<u32, ShardPolls>>,
     /// When somebody last wanted to know.
-    asked: RwLock<Option<Duration>>,
+    asked: RwLock<Duration>,
 }
 
 impl Freshness {
@@ -84,7 +84,7 @@ impl Freshness {
     /// which has applied `applied`. `None`: not known, as the leader was not heard of yet.
     pub fn age(&self, shard: u32, applied: u64) -> Option<Duration> {
         let now = since_start();
-        *self.asked.write() = Some(now);
+        *self.asked.write() = now;
         let polls = *self.polls.read().get(&shard)?;
         polls.age(applied, now)
     }
@@ -99,6 +99,8 @@ impl Freshness {
         Box::pin(async move {
             let mut ticks = tokio::time::interval(POLL_INTERVAL);
             ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+            // Replicas and their leaders come in the first seconds.
+            *self.asked.write() = since_start();
             let mut last: Option<Duration> = None;
             loop {
                 tokio::select! {
@@ -106,8 +108,7 @@ impl Freshness {
                     _ = ticks.tick() => {}
                 }
                 let sent = since_start();
-                let is_idle = |asked: Duration| sent.saturating_sub(asked) >= IDLE_AFTER;
-                let idle = self.asked.read().is_none_or(is_idle);
+                let idle = sent.saturating_sub(*self.asked.read()) >= IDLE_AFTER;
                 // A tick may come a little early.
                 let soon =
                     |last: Duration| sent.saturating_sub(last) < IDLE_POLL_INTERVAL - POLL_INTERVAL / 2;
