@@ -284,7 +284,7 @@ pub fn missing_limits<E>(
             Some(_) => 0,
         };
         entries.push(encode_limits_entry(
-            stamp()?.saturating_sub_unsigned(back_ms),
+            stamp()?.saturating_sub_unsigned(back_ms).max(0),
             &wanted,
         ));
     }
