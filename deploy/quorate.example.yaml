@@ -124,6 +124,9 @@ raft:
   # How long a shard may be without a majority before writes and linearizable reads are answered 503
   # at once instead of waiting. Where this node doesn't lead, two elections more.
   quorum_timeout: 1s
+  # A follower that the majority doesn't need gets its entries up to this much later, which saves CPU. It
+  # gets them at once if a reader waits, or a commit takes a sixth of this time. 0s: always at once.
+  spare_lag: 60ms
   # A write or sync of the log that takes longer than this means that the disk hangs: the node hands
   # leadership over and takes no writes until the disk has worked well for as long.
   disk_stall_timeout: 5s

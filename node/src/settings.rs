@@ -83,6 +83,7 @@ pub(crate) fn group_config(config: &Config) -> GroupConfig {
         election_timeout_max_ms: millis(config.raft.election_timeout_max),
         propose_timeout_ms: millis(config.write.request_timeout),
         quorum_timeout_ms: millis(config.raft.quorum_timeout),
+        spare_lag_ms: millis(config.raft.spare_lag),
         ..GroupConfig::default()
     }
 }

@@ -29,6 +29,9 @@ pub struct GroupConfig {
     /// [`ProposeError::QuorumLost`]: crate::ProposeError::QuorumLost
     /// [`ReadError::QuorumLost`]: crate::ReadError::QuorumLost
     pub quorum_timeout_ms: u64,
+    /// A follower that the majority doesn't need gets its entries up to this much later, several in one message.
+    /// Default 0: all get them at once.
+    pub spare_lag_ms: u64,
     /// Bytes of payload in one AppendEntries message (one entry may exceed it). Default 1 MiB.
     pub max_append_bytes: usize,
     /// Entries in one AppendEntries message. Default 1024.
@@ -53,6 +56,7 @@ impl Default for GroupConfig {
             max_command_bytes: 4 << 20,
             propose_timeout_ms: 10_000,
             quorum_timeout_ms: 1_000,
+            spare_lag_ms: 0,
             max_append_bytes: 1 << 20,
             max_append_entries: 1024,
             append_ack_timeout_ms: 5_000,

@@ -275,6 +275,10 @@ impl<R: AsyncRuntime> RaftLog<R> {
             Control::ReadIndex => open.answer_read_index(payload).await,
             Control::Allegiance => open.tell_allegiance(),
             Control::Left => open.answer_left(payload).await,
+            Control::Hurry => {
+                open.inner.peers.spares.hurry();
+                Ok(Bytes::new())
+            }
         }
     }
 
@@ -304,7 +308,13 @@ impl<R: AsyncRuntime> RaftLog<R> {
     /// Gives back disk space of purged entries as far as that is cheap. For a timer of the node.
     pub async fn reclaim(&self) -> io::Result<()> {
         let device = self.device.clone();
-        crate::offload::run_blocking(move || device.reclaim()).await?
+        let reclaimed = crate::offload::run_blocking(move || device.reclaim()).await?;
+        reclaimed.inspect_err(|error| {
+            // Nothing behind the damage could ever be removed, so the disk would fill.
+            if error.kind() == io::ErrorKind::InvalidData {
+                (self.hooks.on_fatal)(&format!("the log is damaged: {error}"));
+            }
+        })
     }
 
     /// Stops all groups, writes what is queued, and ends the writer.

@@ -41,6 +41,13 @@ fn on_grid(now: TokioInstant, deadline: TokioInstant) -> TokioInstant {
     }
 }
 
+/// The first multiple of `interval` since `start` that is after `now`.
+pub(crate) fn next_beat<I: Instant>(start: I, now: I, interval: Duration) -> I {
+    let since_ns = now.saturating_duration_since(start).as_nanos();
+    let into_ns = since_ns.checked_rem(interval.as_nanos()).unwrap_or(0);
+    now + interval - Duration::from_nanos(u64::try_from(into_ns).unwrap_or(0))
+}
+
 impl AsyncRuntime for TokioRuntime {
     type JoinError = <Tokio as AsyncRuntime>::JoinError;
     type JoinHandle<T: OptionalSend + 'static> = <Tokio as AsyncRuntime>::JoinHandle<T>;
@@ -168,5 +175,16 @@ mod tests {
         assert!(distinct.len() <= 14, "{}", distinct.len());
         let soon = now + Duration::from_micros(900);
         assert_eq!(on_grid(now, soon), soon);
+    }
+
+    #[test]
+    fn beats_are_shared_and_never_two_at_once() {
+        type I = <crate::TokioRuntime as AsyncRuntime>::Instant;
+        let start = I::now();
+        let interval = Duration::from_millis(75);
+        for (now_ms, next_ms) in [(0, 75), (1, 75), (74, 75), (75, 150), (160, 225)] {
+            let next = next_beat(start, start + Duration::from_millis(now_ms), interval);
+            assert_eq!(next, start + Duration::from_millis(next_ms), "at {now_ms} ms");
+        }
     }
 }

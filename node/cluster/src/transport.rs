@@ -67,6 +67,12 @@ impl Transport {
 }
 
 impl Network for Transport {
+    /// Each node prefers the next one, so all have the same work.
+    fn rank(&self, target: Target) -> u64 {
+        let node = self.node_of(target);
+        node.map_or(u64::MAX, |node| node.wrapping_sub(self.peers.own()))
+    }
+
     fn append_stream(
         &self,
         target: Target,

@@ -336,6 +336,7 @@ impl Checker<'_> {
             &raft.election_timeout_max,
             Duration::from_secs(60),
         );
+        self.at_most("raft.spare_lag", &raft.spare_lag, Duration::from_millis(500));
         // A leader may serve until its lease is over.
         self.ordered(
             ("raft.election_timeout_max", &raft.election_timeout_max),

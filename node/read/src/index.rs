@@ -60,7 +60,10 @@ impl ReadIndexes {
                 .collect();
             let (some, failure) = self.try_once(&missing, CALL_TIMEOUT).await;
             found.extend(some);
-            let Some(failure) = failure else { return Ok(found) };
+            let Some(failure) = failure else {
+                self.hurry(&found);
+                return Ok(found);
+            };
             if Instant::now() + RETRY >= deadline || failure.code == ErrorCode::NoQuorum {
                 return Err(failure);
             }
@@ -76,6 +79,17 @@ impl ReadIndexes {
                 return Err(failure);
             }
             tokio::time::sleep(RETRY).await;
+        }
+    }
+
+    /// A query waits for its shards one after another. So all replicas here that are behind ask for their entries now.
+    fn hurry(&self, found: &BTreeMap<u32, u64>) {
+        for (&shard, &index) in found {
+            if let Some(replica) = self.shards.get(shard)
+                && replica.group().applied().is_none_or(|at| at.index < index)
+            {
+                tokio::spawn(async move { replica.group().wait_applied(index, RETRY).await });
+            }
         }
     }
 

@@ -220,6 +220,7 @@ impl<R: AsyncRuntime> Group<R> {
             return Err(TransferError::Busy);
         }
         let _pause = HandOver(&self.inner.handing_over);
+        self.inner.peers.spares.hurry();
         let half = timeout / 2;
         // openraft's own metrics, not the gathered status: what counts is now.
         let mut metrics = self.inner.raft.metrics();

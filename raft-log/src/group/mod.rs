@@ -13,6 +13,7 @@ mod voters;
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::{AsyncRuntime, Raft};
 use quorate_fault::mutant;
@@ -23,7 +24,7 @@ use crate::config::{ConfigError, GroupConfig};
 use crate::contact::Contact;
 use crate::log::{DeviceOp, LogDevice, LogStore, LogView, LogWriter, RecoveredLog};
 use crate::machine::{Machine, MachineState, StateMachine};
-use crate::net::{Network, PeerFactory, Peers, PurgeHolds, Server, ToldCommitted};
+use crate::net::{Network, PeerFactory, Peers, PurgeHolds, Server, Spares, ToldCommitted};
 use crate::position::{GroupId, LogKey, LogPosition, ReplicaId};
 use crate::runtime::TokioRuntime;
 use crate::type_config::TypeConfig;
@@ -112,7 +113,7 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
     pub(crate) server: Server<R>,
     machine: Arc<MachineState>,
     view: Arc<LogView>,
-    peers: Arc<Peers<R>>,
+    pub(crate) peers: Arc<Peers<R>>,
     /// Bytes of commands that may be in flight.
     inflight: Arc<Semaphore>,
     /// True while leadership is being handed over: proposals wait.
@@ -153,9 +154,13 @@ impl<R: AsyncRuntime> Group<R> {
         let peers = Arc::new(Peers {
             group: log.group,
             network: parts.network,
-            holds: PurgeHolds::new(std::time::Duration::from_millis(config.purge_hold_ms)),
+            holds: PurgeHolds::new(Duration::from_millis(config.purge_hold_ms)),
             config: config.clone(),
             told: ToldCommitted::default(),
+            spares: Arc::new(Spares::new(
+                Duration::from_millis(config.spare_lag_ms),
+                node_start,
+            )),
         });
         let opened_at = <R::Instant as openraft::Instant>::now();
         let raft = Raft::new(

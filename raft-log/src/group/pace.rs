@@ -11,6 +11,7 @@ use std::time::Duration;
 use openraft::{AsyncRuntime, Instant};
 
 use super::GroupInner;
+use crate::runtime::next_beat;
 
 /// Keeps the pace of a group until it is closed. Leaders of a node that share `node_start` beat together.
 pub(super) fn keep<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>, node_start: R::Instant) {
@@ -25,13 +26,6 @@ pub(super) fn keep<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>, node_start: R::I
             R::select2(R::sleep_until(next), contact.role_changed()).await;
         }
     }));
-}
-
-/// The first multiple of `interval` since `start` that is after `now`.
-fn next_beat<I: Instant>(start: I, now: I, interval: Duration) -> I {
-    let since_ns = now.saturating_duration_since(start).as_nanos();
-    let into_ns = since_ns.checked_rem(interval.as_nanos()).unwrap_or(0);
-    now + interval - Duration::from_nanos(u64::try_from(into_ns).unwrap_or(0))
 }
 
 impl<R: AsyncRuntime> GroupInner<R> {
@@ -49,22 +43,9 @@ impl<R: AsyncRuntime> GroupInner<R> {
         let quiet = Duration::from_millis(self.config.election_timeout_min_ms).saturating_sub(interval);
         let left = self.contact.heard_within(quiet);
         self.raft.runtime_config().tick(left.is_none());
-        Some(now + left.unwrap_or(interval))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn beats_are_shared_and_never_two_at_once() {
-        type I = <crate::TokioRuntime as AsyncRuntime>::Instant;
-        let start = I::now();
-        let interval = Duration::from_millis(75);
-        for (now_ms, next_ms) in [(0, 75), (1, 75), (74, 75), (75, 150), (160, 225)] {
-            let next = next_beat(start, start + Duration::from_millis(now_ms), interval);
-            assert_eq!(next, start + Duration::from_millis(next_ms), "at {now_ms} ms");
-        }
+        let due = now + left.unwrap_or(interval);
+        // The node wakes for the beats of its leaders anyway.
+        let beat = next_beat(node_start, now.max(due - interval), interval);
+        Some(due.min(beat))
     }
 }

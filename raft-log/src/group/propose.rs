@@ -142,7 +142,7 @@ impl<R: AsyncRuntime> Group<R> {
             return Try::Done(Err(ProposeError::Stopped(fatal.to_string())));
         }
         let unknown = |why: String| Try::Done(Err(ProposeError::OutcomeUnknown(why)));
-        let outcome = R::timeout_at(deadline, outcome);
+        let outcome = R::timeout_at(deadline, self.inner.peers.spares.hurry_if_slow(outcome));
         let (result, permit) = match R::select2(outcome, self.inner.until_hopeless()).await {
             Select2::First(Ok(Ok(outcome))) => outcome,
             Select2::First(Ok(Err(_))) => return unknown("the group stopped".into()),

@@ -4,20 +4,22 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use openraft::async_runtime::WatchReceiver;
+use bytes::Bytes;
+use openraft::async_runtime::{Select2, WatchReceiver};
 use openraft::metrics::RaftMetrics;
 use openraft::{AsyncRuntime, Instant, ServerState};
 use thiserror::Error;
 use tokio::sync::watch;
 
 use super::{Group, GroupInner};
+use crate::net::{Control, Target};
 use crate::position::{GroupId, LogKey, LogPosition, ReplicaId};
 use crate::type_config::{TypeConfig, position};
 
 /// Called once for a group that stopped because of an error, with the reason.
 pub(crate) type OnGroupFatal = Arc<dyn Fn(GroupId, ReplicaId, &str) + Send + Sync>;
 
-/// Watchers are told of changes after this delay, all at once.
+/// Watchers are told of changes at most this often.
 const GATHER: Duration = Duration::from_millis(20);
 
 /// What a replica is in its group.
@@ -161,10 +163,14 @@ pub(super) fn follow<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>, on_fatal: OnGr
     drop(R::spawn(async move {
         loop {
             let Some(inner) = weak.upgrade() else { return };
-            // Cloned out at once: a borrow that lives long blocks openraft's core.
-            let now = metrics.borrow_watched().clone();
-            let status = from_metrics::<R>(inner.log, &now);
-            let acked_ago = now.last_quorum_acked.as_ref().map(|at| at.elapsed());
+            let (status, acked_ago) = {
+                let now = metrics.borrow_and_update();
+                let acked_ago = now.last_quorum_acked.as_ref().map(|at| at.elapsed());
+                (from_metrics::<R>(inner.log, &now), acked_ago)
+            };
+            let (peers, group) = (&inner.peers, inner.log.group);
+            let rank = |replica| peers.network.rank(Target { group, replica });
+            peers.spares.choose(&status.voters, &status.matched, rank);
             let is_only_voter =
                 !status.voters.is_empty() && status.voters.iter().all(|set| *set == [status.replica]);
             inner
@@ -176,7 +182,7 @@ pub(super) fn follow<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>, on_fatal: OnGr
                 on_fatal(inner.log.group, inner.log.replica, &reason);
             }
             // The metrics change with every heartbeat, what watchers wait for does not.
-            inner.status.send_if_modified(|last| {
+            let has_changed = inner.status.send_if_modified(|last| {
                 let changed = *last != status;
                 *last = status;
                 changed
@@ -185,6 +191,9 @@ pub(super) fn follow<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>, on_fatal: OnGr
                 return;
             }
             drop(inner);
+            if has_changed {
+                R::sleep(GATHER).await;
+            }
             if metrics.changed().await.is_err() {
                 // openraft's core is gone; one more look to see why.
                 let Some(inner) = weak.upgrade() else { return };
@@ -201,16 +210,13 @@ pub(super) fn follow<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>, on_fatal: OnGr
                 inner.status.send_replace(status);
                 return;
             }
-            R::sleep(GATHER).await;
         }
     }));
 }
 
 impl<R: AsyncRuntime> GroupInner<R> {
     pub(super) fn status(&self) -> GroupStatus {
-        // Cloned out at once: a borrow that lives long blocks openraft's core.
-        let metrics = self.raft.metrics().borrow_watched().clone();
-        from_metrics::<R>(self.log, &metrics)
+        from_metrics::<R>(self.log, &self.raft.metrics().borrow_watched())
     }
 }
 
@@ -259,7 +265,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Waits until the entry at `index` is applied here.
+    /// Waits until the entry at `index` is applied here. The leader is asked to send what it holds back.
     pub async fn wait_applied(&self, index: u64, timeout: Duration) -> Result<(), WaitError> {
         let mut applied = self.inner.machine.applied();
         // The guard of the value must not leave the future.
@@ -269,9 +275,17 @@ impl<R: AsyncRuntime> Group<R> {
                 .await
                 .map(drop)
         };
-        match R::timeout(timeout, reached).await {
-            Ok(Ok(())) => Ok(()),
-            Ok(Err(_)) => Err(WaitError::Stopped("closed".into())),
+        let hurry = async {
+            let leader = self.inner.status.borrow().leader;
+            if let Some(leader) = leader.filter(|leader| *leader != self.replica()) {
+                // Without it, the entries come a little later.
+                let _ = self.ask_voter(leader, Control::Hurry, Bytes::new()).await;
+            }
+            std::future::pending::<()>().await;
+        };
+        match R::timeout(timeout, R::select2(reached, hurry)).await {
+            Ok(Select2::First(Ok(()))) => Ok(()),
+            Ok(_) => Err(WaitError::Stopped("closed".into())),
             Err(_) => Err(WaitError::Timeout {
                 what: format!("entry {index} applied"),
                 timeout,

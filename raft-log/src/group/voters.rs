@@ -41,14 +41,18 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// What this replica leads, by what openraft's core says after this call.
     async fn lead(&self) -> Result<Lead, ReadError> {
-        let lead = self.inner.raft.with_raft_state(|state| {
+        // Not `with_raft_state`: it logs an error when the reader has given up.
+        let (tell, told) = tokio::sync::oneshot::channel();
+        let asked = self.inner.raft.external_request(|state| {
             let membership = state.membership_state.effective().membership();
             let term = state.vote_ref().leader_id.term;
-            (state.server_state == ServerState::Leader).then(|| Lead::new(term, membership))
+            let leads = state.server_state == ServerState::Leader;
+            let _ = tell.send(leads.then(|| Lead::new(term, membership)));
         });
-        let lead = lead
+        asked
             .await
             .map_err(|fatal| ReadError::Stopped(fatal.to_string()))?;
+        let lead = told.await.map_err(|_| ReadError::Stopped("shut down".into()))?;
         lead.ok_or_else(|| {
             let leader = self.inner.raft.metrics().borrow_watched().current_leader;
             ReadError::NotLeader {
@@ -105,7 +109,12 @@ impl<R: AsyncRuntime> Group<R> {
     }
 
     /// Puts a question to a voter, which has as long to answer as for a heartbeat.
-    async fn ask_voter(&self, voter: ReplicaId, kind: Control, ask: Bytes) -> Result<Bytes, NetworkError> {
+    pub(super) async fn ask_voter(
+        &self,
+        voter: ReplicaId,
+        kind: Control,
+        ask: Bytes,
+    ) -> Result<Bytes, NetworkError> {
         let target = Target {
             group: self.group(),
             replica: voter,

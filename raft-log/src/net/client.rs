@@ -23,11 +23,11 @@ use openraft::{AsyncRuntime, Instant, OptionalSend, RaftNetworkFactory, Snapshot
 use parking_lot::Mutex;
 use rand::Rng;
 
-use super::commits::{COMMIT_WAIT, ToldCommitted, commits_ride};
+use super::commits::{COMMIT_WAIT, ToldCommitted, paced};
 use super::frame::{self, Control, FrameError, TransferAnswer, TransferAsk, VoteAnswer, VoteAsk};
 use super::hold::PurgeHolds;
 use super::snapshot_frame::{SnapshotHeader, Total, encode_chunk, encode_end};
-use super::{Network, NetworkError, Target};
+use super::{Network, NetworkError, Spares, Target};
 use crate::config::GroupConfig;
 use crate::machine::{SnapshotBody, SnapshotReader};
 use crate::membership;
@@ -50,6 +50,7 @@ pub(crate) struct Peers<R: AsyncRuntime> {
     pub(crate) holds: PurgeHolds<R>,
     pub(crate) config: GroupConfig,
     pub(crate) told: ToldCommitted,
+    pub(crate) spares: Arc<Spares<R>>,
 }
 
 /// Makes a [`Peer`] per member.
@@ -197,7 +198,8 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
             let Some(first) = input.next().await else {
                 return Ok(Box::pin(stream::empty()) as Answers<'s, R>);
             };
-            let input = stream::iter([first]).chain(commits_ride::<R, _>(input, COMMIT_WAIT));
+            let later = paced(input, COMMIT_WAIT, self.peers.spares.clone(), self.target.replica);
+            let input = stream::iter([first]).chain(later);
             let sent: Unanswered<R> = Arc::default();
             let (noted, peers) = (sent.clone(), self.peers.clone());
             let requests = input.map(move |request| {

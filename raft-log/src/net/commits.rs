@@ -1,16 +1,19 @@
 //! What followers are told to be committed, and when.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
+use openraft::async_runtime::Select2;
 use openraft::raft::AppendEntriesRequest;
 use openraft::{AsyncRuntime, Instant, OptionalSend};
 use parking_lot::Mutex;
 
-use crate::position::LogPosition;
+use super::Spares;
+use crate::position::{LogPosition, ReplicaId};
 use crate::type_config::{TypeConfig, position};
 
-/// How long a follower may learn later than it could that entries are committed, see [`commits_ride`].
+/// How long a follower may learn later than it could that entries are committed, see [`paced`].
 pub(super) const COMMIT_WAIT: Duration = Duration::from_millis(20);
 
 /// The newest entry that this replica, as leader, told another one to be committed. Followers apply no more than they
@@ -32,34 +35,44 @@ impl ToldCommitted {
 }
 
 /// Lets a commit index ride with the next entries instead of in a message of its own, for at most `wait`.
+/// A spare also gets a pause after each request, in which its entries gather.
 ///
 /// openraft tells followers of each commit at once, which doubles the messages of a group that is busy, and
 /// each message costs both ends about as much as one with entries. A request with entries carries the newest
 /// commit index anyway, and its answer stands for all requests before it.
-pub(super) fn commits_ride<R, S>(
+pub(super) fn paced<R, S>(
     input: S,
     wait: Duration,
+    spares: Arc<Spares<R>>,
+    follower: ReplicaId,
 ) -> impl futures_util::Stream<Item = AppendEntriesRequest<TypeConfig<R>>>
 where
     R: AsyncRuntime,
     S: futures_util::Stream<Item = AppendEntriesRequest<TypeConfig<R>>> + OptionalSend + Unpin,
 {
-    stream::unfold((input.fuse(), None), move |(mut input, mut held)| async move {
-        loop {
-            let next = match &held {
-                None => input.next().await,
-                // The time is up: nothing came that the held request could ride with.
-                Some((_, until)) => R::timeout_at(*until, input.next()).await.unwrap_or_default(),
-            };
-            match next {
-                Some(request) if request.entries.is_empty() => {
-                    let until = held.map_or_else(|| R::Instant::now() + wait, |(_, until)| until);
-                    held = Some((request, until));
-                }
-                Some(request) => return Some((request, (input, None))),
-                None => return held.map(|(request, _)| (request, (input, None))),
+    let state = (input.fuse(), spares.hurries(), spares, None);
+    stream::unfold(state, move |(mut input, mut hurries, spares, pause)| async move {
+        if let Some(until) = pause {
+            R::select2(hurries.changed(), R::sleep_until(until)).await;
+        }
+        let mut request = input.next().await?;
+        let until = R::Instant::now() + wait;
+        while request.entries.is_empty() && pause.is_none() {
+            match R::timeout_at(until, R::select2(input.next(), hurries.changed())).await {
+                Ok(Select2::First(Some(newer))) => request = newer,
+                _ => break,
             }
         }
+        let last = request
+            .entries
+            .last()
+            .map(|entry| entry.log_id)
+            .or(request.prev_log_id);
+        // One that catches up gets no pause.
+        let pause = spares
+            .pause_of(follower)
+            .filter(|_| last >= request.leader_commit);
+        Some((request, (input, hurries, spares, pause)))
     })
 }
 
@@ -99,9 +112,10 @@ mod tests {
             taken,
             |mut taken| async move { Some((taken.recv().await?, taken)) },
         );
+        let spares = Arc::new(Spares::new(Duration::ZERO, Instant::now()));
         (
             send,
-            commits_ride::<TokioRuntime, _>(Box::pin(input), wait).boxed(),
+            paced::<TokioRuntime, _>(Box::pin(input), wait, spares, 2).boxed(),
         )
     }
 

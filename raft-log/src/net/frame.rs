@@ -30,6 +30,8 @@ pub(crate) enum Control {
     Allegiance = 6,
     /// Whether a replica has left the group.
     Left = 7,
+    /// A reader waits for what the leader may hold back. No payload; older versions refuse it.
+    Hurry = 8,
 }
 
 impl Control {
@@ -42,6 +44,7 @@ impl Control {
             Self::ReadIndex,
             Self::Allegiance,
             Self::Left,
+            Self::Hurry,
         ]
         .into_iter()
         .find(|kind| *kind as u32 == number)

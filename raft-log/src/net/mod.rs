@@ -6,6 +6,7 @@ pub(crate) mod frame;
 mod hold;
 mod server;
 mod snapshot_frame;
+mod spares;
 
 use std::io;
 use std::time::Duration;
@@ -23,6 +24,7 @@ pub(crate) use frame::Control;
 pub(crate) use hold::PurgeHolds;
 pub use server::Room;
 pub(crate) use server::Server;
+pub(crate) use spares::Spares;
 
 /// A replica somewhere in the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -57,6 +59,11 @@ impl From<io::Error> for NetworkError {
 /// node of a replica by itself. Everything it returns is told to openraft as "unreachable", so that
 /// retries back off.
 pub trait Network: Send + Sync + 'static {
+    /// A leader prefers followers of a low rank for its majority. Groups that prefer the same node share messages.
+    fn rank(&self, target: Target) -> u64 {
+        target.replica
+    }
+
     /// Opens the bulk stream to a replica: one answer per request, in order. Ends when `requests`
     /// end or the connection breaks. The peer passes both to
     /// [`RaftLog::handle_append`](crate::RaftLog::handle_append).

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
+use openraft::Instant as _;
 use openraft_rt_sim::SimRuntime;
-use quorate_raft_log::{AsyncRuntime, WriterMode};
+use quorate_raft_log::{AsyncRuntime, Group, WriterMode};
 
 use crate::support::Cluster;
 use crate::support::cluster::LIMIT;
 
 type Rt = SimRuntime;
+type Moment = <Rt as AsyncRuntime>::Instant;
 
 async fn power_cuts(seed: u64) {
     let mut random = seed;
@@ -71,4 +73,47 @@ fn acknowledged_commands_survive_power_cuts_in_every_simulated_run() {
     for seed in 0..30 {
         SimRuntime::with_seed(seed).block_on(power_cuts(seed));
     }
+}
+
+/// Commits twenty commands. Gives the last index, and the longest time that one of the last ten took.
+async fn commit_some(leader: &Group<Rt>) -> (u64, Duration) {
+    let (mut index, mut times) = (0, Vec::new());
+    for _ in 0..20 {
+        Rt::sleep(Duration::from_millis(10)).await;
+        let began = Moment::now();
+        index = leader.propose("x".into()).await.unwrap().position.index;
+        times.push(began.elapsed());
+    }
+    (index, *times[10..].iter().max().unwrap())
+}
+
+#[test]
+fn a_spare_gets_few_messages_until_it_is_needed() {
+    const SOON: Duration = Duration::from_millis(5);
+    SimRuntime::with_seed(1).block_on(async {
+        let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
+        cluster.config.spare_lag_ms = 120;
+        let node = cluster.form().await;
+        let (leader, others) = (cluster.group(node), cluster.others(node));
+        let (needed, spare) = (others[0], others[1]);
+        let sent = |to| cluster.hub.appends().borrow()[&(node, to)];
+        for _ in 0..5 {
+            let (index, slowest) = commit_some(&leader).await;
+            assert!(slowest < SOON, "{slowest:?}");
+            cluster.group(spare).wait_applied(index, SOON).await.unwrap();
+        }
+        assert!(
+            sent(spare) * 3 < sent(needed),
+            "{} and {}",
+            sent(spare),
+            sent(needed)
+        );
+
+        cluster.hub.isolate(needed);
+        let first = leader.propose_within("x".into(), Duration::from_millis(20) + SOON);
+        first.await.unwrap();
+        let (_, slowest) = commit_some(&leader).await;
+        assert!(slowest < SOON, "{slowest:?}");
+        cluster.shutdown().await;
+    });
 }

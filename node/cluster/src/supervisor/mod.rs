@@ -184,7 +184,7 @@ impl SupervisorParts {
     }
 
     async fn open_group(&self, replica: LogKey, machine: Arc<dyn StateMachine>) -> anyhow::Result<Group> {
-        let config = self.group_config.clone();
+        let config = config_of(replica.group, self.group_config.clone());
         let opened = self
             .log
             .open_group(replica.group, replica.replica, machine, config);
@@ -281,6 +281,14 @@ pub async fn report_leader(group: GroupId, mut status: watch::Receiver<GroupStat
     }
 }
 
+/// Only shards have spares. Other groups have few entries, and all nodes act on them.
+fn config_of(group: u32, mut config: GroupConfig) -> GroupConfig {
+    if !is_shard(group) {
+        config.spare_lag_ms = 0;
+    }
+    config
+}
+
 /// Opens this node's replica of the meta group and, as a founder, founds it.
 pub fn open_meta<'a>(
     log: &'a RaftLog,
@@ -294,7 +302,12 @@ pub fn open_meta<'a>(
     Box::pin(async move {
         let machine = MetaMachine::open(db, replica, changed)?;
         let group = log
-            .open_group(META_GROUP, replica, Arc::new(machine.clone()), config)
+            .open_group(
+                META_GROUP,
+                replica,
+                Arc::new(machine.clone()),
+                config_of(META_GROUP, config),
+            )
             .await?;
         let voters: Vec<ReplicaId> = founders.iter().map(|(_, replica)| *replica).collect();
         let founded = voters.iter().all(|r| *r < super::meta::FIRST_ALLOTTED_REPLICA);

@@ -1,0 +1,109 @@
+//! Followers that a majority doesn't need: *spares*.
+//!
+//! A message and its sync cost the same for one entry as for ten. So only as many followers as a majority needs get each
+//! entry at once, and the others get several together. Messages may be late anyway, so no guarantee depends on this.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use openraft::{AsyncRuntime, Instant};
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::position::ReplicaId;
+use crate::runtime::next_beat;
+
+/// The spares of a group that is led here.
+pub(crate) struct Spares<R: AsyncRuntime> {
+    replicas: Mutex<Vec<ReplicaId>>,
+    lag: Duration,
+    /// Pauses count from here, so that those of all groups of a node end together.
+    node_start: R::Instant,
+    hurry: watch::Sender<()>,
+}
+
+impl<R: AsyncRuntime> Spares<R> {
+    /// Spares get entries up to `lag` later. Zero: there are none.
+    pub(crate) fn new(lag: Duration, node_start: R::Instant) -> Self {
+        Self {
+            replicas: Mutex::default(),
+            lag,
+            node_start,
+            hurry: watch::Sender::new(()),
+        }
+    }
+
+    /// Chooses the last followers by `rank`. One that has more entries than an earlier one is needed after all: the
+    /// earlier one is slow or dead.
+    pub(crate) fn choose(
+        &self,
+        voters: &[Vec<ReplicaId>],
+        matched: &BTreeMap<ReplicaId, Option<u64>>,
+        rank: impl Fn(ReplicaId) -> u64,
+    ) {
+        let mut spares = Vec::new();
+        if let ([voters], false) = (voters, self.lag.is_zero()) {
+            let mut followers: Vec<_> = matched.iter().filter(|(id, _)| voters.contains(id)).collect();
+            followers.sort_by_key(|(id, _)| rank(**id));
+            let (needed, rest) = followers.split_at_checked(voters.len() / 2).unwrap_or_default();
+            let behind = rest
+                .iter()
+                .filter(|(_, own)| needed.iter().all(|(_, other)| own <= other));
+            spares.extend(behind.map(|(id, _)| **id));
+        }
+        *self.replicas.lock() = spares;
+    }
+
+    /// Until when a follower gets nothing more, if it is a spare.
+    pub(super) fn pause_of(&self, follower: ReplicaId) -> Option<R::Instant> {
+        let is_spare = self.replicas.lock().contains(&follower);
+        is_spare.then(|| next_beat(self.node_start, R::Instant::now(), self.lag))
+    }
+
+    /// Sends what is held back: entries for spares, and commit indexes.
+    pub(crate) fn hurry(&self) {
+        self.hurry.send_replace(());
+    }
+
+    pub(super) fn hurries(&self) -> watch::Receiver<()> {
+        self.hurry.subscribe()
+    }
+
+    /// Waits for a commit. If it takes long, the spares get their entries.
+    pub(crate) async fn hurry_if_slow<T>(&self, commit: impl Future<Output = T> + Send) -> T {
+        let mut commit = std::pin::pin!(commit);
+        if !self.lag.is_zero() {
+            match R::timeout(self.lag / 6, &mut commit).await {
+                Ok(outcome) => return outcome,
+                Err(_) if self.replicas.lock().is_empty() => {}
+                Err(_) => self.hurry(),
+            }
+        }
+        commit.await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::TokioRuntime;
+
+    /// Replica 1 leads, and 2, 3 and so on have matched these indexes.
+    fn chosen(voters: &[&[u64]], matched: &[u64]) -> Vec<u64> {
+        let spares = Spares::<TokioRuntime>::new(Duration::from_millis(60), Instant::now());
+        let voters: Vec<_> = voters.iter().map(|set| set.to_vec()).collect();
+        let matched = (2..).zip(matched.iter().copied().map(Some)).collect();
+        spares.choose(&voters, &matched, |id| id);
+        (1..9).filter(|id| spares.pause_of(*id).is_some()).collect()
+    }
+
+    #[test]
+    fn a_majority_is_left_without_the_spares() {
+        assert_eq!(chosen(&[&[1, 2, 3]], &[7, 7]), [3]);
+        assert_eq!(chosen(&[&[1, 2, 3, 4]], &[7, 7, 5]), [4]);
+        assert_eq!(chosen(&[&[1, 2, 3, 4, 5]], &[7, 7, 5, 7]), [4, 5]);
+        assert!(chosen(&[&[1, 2]], &[7, 7]).is_empty(), "3 is a learner");
+        assert!(chosen(&[&[1, 2, 3]], &[6, 7]).is_empty(), "2 is behind");
+        assert!(chosen(&[&[1, 2, 3], &[1, 3, 4]], &[7, 7, 7]).is_empty());
+    }
+}
