@@ -173,7 +173,9 @@ impl Rule {
                 }
             }
             Action::Lowercase => {
-                labels.set(&self.target, &text.to_lowercase());
+                // Letter by letter, as in Go: a last Σ becomes σ, and İ becomes i.
+                let lower = text.chars().filter_map(|letter| letter.to_lowercase().next());
+                labels.set(&self.target, &lower.collect::<String>());
             }
             Action::Uppercase => {
                 // Letter by letter, as in Go: ß stays.

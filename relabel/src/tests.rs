@@ -16,6 +16,7 @@ m{p_a="x"} => {regex: p_(.+), action: labelmap}, {regex: p_.*, action: labeldrop
 m{a="x",b="y"} => {regex: [__name__, b], action: labelkeep} => m{b="y"}
 m{a="Maß"} => {source_labels: [a], target_label: a, action: uppercase} => m{a="MAß"}
 m{a="Äb"} => {source_labels: [a], target_label: a, action: LowerCase} => m{a="äb"}
+m{a="İZMİR ΟΔΟΣ"} => {source_labels: [a], target_label: a, action: lowercase} => m{a="izmir οδοσ"}
 m{a="x",b="x"} => {source_labels: [a], target_label: b, action: dropequal} => dropped
 m{a="x"} => {source_labels: [a], target_label: b, action: keepequal} => dropped
 m => {if: m, target_label: a, replacement: x}, {if: k, target_label: b, replacement: x} => m{a="x"}
