@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashSet};
 use quorate_api::{
     ApiError, BytesInFlight, Caller, INPUTS_SUFFIX, LentBatch, Refused, WriteOutcome, WriteReport,
 };
@@ -16,7 +16,7 @@ use crate::cache::{Fate, labels_of};
 use crate::file::Cleaning;
 use crate::ground::Node;
 use crate::keys::show_ms;
-use crate::pairs::{Ballot, Elections, Pairs};
+use crate::pairs::{Ballot, Elections, Pairs, Server};
 use crate::stored::{self, Sample};
 
 /// A sample further in the future says nothing of how far its server is.
@@ -130,18 +130,25 @@ impl Request<'_> {
             has_others: false,
             bytes: self.batch.retained_bytes() as u64,
         };
+        let mut ahead = HashSet::<&Server>::new();
         for (series, fate) in self.series() {
-            let Some(server) = &fate.server else {
+            let Some(server) = fate.server.as_deref() else {
                 ballot.has_others |= !fate.is_dropped;
                 continue;
             };
             let newest_ms = ballot.servers.entry(server).or_insert(i64::MIN);
             for (time_ms, _) in samples(series) {
-                *newest_ms = (*newest_ms).max(if time_ms > now_ms + AHEAD_MS {
-                    now_ms
+                if time_ms > now_ms + AHEAD_MS {
+                    ahead.insert(server);
                 } else {
-                    time_ms
-                });
+                    *newest_ms = (*newest_ms).max(time_ms);
+                }
+            }
+        }
+        // Our clock is the last resort: it is later at each resend, so the elected server never gets past it.
+        for (server, newest_ms) in &mut ballot.servers {
+            if *newest_ms == i64::MIN && ahead.contains(server) {
+                *newest_ms = now_ms;
             }
         }
         let elected = elections.elected(&ballot, held).await?;

@@ -147,3 +147,16 @@ async fn pairs_are_bounded_and_forgotten() {
     world.apply("").await.unwrap();
     assert!(world.pairs(TENANT).is_empty());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_sample_from_the_future_does_not_hold_a_standby_up() {
+    let world = World::with("pairs:").await;
+    let node = world.node();
+    for time_ms in [20_000, 25_000] {
+        world.at(time_ms).await;
+        send(&node, &[(A, time_ms, 1.0)]).await;
+    }
+    let outcome = send(&node, &[(B, 1_000, 2.0), (B, 3_600_000, 2.0)]).await;
+    assert!(outcome.failure.is_none());
+    assert_eq!(outcome.report.duplicates, 2);
+}
