@@ -35,7 +35,7 @@ const FLAGS: [&str; 4] = [
 ];
 
 /// Made when it is first needed, and again after a failure: its certificates may come later.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct HttpClient {
     pub config: HttpConfig,
     folder: PathBuf,
@@ -78,6 +78,15 @@ impl HttpClient {
         HttpClient {
             config,
             folder: reading.folder.clone(),
+            client: OnceCell::new(),
+        }
+    }
+
+    /// For a configuration whose paths are resolved and allowed.
+    pub(crate) fn new(config: HttpConfig) -> HttpClient {
+        HttpClient {
+            config,
+            folder: PathBuf::new(),
             client: OnceCell::new(),
         }
     }

@@ -17,21 +17,29 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// Where a file is that the configuration names at `node`. Links count as what they are called: only who controls
-    /// the machine can make one.
+    /// Where a file is that the configuration names at `node`.
     pub(crate) fn file(&self, node: &Node, name: &str, mistakes: &Mistakes) -> Option<PathBuf> {
+        self.locate(name)
+            .map_err(|why| mistakes.at(node, format!("{name} {why}")))
+            .ok()
+    }
+
+    /// Where a file is, or the end of a sentence on why it may not be read. Links count as what they are called: only
+    /// who controls the machine can make one.
+    pub(crate) fn locate(&self, name: &str) -> Result<PathBuf, String> {
         let path = self.folder.join(name);
         let Some(allowed) = &self.allowed else {
-            return Some(path);
+            return Ok(path);
         };
         let climbs = Path::new(name)
             .components()
             .any(|part| part == Component::ParentDir);
         if !climbs && allowed.iter().any(|folder| path.starts_with(folder)) {
-            return Some(path);
+            return Ok(path);
         }
-        mistakes.at(node, format!("{name} is outside of the folders that nodes read for scraping, {allowed:?}; move it, or add its folder to `scrape.folders` on every node"));
-        None
+        Err(format!(
+            "is outside of the folders that nodes read for scraping, {allowed:?}; move it, or add its folder to `scrape.folders` on every node"
+        ))
     }
 }
 

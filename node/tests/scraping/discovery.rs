@@ -125,6 +125,39 @@ fn kubernetes_is_listed_in_pages_watched_and_listed_again() {
 }
 
 #[test]
+fn a_kubeconfig_may_come_late_change_and_break() {
+    const FILE: &str = "
+current-context: c
+contexts: [{name: c, context: {cluster: k, user: u}}]
+clusters: [{name: k, cluster: {server: 'http://SERVER'}}]
+users: [{name: u, user: {USER}}]
+";
+    // The one pod is named after the token.
+    let server = serve(|_, head| {
+        let Some((_, token)) = head.lines().find_map(|line| line.split_once("Bearer ")) else {
+            return (401, "application/json", String::new());
+        };
+        let pod = json!({"spec": {"containers": [{}]}, "status": {"podIP": format!("{token}.invalid")}});
+        let body = match head.contains("watch=true") {
+            true => String::new(),
+            false => json!({"items": [pod]}).to_string(),
+        };
+        (200, "application/json", body)
+    });
+    let node = start("kubernetes_sd_configs: [{role: pod, kubeconfig_file: kube}]", &[]);
+    let write = |user: &str| node.write("kube", &FILE.replace("SERVER", &server).replace("USER", user));
+    node.await_words("scrape targets", "kube: No such file");
+    write("token: a");
+    await_addresses(&node, &["a.invalid"]);
+    node.write("token", "b\n");
+    write("tokenFile: token");
+    await_addresses(&node, &["b.invalid"]);
+    write("exec: {command: login}");
+    node.await_words("scrape targets", "`exec` is not supported");
+    assert_eq!(found(&node).len(), 1);
+}
+
+#[test]
 fn a_broken_file_keeps_its_targets_and_a_deleted_one_does_not() {
     let node = start(
         "file_sd_configs: [{files: ['*.json'], refresh_interval: 100ms}]",

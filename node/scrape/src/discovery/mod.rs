@@ -41,7 +41,7 @@ enum Kind {
     Http(lists::Http),
     Dns(dns::Dns),
     Consul(consul::Consul),
-    Kubernetes(kubernetes::Kubernetes),
+    Kubernetes(Box<kubernetes::Kubernetes>),
 }
 
 impl Source {
@@ -76,7 +76,7 @@ impl Source {
             Kind::Consul(consul::Consul::read(it, reading))
         });
         read("kubernetes_sd_configs", &|it| {
-            Kind::Kubernetes(kubernetes::Kubernetes::read(it, reading))
+            Kind::Kubernetes(Box::new(kubernetes::Kubernetes::read(it, reading)))
         });
         sources
     }

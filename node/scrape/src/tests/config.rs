@@ -38,6 +38,10 @@ fn mistakes_say_what_is_wrong() {
         ),
         ("dns_sd_configs: [{names: [a], type: A}]", "`port`"),
         ("kubernetes_sd_configs: [{role: vm}]", "one of node, pod"),
+        (
+            "kubernetes_sd_configs: [{role: pod, kubeconfig_file: a, bearer_token: b}]",
+            "`kubeconfig_file` takes no",
+        ),
     ] {
         let error = read(keys).unwrap_err();
         assert!(error.contains(said), "{keys}: {error}");
@@ -51,6 +55,7 @@ fn files_have_to_be_in_the_folders() {
         "basic_auth: {password_file: FILE}",
         "tls_config: {ca_file: FILE}",
         "http_headers: {a: {files: [FILE]}}",
+        "kubernetes_sd_configs: [{role: pod, kubeconfig_file: FILE}]",
         "file_sd_configs: [{files: [FILE]}]",
         "http_sd_configs: [{url: 'http://t.invalid', authorization: {credentials_file: FILE}}]",
     ] {

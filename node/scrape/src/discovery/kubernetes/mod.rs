@@ -3,6 +3,7 @@
 //! A watch is asked to end after a few seconds, and the next one goes on where it ended. So each is a plain request
 //! with a bounded answer. Prometheus collects changes for as long.
 
+mod kubeconfig;
 mod targets;
 
 use std::collections::BTreeMap;
@@ -15,6 +16,7 @@ use quorate_yaml::Fields;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
+use self::kubeconfig::Kubeconfig;
 use super::meta::{host_port, text};
 use super::{RETRY, Seeker, TIMEOUT, unexpected_json};
 use crate::http_client::{HttpClient, blocking, escape_path, with_query};
@@ -71,8 +73,9 @@ impl Resource {
 type Objects = BTreeMap<(Resource, String, String), Arc<Value>>;
 
 pub(super) struct Kubernetes {
-    /// Empty: the cluster that this runs in.
+    /// Without it and a `kubeconfig`: the cluster that this runs in.
     api_server: String,
+    kubeconfig: Option<Kubeconfig>,
     client: HttpClient,
     role: Resource,
     /// The role, and what its targets take labels from.
@@ -82,10 +85,16 @@ pub(super) struct Kubernetes {
     selectors: BTreeMap<Resource, [(&'static str, String); 2]>,
 }
 
-/// A copy of the objects behind one URL.
+/// The server that is asked.
+struct Api {
+    url: String,
+    client: HttpClient,
+}
+
+/// A copy of the objects behind one path.
 struct Mirror {
     resource: Resource,
-    url: String,
+    path: String,
     /// `None` until they were listed.
     objects: Option<Objects>,
     /// Where a watch goes on. `None`: they have to be listed.
@@ -101,12 +110,14 @@ fn read_role(fields: &mut Fields<'_>) -> Resource {
 impl Kubernetes {
     pub(super) fn read(fields: &mut Fields<'_>, reading: &Reading) -> Kubernetes {
         let (mistakes, role) = (fields.mistakes(), read_role(fields));
-        fields.unsupported(
-            "kubeconfig_file",
-            "give `api_server`, `tls_config` and `authorization`",
-        );
+        let kubeconfig_file = fields
+            .scalar("kubeconfig_file")
+            .filter(|(_, name)| !name.is_empty());
         let mut new = Kubernetes {
             api_server: fields.text("api_server"),
+            kubeconfig: kubeconfig_file
+                .and_then(|(node, name)| reading.file(node, name, mistakes))
+                .map(|path| Kubeconfig::new(path, reading)),
             client: HttpClient::read(fields, reading),
             role,
             resources: vec![role],
@@ -159,7 +170,11 @@ impl Kubernetes {
             }
             selector.finish();
         }
-        if new.api_server.is_empty() {
+        if kubeconfig_file.is_some() {
+            if !new.api_server.is_empty() || new.own_namespace || new.client.config != HttpConfig::default() {
+                fields.mistake("`kubeconfig_file` takes no `api_server`, `own_namespace` or keys of HTTP");
+            }
+        } else if new.api_server.is_empty() {
             new.use_service_account(fields, reading);
         } else if new.own_namespace {
             fields.mistake("`own_namespace` and `api_server` are both given; keep one");
@@ -186,10 +201,15 @@ impl Kubernetes {
             Ok(mirrors) => mirrors,
             Err(why) => return seeker.tell(Vec::new(), Some(why)),
         };
-        let mut found = Vec::new();
+        let (mut found, mut api) = (Vec::new(), None);
         loop {
             let began = Instant::now();
-            let outcomes = join_all(mirrors.iter_mut().map(|mirror| self.refresh(mirror, seeker))).await;
+            let renewed = self.renew(&mut api, &mut mirrors).await;
+            let Some(api) = &api else {
+                seeker.tell_and_pause(Vec::new(), renewed.err(), RETRY).await;
+                continue;
+            };
+            let outcomes = join_all(mirrors.iter_mut().map(|mirror| self.refresh(api, mirror, seeker))).await;
             // Without their pods and services, endpoints would get other labels than on other nodes.
             let is_missing = |mirror: &Mirror| mirror.objects.is_none() && mirror.resource != self.role;
             if outcomes.contains(&Ok(true)) && !mirrors.iter().any(is_missing) {
@@ -201,19 +221,43 @@ impl Kubernetes {
                 let role = self.role;
                 found = blocking(move || targets::of(role, &objects)).await;
             }
-            let problem = outcomes.into_iter().find_map(Result::err);
+            let problem = renewed
+                .err()
+                .or_else(|| outcomes.into_iter().find_map(Result::err));
             let pause = if problem.is_some() { RETRY } else { PAUSE };
             seeker.tell(found.clone(), problem);
             sleep_until(began + pause).await;
         }
     }
 
-    async fn mirrors(&self) -> Result<Vec<Mirror>, String> {
+    /// Takes over what has changed in a kubeconfig. While that is broken, the last good one counts.
+    async fn renew(&self, api: &mut Option<Api>, mirrors: &mut [Mirror]) -> Result<(), String> {
+        let (url, client) = match self.kubeconfig.clone() {
+            Some(kubeconfig) => {
+                let (url, config) = blocking(move || kubeconfig.read()).await?;
+                (url, HttpClient::new(config))
+            }
+            None => (self.server()?, self.client.clone()),
+        };
+        if api
+            .as_ref()
+            .is_none_or(|old| old.url != url || old.client.config != client.config)
+        {
+            *api = Some(Api { url, client });
+            // Versions mean nothing in another cluster.
+            for mirror in mirrors {
+                mirror.version = None;
+            }
+        }
+        Ok(())
+    }
+
+    fn server(&self) -> Result<String, String> {
         let variable = |name| {
             std::env::var(name)
                 .map_err(|_| format!("{name} isn't set; outside of Kubernetes, give an `api_server`"))
         };
-        let server = match self.api_server.trim_end_matches('/') {
+        Ok(match self.api_server.trim_end_matches('/') {
             "" => format!(
                 "https://{}",
                 host_port(
@@ -224,7 +268,10 @@ impl Kubernetes {
             url if url.contains("://") => url.to_owned(),
             host if self.client.config.tls_config.is_some() => format!("https://{host}"),
             host => format!("http://{host}"),
-        };
+        })
+    }
+
+    async fn mirrors(&self) -> Result<Vec<Mirror>, String> {
         let mut namespaces = self.namespaces.clone();
         if self.own_namespace {
             let own = tokio::fs::read_to_string(format!("{ACCOUNT}/namespace")).await;
@@ -237,19 +284,19 @@ impl Kubernetes {
         if namespaces.is_empty() {
             namespaces.push(String::new());
         }
-        let mut urls = BTreeMap::new();
+        let mut paths = BTreeMap::new();
         for &resource in &self.resources {
-            urls.extend(
+            paths.extend(
                 namespaces
                     .iter()
-                    .map(|namespace| (format!("{server}{}", resource.path(namespace)), resource)),
+                    .map(|namespace| (resource.path(namespace), resource)),
             );
         }
-        Ok(urls
+        Ok(paths
             .into_iter()
-            .map(|(url, resource)| Mirror {
+            .map(|(path, resource)| Mirror {
                 resource,
-                url,
+                path,
                 objects: None,
                 version: None,
             })
@@ -257,24 +304,24 @@ impl Kubernetes {
     }
 
     /// Whether the objects have changed.
-    async fn refresh(&self, mirror: &mut Mirror, seeker: &Seeker) -> Result<bool, String> {
+    async fn refresh(&self, api: &Api, mirror: &mut Mirror, seeker: &Seeker) -> Result<bool, String> {
         // Whatever is wrong with a watch, a list repairs it or says why not.
         if let Some(version) = mirror.version.take()
-            && let Ok(has_changed) = self.watch(mirror, version, seeker).await
+            && let Ok(has_changed) = self.watch(api, mirror, version, seeker).await
         {
             return Ok(has_changed);
         }
-        let listed = self.list(mirror, seeker).await;
+        let listed = self.list(api, mirror, seeker).await;
         listed
             .map(|()| true)
             .map_err(|why| format!("{}: {why}", mirror.resource.path("")))
     }
 
-    async fn list(&self, mirror: &mut Mirror, seeker: &Seeker) -> Result<(), String> {
+    async fn list(&self, api: &Api, mirror: &mut Mirror, seeker: &Seeker) -> Result<(), String> {
         let (mut objects, mut next) = (Objects::new(), String::new());
         loop {
-            let url = self.url(mirror, &[("limit", OBJECTS_PER_PAGE), ("continue", &next)]);
-            let mut page: Value = seeker.json(&self.client, &url, &[]).await?;
+            let url = self.url(api, mirror, &[("limit", OBJECTS_PER_PAGE), ("continue", &next)]);
+            let mut page: Value = seeker.json(&api.client, &url, &[]).await?;
             let items = page.get_mut("items").ok_or("the answer is no list of objects")?;
             objects.extend(
                 items
@@ -291,15 +338,21 @@ impl Kubernetes {
         }
     }
 
-    async fn watch(&self, mirror: &mut Mirror, mut version: String, seeker: &Seeker) -> Result<bool, String> {
+    async fn watch(
+        &self,
+        api: &Api,
+        mirror: &mut Mirror,
+        mut version: String,
+        seeker: &Seeker,
+    ) -> Result<bool, String> {
         let parameters = [
             ("watch", "true"),
             ("allowWatchBookmarks", "true"),
             ("timeoutSeconds", WATCH_SECONDS),
             ("resourceVersion", &version),
         ];
-        let url = self.url(mirror, &parameters);
-        let answer = self
+        let url = self.url(api, mirror, &parameters);
+        let answer = api
             .client
             .get(&url, &[], TIMEOUT, seeker.options.max_body_bytes)
             .await?;
@@ -327,12 +380,15 @@ impl Kubernetes {
         Ok(has_changed)
     }
 
-    fn url(&self, mirror: &Mirror, parameters: &[(&str, &str)]) -> String {
+    fn url(&self, api: &Api, mirror: &Mirror, parameters: &[(&str, &str)]) -> String {
         let selectors = self.selectors.get(&mirror.resource).into_iter().flatten();
         let all = selectors
             .map(|(name, value)| (*name, &**value))
             .chain(parameters.iter().copied());
-        with_query(&mirror.url, all.filter(|(_, value)| !value.is_empty()))
+        with_query(
+            &format!("{}{}", api.url, mirror.path),
+            all.filter(|(_, value)| !value.is_empty()),
+        )
     }
 }
 

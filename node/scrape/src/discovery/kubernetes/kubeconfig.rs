@@ -1,0 +1,266 @@
+//! `kubeconfig_file`: the server and the login of its current context.
+//!
+//! Who may read targets sees the errors. So they name lines and keys, and no values: a secret may stand at a wrong key.
+
+use std::path::{Path, PathBuf};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use quorate_outgoing::{BasicAuth, HttpConfig, MaskedUrl, Secret, TlsConfig};
+use quorate_yaml::{MAX_FILE_BYTES, Node, Value};
+
+use crate::keys::{Reading, parse_flag};
+
+/// Keys of a user. Passing over one would mean another login than the file asks for.
+const UNSUPPORTED: [&str; 3] = ["exec", "auth-provider", "as"];
+
+#[derive(Clone)]
+pub(super) struct Kubeconfig {
+    path: PathBuf,
+    /// For the files that it names.
+    reading: Reading,
+}
+
+impl Kubeconfig {
+    pub(super) fn new(path: PathBuf, reading: &Reading) -> Kubeconfig {
+        let reading = Reading {
+            folder: path.parent().map(Path::to_path_buf).unwrap_or_default(),
+            ..reading.clone()
+        };
+        Kubeconfig { path, reading }
+    }
+
+    /// The URL of the server and how to connect, as the file is now. It waits for the disk.
+    pub(super) fn read(&self) -> Result<(String, HttpConfig), String> {
+        read_file(&self.path)
+            .and_then(|text| self.parse(&text))
+            .map_err(|why| format!("{}: {why}", self.path.display()))
+    }
+
+    fn parse(&self, text: &str) -> Result<(String, HttpConfig), String> {
+        let root = Node::parse(text.trim_start_matches('\u{feff}'))
+            .map_err(|error| format!("line {}: no valid YAML", error.line))?;
+        let root = Section(Some(&root));
+        let context = root.entry("context", root, "current-context")?;
+        let cluster = root.entry("cluster", context, "cluster")?;
+        let user = match context.get("user") {
+            Some(_) => root.entry("user", context, "user")?,
+            None => Section(None),
+        };
+        let server = match cluster.needed("server")?.trim_end_matches('/') {
+            url if url.contains("://") => url.to_owned(),
+            host => format!("https://{host}"),
+        };
+        let mut config = self.login(user)?;
+        config.tls_config = Some(self.tls(cluster, user)?);
+        config.proxy_url = cluster.text("proxy-url")?.map(MaskedUrl::new);
+        Ok((server, config))
+    }
+
+    fn login(&self, user: Section<'_>) -> Result<HttpConfig, String> {
+        if let Some(key) = UNSUPPORTED.into_iter().find(|key| user.get(key).is_some()) {
+            return Err(user.wrong(key, "is not supported; use a token or a client certificate"));
+        }
+        let (token, token_file) = (user.text("token")?, self.file(user, "tokenFile")?);
+        let (username, password) = (user.text("username")?, user.text("password")?);
+        let is_basic = username.is_some() || password.is_some();
+        if is_basic && (token.is_some() || token_file.is_some()) {
+            return Err(user.wrong("password", "and a token are both given; keep one login"));
+        }
+        Ok(HttpConfig {
+            basic_auth: is_basic.then(|| BasicAuth {
+                username: username.map(str::to_owned),
+                password: password.map(Secret::new),
+                ..BasicAuth::default()
+            }),
+            // The file is what gets renewed.
+            bearer_token: token.filter(|_| token_file.is_none()).map(Secret::new),
+            bearer_token_file: token_file,
+            ..HttpConfig::default()
+        })
+    }
+
+    fn tls(&self, cluster: Section<'_>, user: Section<'_>) -> Result<TlsConfig, String> {
+        const INSECURE: &str = "insecure-skip-tls-verify";
+        let (ca, ca_file) = self.pem(cluster, "certificate-authority")?;
+        let (cert, cert_file) = self.pem(user, "client-certificate")?;
+        let (key, key_file) = self.pem(user, "client-key")?;
+        if (cert.is_some() || cert_file.is_some()) != (key.is_some() || key_file.is_some()) {
+            return Err(user.wrong("client-certificate", "and `client-key` need each other"));
+        }
+        let insecure_skip_verify = cluster
+            .text(INSECURE)?
+            .map(parse_flag)
+            .transpose()
+            .map_err(|_| cluster.wrong(INSECURE, "takes true or false"))?;
+        if insecure_skip_verify == Some(true) && (ca.is_some() || ca_file.is_some()) {
+            return Err(cluster.wrong(INSECURE, "and an authority are both given; keep one"));
+        }
+        Ok(TlsConfig {
+            ca,
+            ca_file,
+            cert,
+            cert_file,
+            key: key.map(Secret::new),
+            key_file,
+            server_name: cluster.text("tls-server-name")?.map(str::to_owned),
+            insecure_skip_verify,
+            ..TlsConfig::default()
+        })
+    }
+
+    /// The text in `KEY-data`, or else the file that `KEY` names.
+    fn pem(&self, section: Section<'_>, key: &str) -> Result<(Option<String>, Option<PathBuf>), String> {
+        let data_key = format!("{key}-data");
+        let Some(data) = section.text(&data_key)? else {
+            return Ok((None, self.file(section, key)?));
+        };
+        let bytes = BASE64
+            .decode(data.replace(char::is_whitespace, ""))
+            .unwrap_or_default();
+        match String::from_utf8(bytes) {
+            Ok(pem) if !pem.is_empty() => Ok((Some(pem), None)),
+            _ => Err(section.wrong(&data_key, "takes PEM in base64")),
+        }
+    }
+
+    fn file(&self, section: Section<'_>, key: &str) -> Result<Option<PathBuf>, String> {
+        let Some(name) = section.text(key)? else {
+            return Ok(None);
+        };
+        let path = self
+            .reading
+            .locate(name)
+            .map_err(|why| section.wrong(key, &why))?;
+        // The client's error would show the name.
+        match path.is_file() {
+            true => Ok(Some(path)),
+            false => Err(section.wrong(key, "names no file that can be read here")),
+        }
+    }
+}
+
+fn read_file(path: &Path) -> Result<String, String> {
+    let about = path.metadata().map_err(|error| error.to_string())?;
+    if !about.is_file() || about.len() > MAX_FILE_BYTES as u64 {
+        return Err(format!("expected a file of at most {MAX_FILE_BYTES} bytes"));
+    }
+    std::fs::read_to_string(path).map_err(|error| error.to_string())
+}
+
+/// A mapping, if there is one. Unknown keys are no mistakes, and empty values count as absent.
+#[derive(Clone, Copy)]
+struct Section<'a>(Option<&'a Node>);
+
+impl<'a> Section<'a> {
+    fn get(self, key: &str) -> Option<&'a Node> {
+        let Value::Mapping(entries) = &self.0?.value else {
+            return None;
+        };
+        let (_, node) = entries.iter().find(|(own, _)| own.name == key)?;
+        (!matches!(node.value, Value::Null) && node.text() != Some("")).then_some(node)
+    }
+
+    fn text(self, key: &str) -> Result<Option<&'a str>, String> {
+        self.get(key)
+            .map(|node| node.text().ok_or_else(|| self.wrong(key, "takes a single value")))
+            .transpose()
+    }
+
+    fn needed(self, key: &str) -> Result<&'a str, String> {
+        self.text(key)?.ok_or_else(|| self.wrong(key, "is missing"))
+    }
+
+    /// The context, cluster or user whose name `by` has at `key`.
+    fn entry(self, kind: &str, by: Section<'_>, key: &str) -> Result<Section<'a>, String> {
+        let name = by.needed(key)?;
+        let items: &[Node] = match self.get(&format!("{kind}s")).map(|node| &node.value) {
+            Some(Value::Sequence(items)) => items,
+            _ => &[],
+        };
+        items
+            .iter()
+            .map(|item| Section(Some(item)))
+            .find(|item| item.get("name").and_then(Node::text) == Some(name))
+            .map(|item| Section(item.get(kind)))
+            .ok_or_else(|| by.wrong(key, &format!("names none of the `{kind}s`")))
+    }
+
+    fn wrong(self, key: &str, what: &str) -> String {
+        let line = self.get(key).or(self.0).map_or(1, |node| node.line);
+        format!("line {line}: `{key}` {what}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FILE: &str = "
+current-context: b
+contexts: [{name: a}, {name: b, context: {cluster: c, user: u}}]
+clusters: [{name: c, cluster: {server: 'https://k.invalid/', CLUSTER}}]
+users: [{name: a, user: {exec: {}}}, {name: u, user: {USER}}]
+";
+
+    /// Of a kubeconfig in `dir`, beside a file `f`.
+    fn parse(dir: &Path, cluster: &str, user: &str) -> Result<(String, HttpConfig), String> {
+        std::fs::write(dir.join("f"), "").unwrap();
+        let reading = Reading {
+            allowed: Some(vec![dir.to_path_buf()]),
+            ..Reading::default()
+        };
+        Kubeconfig::new(dir.join("config"), &reading)
+            .parse(&FILE.replace("CLUSTER", cluster).replace("USER", user))
+    }
+
+    #[test]
+    fn the_current_context_becomes_an_http_config() {
+        let dir = tempfile::tempdir().unwrap();
+        for (cluster, user, expected) in [
+            (
+                "certificate-authority-data: YQ==, certificate-authority: unused",
+                "client-certificate-data: Yg==, client-key-data: Yw==, token: t",
+                "{tls_config: {ca: a, cert: b, key: c}, bearer_token: t}",
+            ),
+            (
+                "certificate-authority: f, tls-server-name: s",
+                "client-certificate: f, client-key: f, token: t, tokenFile: f",
+                "{tls_config: {ca_file: F, cert_file: F, key_file: F, server_name: s}, bearer_token_file: F}",
+            ),
+            (
+                "insecure-skip-tls-verify: true, proxy-url: 'http://p.invalid'",
+                "username: u, password: 1.10, exec: null",
+                "tls_config: {insecure_skip_verify: true}\nproxy_url: http://p.invalid\n\
+                 basic_auth: {username: u, password: '1.10'}",
+            ),
+        ] {
+            let expected = expected.replace('F', dir.path().join("f").to_str().unwrap());
+            let expected: HttpConfig = quorate_outgoing::from_yaml(&expected).unwrap();
+            assert_eq!(
+                parse(dir.path(), cluster, user),
+                Ok(("https://k.invalid".to_owned(), expected))
+            );
+        }
+    }
+
+    #[test]
+    fn errors_name_keys_and_no_values() {
+        let dir = tempfile::tempdir().unwrap();
+        for (user, said) in [
+            ("exec: {command: hush}", "line 5: `exec` is not supported"),
+            ("auth-provider: {name: hush}", "`auth-provider` is not supported"),
+            ("tokenFile: ../hush", "scrape.folders"),
+            ("client-key: /hush", "scrape.folders"),
+            ("tokenFile: hush", "names no file"),
+            ("client-key-data: hush!", "base64"),
+            ("client-key: f", "need each other"),
+            ("token: hush, password: hush", "keep one"),
+            ("token: [hush]", "single value"),
+            ("token: *hush ", "no valid YAML"),
+        ] {
+            let error = parse(dir.path(), "", user).unwrap_err();
+            assert!(error.contains(said) && !error.contains("hush"), "{error}");
+        }
+    }
+}
