@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use quorate_client::{ReadLevel, Series};
-use quorate_jepsen_like_tests::bed::{Bed, BedOptions, Clock, DiskFault, Disturbance, Peer, Rot, Tear, Wire};
+use quorate_jepsen_like_tests::bed::{
+    Bed, BedOptions, Clock, DiskFault, Disturbance, Peer, Rot, Tear, Wal, Wire,
+};
 use quorate_jepsen_like_tests::cluster::{await_ready, client_of, client_of_all};
 use quorate_jepsen_like_tests::http::Http;
 use quorate_jepsen_like_tests::process::{self, Process};
@@ -266,9 +268,13 @@ async fn damaged_and_lost_disks_are_noticed() -> Result<()> {
         return Ok(());
     };
     write(&bed, "kept").await?;
-    for tear in [Tear::Short { bytes: 64 }, Tear::Zeros { bytes: 64 }, Tear::Hole] {
+    let tears = [Tear::Short { bytes: 64 }, Tear::Zeros { bytes: 64 }, Tear::Hole];
+    for (wal, tear) in tears
+        .into_iter()
+        .flat_map(|tear| [(Wal::Journal, tear), (Wal::Database, tear)])
+    {
         bed.kill(1)?;
-        say(format_args!("bed: {}", bed.tear_log_tail(1, tear)?));
+        say(format_args!("bed: {}", bed.tear_log_tail(1, wal, tear)?));
         bed.start_node(1)?;
         ready(&bed, 1)?;
         ensure!(count(&bed, 1, "kept", HEAL).await? == 100, "something is missing");

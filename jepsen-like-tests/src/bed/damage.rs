@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use super::{Rot, Tear};
+use super::{Rot, Tear, Wal};
 
 /// Bytes that a disk writes at once.
 const SECTOR: u64 = 512;
@@ -22,8 +22,8 @@ const FLIPS: usize = 8;
 
 /// Writes a record behind the newest log of the database in `data` and loses a part of it, and says what was done.
 /// What was there may have been synced: a power cut takes none of that.
-pub(super) fn tear_log_tail(data: &Path, tear: Tear) -> Result<String> {
-    let (path, length) = newest_log(data)?;
+pub(super) fn tear_log_tail(data: &Path, wal: Wal, tear: Tear) -> Result<String> {
+    let (path, length) = newest_log(data, wal)?;
     let payload_bytes = match tear {
         Tear::Short { bytes } | Tear::Zeros { bytes } => 2 * bytes,
         Tear::Hole => HOLED_BYTES,
@@ -81,7 +81,11 @@ fn framed(at: u64, payload_bytes: usize) -> Vec<u8> {
 pub(super) fn rot(data: &Path, what: Rot, seed: u64) -> Result<String> {
     let mut random = StdRng::seed_from_u64(seed);
     let (path, length) = match what {
-        Rot::Wal => newest_log(data)?,
+        Rot::Wal(wal) => match newest_log(data, wal)? {
+            // That of the database is empty from a start until the next flush.
+            (_, 0) => newest_log(data, Wal::Journal)?,
+            filled => filled,
+        },
         Rot::Sst => {
             let all = files(&database(data), |name| name.ends_with(".sst"))?;
             ensure!(!all.is_empty(), "{} has no SST file yet", data.display());
@@ -117,10 +121,14 @@ fn database(data: &Path) -> PathBuf {
     data.join("db")
 }
 
-/// Of the journal, if there is one. Logs are numbered; the newest may not be written to yet, and all may be flushed.
-fn newest_log(data: &Path) -> Result<(PathBuf, u64)> {
+/// Logs are numbered; the newest may not be written to yet, and all may be flushed.
+fn newest_log(data: &Path, wal: Wal) -> Result<(PathBuf, u64)> {
     let journal = database(data).join("journal");
-    let folder = if journal.is_dir() { journal } else { database(data) };
+    let folder = if wal == Wal::Journal && journal.is_dir() {
+        journal
+    } else {
+        database(data)
+    };
     let mut logs = files(&folder, |name| name.ends_with(".log"))?;
     let filled = logs.iter().rposition(|(_, length)| *length > 0);
     logs.truncate(filled.map_or(logs.len(), |last| last + 1));
@@ -173,7 +181,7 @@ mod tests {
                 ("000010.log", b"newer"),
                 ("000011.log", b""),
             ]);
-            tear_log_tail(data.path(), tear).unwrap();
+            tear_log_tail(data.path(), Wal::Journal, tear).unwrap();
             let read = |name| std::fs::read(database(data.path()).join(name)).unwrap();
             assert_eq!(read("000009.log"), b"older");
             let log = read("000010.log");
@@ -224,13 +232,29 @@ mod tests {
     #[test]
     fn nothing_to_damage_is_an_error() {
         let data = database_with(&[]);
-        assert!(tear_log_tail(data.path(), Tear::Hole).is_err());
+        assert!(tear_log_tail(data.path(), Wal::Journal, Tear::Hole).is_err());
         assert!(rot(data.path(), Rot::Sst, 1).is_err());
     }
 
     #[test]
     fn an_empty_log_has_nothing_that_rots() {
         let data = database_with(&[("000007.log", &[])]);
-        assert!(rot(data.path(), Rot::Wal, 1).is_err());
+        assert!(rot(data.path(), Rot::Wal(Wal::Journal), 1).is_err());
+    }
+
+    #[test]
+    fn the_chosen_log_rots_unless_it_is_empty() {
+        for (wal, rows, hit) in [
+            (Wal::Journal, "rows", "01.log"),
+            (Wal::Database, "rows", "07.log"),
+            (Wal::Database, "", "01.log"),
+        ] {
+            let data = database_with(&[("07.log", rows.as_bytes())]);
+            let journal = database(data.path()).join("journal");
+            std::fs::create_dir(&journal).unwrap();
+            std::fs::write(journal.join("01.log"), "entries").unwrap();
+            let detail = rot(data.path(), Rot::Wal(wal), 1).unwrap();
+            assert!(detail.starts_with(hit), "{wal:?}: {detail}");
+        }
     }
 }

@@ -4,7 +4,9 @@ use anyhow::{Context as _, Result};
 use rustix::process::Resource;
 
 use super::network::Network;
-use super::{Bed, Clock, DiskFault, Disturbance, Faked, Peer, Rot, Switched, Tear, at_once, damage, sending};
+use super::{
+    Bed, Clock, DiskFault, Disturbance, Faked, Peer, Rot, Switched, Tear, Wal, at_once, damage, sending,
+};
 
 /// Scarcity.
 impl Bed {
@@ -120,11 +122,11 @@ impl Bed {
 
     /// Leaves a part of a record at the end of the newest log, as if the rest had never reached the disk, and says what was done.
     /// The node must be down.
-    pub fn tear_log_tail(&self, id: u64, tear: Tear) -> Result<String> {
+    pub fn tear_log_tail(&self, id: u64, wal: Wal, tear: Tear) -> Result<String> {
         let host = self.host(id)?;
         let mut state = host.lock();
         state.ensure_down(id)?;
-        damage::tear_log_tail(&host.data(&state), tear)
+        damage::tear_log_tail(&host.data(&state), wal, tear)
     }
 
     /// Flips bits in a file, the same ones for the same seed, and says which. The node must be down.

@@ -41,7 +41,7 @@ use crate::process;
 
 pub use self::disk::power_off;
 pub use self::options::{
-    BedOptions, Clock, DiskFault, Disturbance, Faked, Medium, Peer, Rot, Switched, Tear, Wire,
+    BedOptions, Clock, DiskFault, Disturbance, Faked, Medium, Peer, Rot, Switched, Tear, Wal, Wire,
 };
 
 /// Every node has an address of its own, so all use the same ports.

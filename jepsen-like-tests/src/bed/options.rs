@@ -199,12 +199,21 @@ pub enum Tear {
     Hole,
 }
 
+/// One of the two write-ahead logs of a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Wal {
+    /// That of entries and votes. Until the journal begins, it is the database's.
+    Journal,
+    /// RocksDB's own, which takes the rows of flushes.
+    Database,
+}
+
 /// Which file rots.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rot {
-    /// The newest log of RocksDB.
-    Wal,
-    /// One of its tables.
+    /// The newest file of a write-ahead log.
+    Wal(Wal),
+    /// One of the tables of RocksDB.
     Sst,
     /// Its list of files.
     Manifest,

@@ -8,7 +8,7 @@ use quorate_client::{QueryOptions, RangeWindow, Series, StatusResponse};
 
 use super::stage::{READY, Stage, between};
 use super::table::Scenario;
-use crate::bed::{Clock, DiskFault, Rot};
+use crate::bed::{Clock, DiskFault, Rot, Wal};
 use crate::cluster::{client_of, client_of_all};
 use crate::history::{Action, Level, Stage as Outcome};
 use crate::http::Http;
@@ -369,7 +369,7 @@ async fn wiped_disk_meets_straggler(stage: &Stage) -> Result<()> {
 async fn rotten_log(stage: &Stage) -> Result<()> {
     stage.acknowledged(300).await?;
     stage.bed.kill(VICTIM)?;
-    stage.bed.rot(VICTIM, Rot::Wal, stage.seed)?;
+    stage.bed.rot(VICTIM, Rot::Wal(Wal::Journal), stage.seed)?;
     stage.bed.start_node(VICTIM)?;
     let back = wait::until_async("the node to be ready, or to refuse", READY, async || {
         if !stage.bed.is_running(VICTIM) {

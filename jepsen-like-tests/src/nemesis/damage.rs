@@ -14,7 +14,7 @@ use rand::seq::IndexedRandom as _;
 use super::claims::Claim;
 use super::fault::Fault;
 use super::scene::{Scene, Started};
-use crate::bed::{Rot, Tear};
+use crate::bed::{Rot, Tear, Wal};
 
 /// Bytes that a torn record lacks.
 const TORN_BYTES: RangeInclusive<u64> = 64..=64 << 10;
@@ -23,7 +23,7 @@ const TORN_BYTES: RangeInclusive<u64> = 64..=64 << 10;
 #[derive(Debug, Clone, Copy)]
 enum Harm {
     /// Of the record that was being written, bytes are missing.
-    TornTail(Tear),
+    TornTail(Wal, Tear),
     /// Bits are flipped.
     Rot { what: Rot, seed: u64 },
     /// The disk is a new one.
@@ -43,12 +43,12 @@ impl Damage {
         let bytes = rng.random_range(TORN_BYTES);
         let tears = [Tear::Short { bytes }, Tear::Zeros { bytes }, Tear::Hole];
         let tear = tears.choose(rng).copied().unwrap_or(Tear::Hole);
-        Self::of(scene.some_node(rng), Harm::TornTail(tear))
+        Self::of(scene.some_node(rng), Harm::TornTail(some_wal(rng), tear))
     }
 
     pub(super) fn rot(scene: &Scene<'_>, rng: &mut StdRng) -> Damage {
-        let what = [Rot::Wal, Rot::Sst, Rot::Manifest].choose(rng).copied();
-        let (what, seed) = (what.unwrap_or(Rot::Wal), rng.random());
+        let files = [Rot::Wal(some_wal(rng)), Rot::Sst, Rot::Manifest];
+        let (what, seed) = (files[rng.random_range(0..files.len())], rng.random());
         Self::of(scene.some_node(rng), Harm::Rot { what, seed })
     }
 
@@ -68,7 +68,7 @@ impl Damage {
     /// Does it, and says what it did.
     fn harm(&self, scene: &Scene<'_>) -> Result<String> {
         match self.harm {
-            Harm::TornTail(tear) => scene.bed.tear_log_tail(self.victim, tear),
+            Harm::TornTail(wal, tear) => scene.bed.tear_log_tail(self.victim, wal, tear),
             Harm::Rot { what, seed } => scene.bed.rot(self.victim, what, seed),
             Harm::Wipe => scene.bed.wipe(self.victim).map(|()| "empty disk".to_owned()),
         }
@@ -106,7 +106,7 @@ impl Fault for Damage {
     fn end(&mut self, scene: &Scene<'_>) -> Result<()> {
         let before = replica_ids(scene, self.victim);
         match (scene.start(self.victim)?, self.harm) {
-            (Started::Ready, Harm::TornTail(_)) => {
+            (Started::Ready, Harm::TornTail(..)) => {
                 self.outcome = "repaired";
                 scene.await_complete(&scene.ids())?;
                 scene.forget_damage(self.victim);
@@ -135,10 +135,10 @@ impl Fault for Damage {
                 scene.blame_crash(self.victim);
                 bail!("node {} does not start on an empty disk: {why}", self.victim);
             }
-            (Started::Refused(why), Harm::TornTail(tear)) => {
+            (Started::Refused(why), Harm::TornTail(wal, tear)) => {
                 scene.blame_crash(self.victim);
                 bail!(
-                    "node {} does not start after a power cut ({tear:?}): {why}",
+                    "node {} does not start after a power cut ({wal:?}, {tear:?}): {why}",
                     self.victim
                 );
             }
@@ -148,6 +148,14 @@ impl Fault for Damage {
             }
         }
         Ok(())
+    }
+}
+
+fn some_wal(rng: &mut StdRng) -> Wal {
+    if rng.random_bool(0.5) {
+        Wal::Journal
+    } else {
+        Wal::Database
     }
 }
 
