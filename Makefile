@@ -66,8 +66,9 @@ watch-mutant:
 		ln -f "$$program" "$(dir $(QUORATE))watch-mutant"
 
 .PHONY: mutants
-mutants: quorate-mutant watch-mutant ## Run every planted bug, and print which checker caught it: make mutants ARGS="--repeat 3"
+mutants: ## Run every planted bug, and print which checker caught it: make mutants ARGS="--repeat 3"
 	@scripts/setup.sh test
+	@$(MAKE) --no-print-directory quorate-mutant watch-mutant
 	@$(CARGO) build $(LOCKED) --package quorate-jepsen-like-tests --package quorate-proto --bin mutants
 	@exec "$(dir $(QUORATE))mutants" $(ARGS)
 
