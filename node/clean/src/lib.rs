@@ -11,6 +11,7 @@ mod file;
 mod ground;
 mod keys;
 mod metrics;
+mod overlap;
 mod pairs;
 mod request;
 mod stored;

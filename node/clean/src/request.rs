@@ -16,6 +16,7 @@ use crate::cache::{Fate, labels_of};
 use crate::file::Cleaning;
 use crate::ground::Node;
 use crate::keys::show_ms;
+use crate::overlap::{GAP_MS, LeftOut, Runs};
 use crate::pairs::{Ballot, Elections, Pairs, Server};
 use crate::stored::{self, Sample};
 
@@ -71,10 +72,10 @@ impl Request<'_> {
         if self.fates.iter().all(|fate| fate.changes_nothing()) {
             return Ok(node.write.store(protocol, caller, self.batch).await);
         }
-        let mut from_ms = vec![Some(i64::MIN); self.fates.len()];
+        let mut left_out = vec![Some(LeftOut::default()); self.fates.len()];
         if let Some(pairs) = &self.cleaning.pairs {
             // Whatever keeps a pair from being judged, its samples are good.
-            let judged = self.deduplicate(pairs, elections, held, &mut from_ms).await;
+            let judged = self.deduplicate(pairs, elections, held, &mut left_out).await;
             judged.map_err(|error| match error.code.retryable() {
                 true => error,
                 false => ApiError::new(ErrorCode::Overloaded, error.message),
@@ -84,7 +85,7 @@ impl Request<'_> {
             plain,
             inputs,
             report,
-        } = self.sort(&from_ms)?;
+        } = self.sort(&left_out)?;
         let (mut outcome, aside) = tokio::join!(
             node.write.store(protocol, caller, &plain),
             self.store_inputs(&inputs)
@@ -112,13 +113,13 @@ impl Request<'_> {
         self.batch.iter().zip(self.fates.iter().map(Arc::as_ref))
     }
 
-    /// Sets for each series of a pair from when on its samples are wanted, if at all.
+    /// Sets for each series of a pair which of its samples are not wanted. `None`: the series is not wanted at all.
     async fn deduplicate(
         &self,
         pairs: &Pairs,
         elections: &Elections,
         held: &BytesInFlight,
-        from_ms: &mut [Option<i64>],
+        left_out: &mut [Option<LeftOut>],
     ) -> Result<(), ApiError> {
         let Request { node, caller, .. } = *self;
         let now_ms = node.ground.now_ms();
@@ -154,7 +155,7 @@ impl Request<'_> {
         let elected = elections.elected(&ballot, held).await?;
 
         let (mut overlapping, mut span) = (Vec::new(), (i64::MAX, i64::MIN));
-        for ((series, fate), from_ms) in self.series().zip(from_ms) {
+        for ((series, fate), left_out) in self.series().zip(left_out) {
             let Some(server) = fate.server.as_deref() else {
                 continue;
             };
@@ -162,45 +163,46 @@ impl Request<'_> {
                 elected.get(server),
                 samples(series).map(|(time_ms, _)| time_ms).min(),
             ) {
-                (None, _) => *from_ms = None,
+                (None, _) => *left_out = None,
                 (Some(&overlap_ms), Some(oldest_ms))
                     if oldest_ms <= overlap_ms && !mutant!("pair_overlap_unchecked") =>
                 {
+                    let newest_ms = samples(series)
+                        .map(|(time_ms, _)| time_ms)
+                        .fold(oldest_ms, i64::max);
                     span = (
                         span.0.min(oldest_ms.saturating_sub(pairs.max_skew_ms)),
-                        span.1.max(overlap_ms),
+                        span.1.max(overlap_ms.min(newest_ms.saturating_add(GAP_MS))),
                     );
                     let is_aside = is_input(series, fate) && !self.keeps_input();
                     overlapping.extend(
-                        cleaned_labels(series, fate).map(|labels| (is_aside, labels, series, from_ms)),
+                        cleaned_labels(series, fate).map(|labels| (is_aside, labels, series, left_out)),
                     );
                 }
                 _ => {}
             }
         }
-        let mut last = HashMap::new();
+        let mut runs = HashMap::<Labels, Runs>::new();
         for (aside, caller) in [(false, caller), (true, &self.inputs_caller())] {
             let series: Vec<Labels> = overlapping
                 .iter()
                 .filter(|(is_aside, ..)| *is_aside == aside)
                 .map(|(_, labels, ..)| labels.clone())
                 .collect();
-            last.extend(stored::newest(&*node.ground, caller, &series, span, |_| true).await?);
+            stored::visit(&*node.ground, caller, &series, span, |one| {
+                runs.entry(one.labels).or_default().extend(one.samples.iter());
+            })
+            .await?;
         }
-        for (_, labels, series, from_ms) in overlapping {
-            let Some(&(last_ms, last_value)) = last.get(&labels) else {
-                continue;
-            };
-            // A lower value just after the last one may have been read before it, and would look like a counter's reset.
-            let follows = |(time_ms, value): &Sample| {
-                *time_ms > last_ms + pairs.max_skew_ms || (*time_ms > last_ms && *value >= last_value)
-            };
-            *from_ms = samples(series).filter(follows).map(|(time_ms, _)| time_ms).min();
+        for (_, labels, series, left_out) in overlapping {
+            if let Some(runs) = runs.get(&labels) {
+                *left_out = Some(runs.left_out(samples(series).collect(), pairs.max_skew_ms));
+            }
         }
         Ok(())
     }
 
-    fn sort(&self, from_ms: &[Option<i64>]) -> Result<Sorted, ApiError> {
+    fn sort(&self, left_out: &[Option<LeftOut>]) -> Result<Sorted, ApiError> {
         let Request {
             node, caller, batch, ..
         } = *self;
@@ -213,20 +215,20 @@ impl Request<'_> {
         let (mut plain, mut inputs, mut report) =
             (node.write.batch()?, node.write.batch()?, WriteReport::default());
         let (mut dropped, mut late) = (0, None);
-        for ((position, (series, fate)), from_ms) in (0..).zip(self.series()).zip(from_ms) {
-            let from_ms = from_ms.filter(|_| !fate.is_dropped);
-            let wanted = |time_ms| from_ms.is_some_and(|from_ms| time_ms >= from_ms);
-            if from_ms != Some(i64::MIN) {
+        for ((position, (series, fate)), left_out) in (0..).zip(self.series()).zip(left_out) {
+            let left_out = left_out.as_ref().filter(|_| !fate.is_dropped);
+            let wanted = |time_ms| left_out.is_some_and(|times| !times.contains(time_ms));
+            if !left_out.is_some_and(LeftOut::is_empty) {
                 // As if they were there already: senders compare these numbers with what they sent.
-                let left_out = samples(series).filter(|(time_ms, _)| !wanted(*time_ms)).count() as u64;
-                report.duplicates += left_out;
+                let unwanted = samples(series).filter(|(time_ms, _)| !wanted(*time_ms)).count() as u64;
+                report.duplicates += unwanted;
                 report.histograms += series
                     .histograms()
                     .filter(|histogram| !wanted(histogram.timestamp_ms))
                     .count() as u64;
-                dropped += if fate.is_dropped { left_out } else { 0 };
+                dropped += if fate.is_dropped { unwanted } else { 0 };
             }
-            if from_ms.is_none() {
+            if left_out.is_none() {
                 report.exemplars += series.exemplars().len() as u64;
                 continue;
             }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use futures_util::TryStreamExt as _;
 use futures_util::stream::BoxStream;
-use hashbrown::{HashMap, HashSet};
-use quorate_api::{ApiError, Caller, RawParams, RawPart, ReadLevel, ReadOptions};
+use hashbrown::HashSet;
+use quorate_api::{ApiError, Caller, RawParams, RawPart, RawSeries, ReadLevel, ReadOptions};
 use quorate_ingest::METRIC_NAME_LABEL;
 use quorate_series::{Labels, MatchOp, Matcher};
 
@@ -47,26 +47,25 @@ pub(crate) fn read(
     )
 }
 
-/// The newest sample of each series within `span`, among those whose value `counts`.
-pub(crate) async fn newest(
+/// Shows the samples of these series within `span`. A series may come in several pieces, the oldest first.
+pub(crate) async fn visit(
     ground: &dyn Ground,
     caller: &Caller,
     series: &[Labels],
     span: (i64, i64),
-    counts: fn(f64) -> bool,
-) -> Result<HashMap<Labels, Sample>, ApiError> {
-    let mut found = HashMap::new();
+    mut visit: impl FnMut(RawSeries),
+) -> Result<(), ApiError> {
     for chunk in series.chunks(SERIES_PER_READ) {
         let wanted: HashSet<&Labels> = chunk.iter().collect();
         let mut parts = read(ground, caller, vec![covering(chunk)], span);
         while let Some(part) = parts.try_next().await? {
-            for one in part.series.into_iter().filter(|one| wanted.contains(&one.labels)) {
-                let last = one.samples.iter().filter(|(_, value)| counts(*value)).last();
-                found.extend(last.map(|sample| (one.labels, sample)));
-            }
+            part.series
+                .into_iter()
+                .filter(|one| wanted.contains(&one.labels))
+                .for_each(&mut visit);
         }
     }
-    Ok(found)
+    Ok(())
 }
 
 /// One selector for all of these series, and few others.

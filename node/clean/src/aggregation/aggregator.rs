@@ -224,9 +224,11 @@ impl Aggregator<'_> {
         let (mut found, most_ms) = (HashMap::new(), self.aggregation.input_retention_ms);
         for back_ms in [rule.interval_ms, most_ms.min(16 * rule.interval_ms), most_ms] {
             let span = (before_ms - back_ms, before_ms - 1);
-            found.extend(
-                stored::newest(&*self.node.ground, &caller(tenant), &series, span, f64::is_finite).await?,
-            );
+            stored::visit(&*self.node.ground, &caller(tenant), &series, span, |one| {
+                let last = one.samples.iter().filter(|(_, value)| value.is_finite()).last();
+                found.extend(last.map(|sample| (one.labels, sample)));
+            })
+            .await?;
             series.retain(|labels| !found.contains_key(labels));
         }
         Ok(found)

@@ -160,3 +160,21 @@ async fn a_sample_from_the_future_does_not_hold_a_standby_up() {
     assert!(outcome.failure.is_none());
     assert_eq!(outcome.report.duplicates, 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn old_samples_fill_gaps_also_after_a_takeover() {
+    let world = World::with("pairs:").await;
+    let node = world.node();
+    let at = |series, minute: i32| (series, i64::from(minute) * 60_000, f64::from(minute));
+    world.at(3_600_000).await;
+    send(&node, &[20, 22, 58, 60].map(|minute| at(A, minute))).await;
+    world.at(3_660_000).await;
+    send(&node, &[at(B, 61)]).await;
+    for minutes in [[1, 2, 3], [4, 21, 23], [24, 40, 59]] {
+        send(&node, &minutes.map(|minute| at(B, minute))).await;
+    }
+    assert_eq!(
+        world.values("m{cluster='eu'}"),
+        [1, 2, 3, 4, 20, 22, 23, 24, 40, 58, 60, 61].map(f64::from)
+    );
+}

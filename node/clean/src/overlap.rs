@@ -1,0 +1,53 @@
+//! Which samples of a pair's elected server are left out, because those of an earlier one are stored for that time.
+
+use std::ops::RangeInclusive;
+
+use crate::stored::Sample;
+
+/// Stored samples that are further apart have a gap between them. Queries look back as far by default.
+pub(crate) const GAP_MS: i64 = 300_000;
+
+/// The times at which a series' samples are not wanted, in order.
+#[derive(Clone, Default)]
+pub(crate) struct LeftOut(Vec<RangeInclusive<i64>>);
+
+impl LeftOut {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn contains(&self, time_ms: i64) -> bool {
+        let at = self.0.partition_point(|times| *times.end() < time_ms);
+        self.0.get(at).is_some_and(|times| times.contains(&time_ms))
+    }
+}
+
+/// The stored samples of a series, as runs without a gap: when each begins, and its last sample.
+#[derive(Default)]
+pub(crate) struct Runs(Vec<(i64, Sample)>);
+
+impl Runs {
+    /// Takes later samples.
+    pub(crate) fn extend(&mut self, stored: impl Iterator<Item = Sample>) {
+        for sample in stored {
+            match self.0.last_mut() {
+                Some((_, last)) if sample.0.saturating_sub(last.0) <= GAP_MS => *last = sample,
+                _ => self.0.push((sample.0, sample)),
+            }
+        }
+    }
+
+    /// What has to be left out of `sent`, so that it only goes on after a run.
+    pub(crate) fn left_out(&self, mut sent: Vec<Sample>, max_skew_ms: i64) -> LeftOut {
+        sent.sort_by_key(|(time_ms, _)| *time_ms);
+        let times = |&(first_ms, (last_ms, last_value)): &(i64, Sample)| {
+            // A lower value just after the last one may have been read before it, and would look like a counter's reset.
+            let later = &sent[sent.partition_point(|(time_ms, _)| *time_ms <= last_ms)..];
+            let next = later
+                .iter()
+                .find(|(time_ms, value)| *time_ms > last_ms + max_skew_ms || *value >= last_value);
+            first_ms.saturating_sub(GAP_MS)..=next.map_or(i64::MAX, |(time_ms, _)| time_ms - 1)
+        };
+        LeftOut(self.0.iter().map(times).collect())
+    }
+}
