@@ -159,7 +159,7 @@ impl JournalDevice {
 
     /// Moves what is left in the segments up to this one to the database, and removes them.
     fn remove_up_to(&self, segment: u32) -> io::Result<()> {
-        let _alone = self.removal.write();
+        let alone = self.removal.write();
         let mut logs: Vec<(LogKey, Marks, Vec<Place>)> = Vec::new();
         {
             let (end, index) = (self.end.lock(), self.index.lock());
@@ -193,6 +193,8 @@ impl JournalDevice {
             }
             index.logs.retain(|_, changes| changes.marks != Marks::default());
         }
+        // Removing a file can take long, and no reader finds these any more.
+        drop(alone);
         self.segments.remove_before(segment + 1)
     }
 }

@@ -71,7 +71,11 @@ impl Segments {
         for file in fs::read_dir(&self.0)? {
             let path = file?.path();
             if number(&path).is_some_and(|number| number < first) {
-                fs::remove_file(path)?;
+                match fs::remove_file(path) {
+                    // Two removals may overlap.
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                    removed => removed?,
+                }
             }
         }
         Ok(())
