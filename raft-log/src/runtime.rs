@@ -33,12 +33,7 @@ fn on_grid(now: TokioInstant, deadline: TokioInstant) -> TokioInstant {
     if deadline.saturating_duration_since(now) < EXACT_BELOW {
         return deadline;
     }
-    let since = deadline.saturating_duration_since(epoch).as_nanos();
-    let over = since % GRID.as_nanos();
-    match over {
-        0 => deadline,
-        over => deadline + (GRID - Duration::from_nanos(over as u64)),
-    }
+    next_beat(epoch, deadline - Duration::from_nanos(1), GRID)
 }
 
 /// The first multiple of `interval` since `start` that is after `now`.
