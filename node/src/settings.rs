@@ -17,8 +17,8 @@ use quorate_write::{BatchLimits, WriteOptions};
 /// Entries in flight for each shard: one being synced, one being gathered by the followers, and room
 /// for the next to be proposed without waiting.
 const ENTRIES_IN_FLIGHT: usize = 4;
-/// Series whose ids a node remembers for the requests it receives.
-const CACHED_SERIES: usize = 4_000_000;
+/// A series takes about 34 bytes in the cache of ids, so that gets a fifteenth of the memory budget.
+const BUDGET_BYTES_PER_CACHED_SERIES: u64 = 512;
 /// Parts that wait for a shard's batcher.
 const QUEUED_PARTS: usize = 4_096;
 
@@ -170,9 +170,13 @@ pub(crate) fn cleaning_options(config: &Config) -> CleaningOptions {
 }
 
 /// How writes are taken.
-pub(crate) fn write_options(config: &Config) -> WriteOptions {
+pub(crate) fn write_options(config: &Config, memory_budget_bytes: u64) -> WriteOptions {
+    let cached_series = match config.write.max_cached_series {
+        0 => memory_budget_bytes / BUDGET_BYTES_PER_CACHED_SERIES,
+        given => given,
+    };
     WriteOptions {
-        cached_series: CACHED_SERIES,
+        cached_series: usize::try_from(cached_series).unwrap_or(usize::MAX),
         request_limits: DecodeLimits {
             max_decompressed_bytes: config.write.max_decompressed_bytes.bytes(),
             ..DecodeLimits::DEFAULT

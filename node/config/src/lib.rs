@@ -214,6 +214,9 @@ section! {
         /// How often leaders close their batches and propose them, all shards together. A round costs the
         /// same for many samples as for few, and a write waits half of this for company on average.
         pub linger: Duration = Duration::from_millis(10),
+        /// Most series whose ids this node remembers, 34 bytes each. Keep it above twice the series that it receives, or
+        /// samples cost more CPU. 0: what fits into a fifteenth of memory.budget_bytes.
+        pub max_cached_series: u64 = 0,
         /// Most memory for remembering what the cleaning of tenants makes of each series.
         pub cleaning_cache_bytes: ByteSize = ByteSize::mib(256),
         /// Most memory for aggregating one window of one rule. A window that needs more has no results.

@@ -232,7 +232,7 @@ impl Node {
             commands.clone(),
             batchers.clone(),
             Forwarder::new(peers.clone()),
-            settings::write_options(config),
+            settings::write_options(config, memory.bytes()),
             rand::random(),
         );
         let watch = watch(config, &groups, cells.clock.clone());

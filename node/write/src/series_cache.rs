@@ -90,7 +90,8 @@ impl SeriesCache {
         }
         let mut state = self.state.write();
         for (key, known) in series {
-            if state.young.index.len() >= self.per_generation {
+            // Forgotten series keep their slots.
+            if state.young.slots.len() >= self.per_generation {
                 state.old = std::mem::take(&mut state.young);
             }
             state.young.put(key, known);
