@@ -5,7 +5,7 @@ use std::ops::Range;
 use quorate_proto::v1::Sample;
 use serde_json::json;
 
-use super::script::{Script, start_cluster};
+use super::script::{SMALL_REQUESTS, Script, pad_series, start_cluster};
 use super::support::{Cluster, get, is_missing, now_ms, quorate, remote_write_body, series, wait_for};
 use super::value;
 
@@ -142,6 +142,40 @@ fn every_message_is_stored_once_when_its_reader_is_killed() {
             .sum::<f64>()
             >= (rounds * 7) as f64
     );
+}
+
+#[test]
+fn what_relabelling_makes_too_large_is_stored_in_smaller_writes() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some((mut brokers, addresses)) = Script::start("brokers.py", &["", ""]) else {
+        return;
+    };
+    let settings = [
+        ("QUORATE_KAFKA_BROKERS", &*addresses),
+        ("QUORATE_KAFKA_TOPICS", "remote=graphite"),
+    ];
+    let cluster = start_cluster(dir.path(), 1, &[settings, SMALL_REQUESTS].concat());
+    pad_series(&cluster, dir.path());
+    let line = |name: &str, at: usize| format!("{name};at={at} 1\n").into_bytes();
+    let mut messages: Vec<_> = (0..200).map(|at| (now_ms(), line("small", at))).collect();
+    messages.insert(
+        100,
+        (now_ms(), (0..100).flat_map(|at| line("large", at)).collect()),
+    );
+    brokers.ask(&json!(["send", "remote", 0, messages]));
+    wait_for("all messages", || {
+        (metric(&cluster, 0, "quorate_kafka_messages_total") == [201.0]).then_some(())
+    });
+    assert_eq!(value(cluster.http(0), "count(small)", 200.0), 200.0);
+    assert_eq!(
+        metric(&cluster, 0, "quorate_kafka_unreadable_messages_total"),
+        [1.0]
+    );
+    wait_for("the line in the log", || {
+        std::fs::read_to_string(dir.path().join("node-1/log"))
+            .unwrap()
+            .find("offset 100: ")
+    });
 }
 
 #[test]

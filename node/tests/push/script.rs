@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use super::file;
-use super::support::{Cluster, packages, quorate};
+use super::support::{Cluster, packages, quorate, wait_for};
 
 /// It ends with the test, or with its input if the test is killed.
 pub(crate) struct Script {
@@ -57,4 +57,29 @@ pub(crate) fn start_cluster(dir: &Path, nodes: usize, settings: &[(&str, &str)])
         nodes,
         settings,
     )
+}
+
+/// With these, a write may have 256 KiB after relabelling.
+pub(crate) const SMALL_REQUESTS: [(&str, &str); 2] = [
+    ("QUORATE_WRITE_MAX_REQUEST_BYTES", "64KiB"),
+    ("QUORATE_WRITE_MAX_DECOMPRESSED_BYTES", "64KiB"),
+];
+
+/// Returns when the first node adds a label of 4,000 bytes to every series.
+pub(crate) fn pad_series(cluster: &Cluster, dir: &Path) {
+    let (path, pad) = (dir.join("cleaning.yml"), "x".repeat(4_000));
+    let yaml = format!("relabel_configs:\n- target_label: pad\n  replacement: {pad}\n");
+    std::fs::write(&path, yaml).unwrap();
+    let cleaning = |arguments: &[&str]| {
+        quorate()
+            .arg("cleaning")
+            .args(arguments)
+            .args(["--endpoint", cluster.grpc(0)])
+            .output()
+            .unwrap()
+    };
+    wait_for("the cleaning", || {
+        cleaning(&["apply", path.to_str().unwrap()]);
+        String::from_utf8(cleaning(&["show"]).stdout).unwrap().find(&pad)
+    });
 }
