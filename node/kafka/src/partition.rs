@@ -74,7 +74,12 @@ impl Partition {
     /// Reads until it is dropped, which is safe at any point.
     pub(crate) async fn run(mut self) {
         loop {
-            let Err(error) = self.read().await;
+            let mut has_fetched = false;
+            let Err(error) = self.read(&mut has_fetched).await;
+            // This is how a broker ends a login whose time is up (KIP-368). If more is wrong, the next connection fails.
+            if has_fetched && error.kind() == io::ErrorKind::ConnectionAborted {
+                continue;
+            }
             self.shared
                 .metrics
                 .failed(&self.topic.name, Some(self.number), error);
@@ -84,7 +89,7 @@ impl Partition {
     }
 
     /// By one connection.
-    async fn read(&mut self) -> io::Result<Infallible> {
+    async fn read(&mut self, has_fetched: &mut bool) -> io::Result<Infallible> {
         let (shared, topic, number) = (self.shared.clone(), self.topic.name.clone(), self.number);
         let mut layout = shared.brokers.layout(&topic).await?;
         let leader = layout
@@ -121,7 +126,7 @@ impl Partition {
             if self.offset.next != committed && since.elapsed() >= shared.config.kafka.commit_interval {
                 self.commit(self.revision).await?;
             }
-            self.pause = PAUSE;
+            (self.pause, *has_fetched) = (PAUSE, true);
             // The messages wait in Kafka, not in our memory.
             if let Err(error) = stored {
                 shared.metrics.failed(&topic, Some(number), error);

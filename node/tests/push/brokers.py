@@ -27,7 +27,11 @@ USER, PASSWORD = b"ann", b"hush"
 # Partition n gets codec n.
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 TOPICS = {"influx": len(CODECS), "otlp": 1, "remote": 1}
-HANDSHAKE, API_VERSIONS, AUTHENTICATE = 17, 18, 36
+FETCH, HANDSHAKE, API_VERSIONS, AUTHENTICATE = 1, 17, 18, 36
+# The connections that have fetched, and those of them whose login has run out.
+readers: set[socket.socket] = set()
+ended: set[socket.socket] = set()
+fetched = threading.Condition()
 
 lib = ctypes.CDLL(next(line.split(maxsplit=5)[5] for line in Path("/proc/self/maps").read_text().splitlines() if "/librdkafka" in line))
 lib.rd_kafka_new.restype = lib.rd_kafka_mock_cluster_new.restype = ctypes.c_void_p
@@ -67,6 +71,12 @@ def guard(plain: socket.socket, tls: ssl.SSLContext, port: int) -> None:
         while request := requests.read(int.from_bytes(requests.read(4), "big")):
             key, version, _, name_bytes = struct.unpack_from(">hhih", request)
             body = request[10 + name_bytes :]
+            if client in ended:
+                return
+            if key == FETCH and client not in readers:
+                with fetched:
+                    readers.add(client)
+                    fetched.notify()
             if key == HANDSHAKE:
                 answer = struct.pack(">hi", 0 if body[2:] == MECHANISM.encode() else 33, 1) + body
             elif key == AUTHENTICATE:
@@ -121,6 +131,11 @@ def main() -> None:
         match json.loads(line):
             case ["lead", broker]:
                 lead(broker)
+            case ["end_sessions", returning]:
+                with fetched:
+                    ended.update(readers)
+                    while len(readers - ended) < returning:
+                        assert fetched.wait(60)
             case ["expire", topic, before]:
                 assert lib.rd_kafka_mock_partition_delete_records(mock, topic.encode(), 0, ctypes.c_int64(before)) == 0
             case ["send", topic, partition, messages]:

@@ -258,5 +258,14 @@ fn logs_in_and_goes_on(mechanism: &str, expires: bool) {
         metric(&cluster, 0, "quorate_kafka_offset_resets_total")[0] > 0.0,
         expires
     );
+    // The end of a login is no failure, and loses nothing.
+    wait_for("all readers", || {
+        (metric(&cluster, 0, "quorate_kafka_lag_messages").len() == PARTITIONS).then_some(())
+    });
+    let failures = metric(&cluster, 0, "quorate_kafka_failures_total");
+    brokers.ask(&json!(["end_sessions", PARTITIONS]));
+    assert_eq!(metric(&cluster, 0, "quorate_kafka_failures_total"), failures);
+    brokers.ask(&message(200));
+    assert_eq!(value(cluster.http(0), "a", 200.0), 200.0);
     assert!(!log().contains("hush") && !log().contains("guessed"));
 }

@@ -65,7 +65,7 @@ impl Connection {
         })
     }
 
-    /// The body of the answer, and the charge for its memory.
+    /// The body of the answer, and the charge for its memory. [`io::ErrorKind::ConnectionAborted`] if the broker hangs up.
     pub(super) async fn ask(&mut self, Api(key, version): Api, body: &[u8]) -> io::Result<(Bytes, Charge)> {
         self.requests = self.requests.wrapping_add(1);
         let mut head = Vec::new();
@@ -80,8 +80,11 @@ impl Connection {
         )
         .await?;
         answer.map_err(|error| match error.kind() {
-            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => {
-                io::Error::other(format!("the broker hung up; {HINT}"))
+            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {
+                io::Error::new(
+                    io::ErrorKind::ConnectionAborted,
+                    format!("the broker hung up; {HINT}"),
+                )
             }
             _ => error,
         })
