@@ -130,6 +130,14 @@ impl Group {
         PUSH_TIMES.map(|name| self.families.get(name).map_or(0, |family| family.pushed_ms))
     }
 
+    /// Refused pushes count only for a group that has had no others.
+    pub(crate) fn has_expired(&self, default_ttl_ms: i64, now_ms: i64) -> bool {
+        let [pushed_ms, failed_ms] = self.push_times_ms();
+        let since_ms = if pushed_ms > 0 { pushed_ms } else { failed_ms };
+        let ttl_ms = self.ttl_ms.unwrap_or(default_ttl_ms);
+        !self.families.is_empty() && ttl_ms > 0 && now_ms - since_ms >= ttl_ms
+    }
+
     fn set_push_times(&mut self, times_ms: [i64; 2]) {
         for (name, pushed_ms) in PUSH_TIMES.into_iter().zip(times_ms) {
             let series = Series {

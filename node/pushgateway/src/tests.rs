@@ -126,6 +126,15 @@ fn what_cant_be_kept_is_refused() {
     }
 }
 
+#[test]
+fn a_refused_push_doesnt_renew_a_group() {
+    for (group, end_ms) in [(post(empty(), "a 1\n").unwrap(), 1_009), (empty(), 1_025)] {
+        let group = group.after(Change::Failure, 1_005).unwrap();
+        assert!(!group.has_expired(20, end_ms - 1));
+        assert!(group.has_expired(20, end_ms));
+    }
+}
+
 proptest! {
     /// Even if no stale marker was stored in between. And a deletion needs no room, so a full table takes it.
     #[test]

@@ -17,6 +17,15 @@ fn data(address: &str, path: &str) -> Value {
     })
 }
 
+fn post(address: &str, path: &str, body: &str) -> u16 {
+    agent()
+        .post(format!("http://{address}/metrics/job/{path}"))
+        .send(body)
+        .unwrap()
+        .status()
+        .as_u16()
+}
+
 /// PGW-1.
 #[test]
 fn groups_outlive_a_node_and_end_when_they_should() {
@@ -47,15 +56,8 @@ fn groups_outlive_a_node_and_end_when_they_should() {
     let [one, other] = [1, 2].map(|step| cluster.http((victim + step) % 3));
     // The client doesn't resend, so these wait for the elections.
     jobs.ask(&json!([["PUT", one, "replaced", {"a": 4}], ["DELETE", other, "deleted", {}]]));
-    let post = |path: &str, body: &str| {
-        agent()
-            .post(format!("http://{one}/metrics/job/{path}"))
-            .send(body)
-            .unwrap()
-            .status()
-    };
-    assert_eq!(post("brief?ttl=1s", "brief 7\n"), 200);
-    assert_eq!(post("wrong", "a 1 1000\n"), 400);
+    assert_eq!(post(one, "brief?ttl=1s", "brief 7\n"), 200);
+    assert_eq!(post(one, "wrong", "a 1 1000\n"), 400);
     let changed_s = now_ms() as f64 / 1_000.0;
     let check = || {
         for (query, expected) in [
@@ -84,4 +86,19 @@ fn groups_outlive_a_node_and_end_when_they_should() {
     value(other, "timestamp(a)", changed_s);
     check();
     assert_eq!(data(other, "/api/v1/metadata")["a"][0]["help"], "What a job did");
+}
+
+#[test]
+fn metrics_expire_while_pushes_are_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = start_cluster(dir.path(), 1, &[("QUORATE_WRITE_REQUEST_TIMEOUT", "60s")]);
+    let address = cluster.http(0);
+    assert_eq!(post(address, "brief?ttl=1s", "brief 7\n"), 200);
+    wait_for("the end of the metric", || {
+        assert_eq!(post(address, "brief", "brief 7 1000\n"), 400);
+        data(address, "/api/v1/metrics")[0]["brief"]
+            .is_null()
+            .then_some(())
+    });
+    value(address, "absent(brief)", 1.0);
 }

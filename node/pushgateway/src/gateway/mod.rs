@@ -149,13 +149,20 @@ impl Pushgateway {
         page: &Page,
         batch: &mut Batch,
     ) -> Result<Group, ApiError> {
-        let old = match old {
+        let mut old = match old {
             Some(old) => Group::decode(&old.body)?,
             None => Group {
                 key: key.clone(),
                 ..Group::default()
             },
         };
+        // Rounds leave a group alone that has just changed, so frequent refusals would keep it for ever.
+        if matches!(change, Change::Failure) && self.has_expired(&old) {
+            old = Group {
+                ttl_ms: old.ttl_ms,
+                ..old.after(Change::Delete, self.clock.now_ms())?
+            };
+        }
         let group = old.after(change, self.clock.now_ms())?;
         let limits = self.write.decode_limits(&caller.tenant);
         group.fill(batch, group.time_ms, &limits)?;

@@ -152,9 +152,8 @@ impl Pushgateway {
         Ok(())
     }
 
-    fn has_expired(&self, group: &Group) -> bool {
-        let ttl_ms = group.ttl_ms.unwrap_or(self.ttl_ms);
-        ttl_ms > 0 && self.clock.now_ms() - group.time_ms >= ttl_ms
+    pub(super) fn has_expired(&self, group: &Group) -> bool {
+        group.has_expired(self.ttl_ms, self.clock.now_ms())
     }
 
     /// For a group whose stale markers are stored. A push that came meanwhile wins.
