@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_api::{ApiError, GroupingKey};
 use quorate_cluster::framed;
 use quorate_cluster::meta::DocumentBody;
-use quorate_ingest::{Batch, DecodeError, DecodeLimits, METRIC_NAME_LABEL};
+use quorate_ingest::{Batch, DecodeError, DecodeLimits, MAX_REQUEST_BYTES, METRIC_NAME_LABEL};
 use quorate_proto::ErrorCode;
 use quorate_series::STALE_NAN_BITS;
 use serde::{Deserialize, Serialize};
@@ -16,6 +16,11 @@ const MAGIC: &[u8; 4] = b"QPGR";
 const VERSION: u8 = 1;
 /// The metrics that every group gets.
 pub(crate) const PUSH_TIMES: [&str; 2] = ["push_time_seconds", "push_failure_time_seconds"];
+/// For what was accepted before: a lowered limit must not keep a series from ending.
+pub(crate) const WIDEST_LIMITS: DecodeLimits = DecodeLimits {
+    max_decompressed_bytes: MAX_REQUEST_BYTES,
+    ..DecodeLimits::DEFAULT
+};
 
 /// A series without the labels of its group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -154,6 +159,7 @@ impl Group {
     }
 
     /// Replaces what `batch` holds by the group's samples at `time_ms`, and then its stale markers at its own time.
+    /// `limits` bound only the samples.
     pub(crate) fn fill(
         &self,
         batch: &mut Batch,
@@ -173,7 +179,7 @@ impl Group {
         let marker = [(self.time_ms, f64::from_bits(STALE_NAN_BITS))];
         self.ended
             .iter()
-            .try_for_each(|series| batch.push_series(self.labels(series), marker, limits))
+            .try_for_each(|series| batch.push_series(self.labels(series), marker, &WIDEST_LIMITS))
     }
 
     fn labels<'a>(&'a self, series: &'a Series) -> impl Iterator<Item = (&'a str, &'a str)> {

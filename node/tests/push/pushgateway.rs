@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::script::{Script, start_cluster};
+use super::script::{SMALL_REQUESTS, Script, pad_series, start_cluster};
 use super::support::{agent, get, now_ms, wait_for};
 use super::value;
 
@@ -101,4 +101,37 @@ fn metrics_expire_while_pushes_are_refused() {
             .then_some(())
     });
     value(address, "absent(brief)", 1.0);
+}
+
+#[test]
+fn a_group_beyond_a_lowered_limit_stops_no_other_and_can_end() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut settings = vec![("QUORATE_WRITE_REQUEST_TIMEOUT", "60s")];
+    let cluster = start_cluster(dir.path(), 1, &settings);
+    // So the stale markers don't fit into one write either.
+    pad_series(&cluster, dir.path());
+    let large = Vec::from_iter((0..100).map(|at| format!("large{{at=\"{at:01000}\"}} 1\n"))).concat();
+    assert_eq!(post(cluster.http(0), "deleted?ttl=1h", &large), 200);
+    assert_eq!(post(cluster.http(0), "expires", &large), 200);
+    assert_eq!(post(cluster.http(0), "remains?ttl=1h", "small 1\n"), 200);
+    cluster.stop();
+    settings.extend(SMALL_REQUESTS);
+    settings.extend([
+        ("QUORATE_PUSHGATEWAY_INTERVAL", "2s"),
+        ("QUORATE_PUSHGATEWAY_TTL", "1s"),
+    ]);
+    let cluster = start_cluster(dir.path(), 1, &settings);
+    let address = cluster.http(0);
+    value(address, "timestamp(small)", now_ms() as f64 / 1_000.0);
+    value(address, r#"absent({job="expires"})"#, 1.0);
+    assert_eq!(value(address, "count(large)", 100.0), 100.0);
+    let deleted = agent()
+        .delete(format!("http://{address}/metrics/job/deleted"))
+        .call();
+    assert_eq!(deleted.unwrap().status(), 202);
+    value(address, "absent(large)", 1.0);
+    let metrics = wait_for("the removal of both groups", || {
+        Some(get(address, "/metrics", &[]).1).filter(|text| text.contains("quorate_pushgateway_groups 1\n"))
+    });
+    assert!(!metrics.contains("quorate_pushgateway_failed_rounds_total 0\n"));
 }

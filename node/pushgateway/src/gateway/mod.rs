@@ -21,7 +21,7 @@ use quorate_proto::ErrorCode;
 use tokio::sync::Mutex;
 
 use self::rounds::RoundMetrics;
-use crate::group::{self, Change, Group};
+use crate::group::{self, Change, Group, WIDEST_LIMITS};
 use crate::page::Page;
 
 const KIND: DocumentKind = DocumentKind::PushGroup;
@@ -166,7 +166,8 @@ impl Pushgateway {
         let group = old.after(change, self.clock.now_ms())?;
         let limits = self.write.decode_limits(&caller.tenant);
         group.fill(batch, group.time_ms, &limits)?;
-        page.describe(batch, &limits)?;
+        // The stale markers may be beyond `limits` already, and a page has its own bound.
+        page.describe(batch, &WIDEST_LIMITS)?;
         // Not the ended ones: a lowered limit must not keep a group from being replaced.
         let mut canonical = Vec::new();
         for series in batch.iter().take(batch.len() - group.ended.len()) {
@@ -206,7 +207,35 @@ impl Pushgateway {
         Ok(())
     }
 
+    /// In several writes, if the tenant's cleaning finds one too large.
     async fn store(&self, caller: &Caller, batch: &Batch) -> Result<WriteReport, ApiError> {
+        let mut max_series = match self.store_whole(caller, batch).await {
+            Err(error) if error.code == ErrorCode::TooLarge && batch.len() > 1 => batch.len() / 2,
+            stored => return stored,
+        };
+        let (mut part, mut report, mut from) = (Batch::new(), WriteReport::default(), 0);
+        while from < batch.len() {
+            part.clear();
+            for position in from..batch.len().min(from + max_series) {
+                part.copy_series((batch, position as u32), None, |_| true, &WIDEST_LIMITS)?;
+            }
+            if from == 0 {
+                part.copy_rest(batch);
+            }
+            match self.store_whole(caller, &part).await {
+                Err(error) if error.code == ErrorCode::TooLarge && part.len() > 1 => {
+                    max_series = part.len() / 2
+                }
+                stored => {
+                    report.add(stored?);
+                    from += part.len();
+                }
+            }
+        }
+        Ok(report)
+    }
+
+    async fn store_whole(&self, caller: &Caller, batch: &Batch) -> Result<WriteReport, ApiError> {
         let attempt = || async {
             let outcome = self.write.store(PROTOCOL, caller, batch).await;
             outcome.failure.map_or(Ok(outcome.report), Err)

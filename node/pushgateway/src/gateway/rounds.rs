@@ -132,6 +132,9 @@ impl Pushgateway {
             if let Err(error) = group.fill(&mut one, slot_ms, &limits) {
                 // A limit was lowered. The tenant's other groups go on.
                 self.metrics.failed(Some(&caller.tenant), &error.into());
+                if self.has_expired(&group) {
+                    unfinished.push(document);
+                }
                 continue;
             }
             if self.has_expired(&group) || group.families.is_empty() || !group.ended.is_empty() {
