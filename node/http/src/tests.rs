@@ -3,6 +3,7 @@
 mod access;
 mod connections;
 mod endpoints;
+#[path = "../../api/tests/support/fake.rs"]
 mod fake;
 mod page;
 mod pushes;
@@ -20,9 +21,8 @@ use quorate_proto::ErrorCode;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
-use fake::Fake;
+use fake::{Fake, NOW_MS};
 
-const NOW_MS: i64 = 1_700_000_000_123;
 const MEDIA: &str = "application/x-protobuf";
 /// An empty message, compressed.
 const NOTHING: &[u8] = &[0];
@@ -84,23 +84,7 @@ fn server() -> Server {
 
 fn server_with(change: impl FnOnce(&mut Config)) -> Server {
     let server = server_behind(Backend::new(), change);
-    let pending = {
-        let fake = server.fake.clone();
-        Arc::new(move || fake.pending.lock().clone())
-    };
-    let fake = &server.fake;
-    server.backend.open(Apis {
-        write: fake.clone(),
-        pushgateway: fake.clone(),
-        query: fake.clone(),
-        admin: fake.clone(),
-        pending,
-        cluster: fake.clone(),
-        access: fake.clone(),
-        cleaning: fake.clone(),
-        scrape: Arc::new(quorate_api::NoScraping),
-        watch: fake.clone(),
-    });
+    server.backend.open(server.fake.apis());
     server
 }
 

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "helpers of a test fail it")]
 
 mod access;
+#[path = "../../../api/tests/support/fake.rs"]
 mod fake;
 mod otlp;
 
@@ -11,11 +12,10 @@ use std::time::Duration;
 
 use futures_util::stream;
 use quorate_access::{AccessControl, NewSecret, Tls};
-use quorate_api::{
-    ApiError, Apis, BytesInFlight, Receipt, Refused, SystemClock, Token, WriteOutcome, WriteReport,
-};
+use quorate_api::{ApiError, BytesInFlight, Receipt, Refused, SystemClock, Token, WriteOutcome, WriteReport};
 use quorate_config::Config;
 use quorate_grpc::{Admission, Frontend, PublicGate};
+use quorate_ingest::DecodeLimits;
 use quorate_metrics::Metrics;
 use quorate_proto::v1::cluster_client::ClusterClient;
 use quorate_proto::v1::query_client::QueryClient;
@@ -29,7 +29,7 @@ use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
 use tonic::transport::{Channel, Endpoint, Server};
 use tonic::{Code, Request, Status};
 
-use fake::Fake;
+use fake::{Fake, NOW_MS};
 
 /// How long anything may take before a test has failed.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -72,7 +72,14 @@ impl Served {
         tokio::spawn(server);
         let endpoint = Endpoint::from_shared(format!("http://{address}")).unwrap();
         Served {
-            fake: Arc::default(),
+            fake: Arc::new(Fake {
+                decode_limits: Some(DecodeLimits {
+                    max_series_per_request: 2,
+                    ..DecodeLimits::DEFAULT
+                }),
+                warnings: vec!["look out".into()],
+                ..Fake::default()
+            }),
             frontend,
             access,
             channel: endpoint.connect().await.unwrap(),
@@ -81,20 +88,7 @@ impl Served {
 
     async fn up() -> Served {
         let served = Served::starting().await;
-        let fake = served.fake.clone();
-        let apis = Apis {
-            write: fake.clone(),
-            pushgateway: fake.clone(),
-            query: fake.clone(),
-            admin: fake.clone(),
-            cluster: fake.clone(),
-            access: fake.clone(),
-            cleaning: fake.clone(),
-            scrape: Arc::new(quorate_api::NoScraping),
-            watch: fake,
-            pending: Arc::new(Vec::new),
-        };
-        assert!(served.frontend.apis.set(apis).is_ok());
+        assert!(served.frontend.apis.set(served.fake.apis()).is_ok());
         served
     }
 
@@ -321,7 +315,7 @@ async fn queries_are_answered_with_what_was_read() {
         .unwrap()
         .into_inner();
     let scalar = v1::ScalarValue {
-        timestamp: 5,
+        timestamp: 1_500,
         value: Some(1e-7),
     };
     assert_eq!(answer.value, Some(instant_response::Value::Scalar(scalar)));
@@ -330,6 +324,7 @@ async fn queries_are_answered_with_what_was_read() {
     assert_eq!(report.level(), v1::ReadLevel::Linearizable);
     assert_eq!((report.shards[0].node, report.shards[0].applied_after), (2, 9));
     assert!(served.fake.asked.lock()[0].starts_with("team-a "));
+    assert!(served.fake.asked.lock()[0].contains("time_ms: 5,"));
 
     let request = v1::SeriesRequest {
         limit: 2,
@@ -350,7 +345,7 @@ async fn a_read_comes_in_parts_and_its_report_last() {
     };
     let mut parts = client.read(request.clone()).await.unwrap().into_inner();
     let first = parts.message().await.unwrap().unwrap();
-    assert_eq!(first.series[0].timestamps, [1_000, 2_000]);
+    assert_eq!(first.series[0].timestamps, [NOW_MS - 1_000, NOW_MS]);
     assert_eq!(
         first.series[0].value_bits,
         [1.5f64.to_bits(), 0x7ff0_0000_0000_0002]

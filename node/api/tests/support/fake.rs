@@ -1,4 +1,4 @@
-//! A made-up node behind the traits.
+//! A made-up node behind the traits, for the tests of the frontends and of the server.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,9 +8,14 @@ use futures_util::stream::{self, BoxStream, StreamExt as _};
 use parking_lot::Mutex;
 use quorate_api::*;
 use quorate_ingest::{Batch, DecodeLimits};
+use quorate_proto::ErrorCode;
 use quorate_query::value::Value;
-use quorate_series::{Labels, Metadata, SampleColumns, SeriesExemplars};
+use quorate_series::{Exemplar, Labels, Metadata, MetricType, SampleColumns, SeriesExemplars};
 use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
+
+/// The time of its newest samples.
+pub(super) const NOW_MS: i64 = 1_700_000_000_123;
 
 /// A write: the protocol, the tenant, and the samples of all series.
 pub(super) type Written = (&'static str, String, Vec<(i64, f64)>);
@@ -18,17 +23,23 @@ pub(super) type Written = (&'static str, String, Vec<(i64, f64)>);
 /// Remembers what it was asked and answers what it was told to.
 #[derive(Default)]
 pub(super) struct Fake {
-    batches: BatchPool,
+    pub(super) batches: BatchPool,
+    pub(super) decode_limits: Option<DecodeLimits>,
+    pub(super) warnings: Vec<String>,
     pub(super) writes: Mutex<Vec<Written>>,
     pub(super) write_outcome: Mutex<WriteOutcome>,
     pub(super) asked: Mutex<Vec<String>>,
+    pub(super) query_outcome: Mutex<Option<Result<Value, ApiError>>>,
+    /// Queries and writes wait for it when it is set.
+    pub(super) hold: Mutex<Option<CancellationToken>>,
+    pub(super) pending: Mutex<Vec<String>>,
     /// What all questions fail with, if it is set.
     pub(super) failure: Mutex<Option<ApiError>>,
     /// Dropped when the endless stream is.
     pub(super) streaming: Mutex<Option<oneshot::Sender<()>>>,
 }
 
-pub(super) fn report() -> ReadReport {
+fn report() -> ReadReport {
     let shard = ShardRead {
         shard: 1,
         node: 2,
@@ -42,10 +53,11 @@ pub(super) fn report() -> ReadReport {
     }
 }
 
+/// A value, then a stale marker.
 fn series(job: &str) -> RawSeries {
     let mut samples = SampleColumns::new();
-    samples.push(1_000, 1.5);
-    samples.push(2_000, f64::from_bits(0x7ff0_0000_0000_0002));
+    samples.push(NOW_MS - 1_000, 1.5);
+    samples.push(NOW_MS, f64::from_bits(0x7ff0_0000_0000_0002));
     RawSeries {
         labels: Labels::from_pairs([("__name__", "up"), ("job", job)]).unwrap(),
         samples,
@@ -53,6 +65,39 @@ fn series(job: &str) -> RawSeries {
 }
 
 impl Fake {
+    pub(super) fn apis(self: &Arc<Self>) -> Apis {
+        let fake = self.clone();
+        Apis {
+            write: self.clone(),
+            pushgateway: self.clone(),
+            query: self.clone(),
+            admin: self.clone(),
+            cluster: self.clone(),
+            access: self.clone(),
+            cleaning: self.clone(),
+            scrape: Arc::new(NoScraping),
+            watch: self.clone(),
+            pending: Arc::new(move || fake.pending.lock().clone()),
+        }
+    }
+
+    async fn held(&self) {
+        let hold = self.hold.lock().clone();
+        if let Some(hold) = hold {
+            hold.cancelled().await;
+        }
+    }
+
+    async fn value(&self, question: String) -> Result<Answer<Value>, ApiError> {
+        self.held().await;
+        let outcome = self.query_outcome.lock().clone();
+        let value = outcome.unwrap_or(Ok(Value::Scalar {
+            timestamp_ms: 1_500,
+            value: 1e-7,
+        }))?;
+        self.answer(question, value).await
+    }
+
     fn ask<T>(&self, question: String, value: T) -> Result<T, ApiError> {
         self.asked.lock().push(question);
         match &*self.failure.lock() {
@@ -68,10 +113,13 @@ impl Fake {
     ) -> BoxFuture<'_, Result<Answer<T>, ApiError>> {
         let answer = self.ask(question, value).map(|value| Answer {
             value,
-            warnings: vec!["look out".into()],
+            warnings: self.warnings.clone(),
             infos: vec![],
             report: report(),
-            cost: QueryCost::default(),
+            cost: QueryCost {
+                samples: 12,
+                ..QueryCost::default()
+            },
         });
         Box::pin(std::future::ready(answer))
     }
@@ -86,10 +134,7 @@ impl WriteApi for Fake {
         Ok(self.batches.lend())
     }
     fn decode_limits(&self, _: &str) -> DecodeLimits {
-        DecodeLimits {
-            max_series_per_request: 2,
-            ..DecodeLimits::DEFAULT
-        }
+        self.decode_limits.clone().unwrap_or(DecodeLimits::DEFAULT)
     }
     fn store<'a>(
         &'a self,
@@ -97,12 +142,14 @@ impl WriteApi for Fake {
         caller: &'a Caller,
         batch: &'a Batch,
     ) -> BoxFuture<'a, WriteOutcome> {
-        let samples = batch.timestamps().iter().zip(batch.values());
-        let samples = samples.map(|(t, v)| (*t, *v)).collect();
-        self.writes
-            .lock()
-            .push((protocol, caller.tenant.to_string(), samples));
-        Box::pin(std::future::ready(self.write_outcome.lock().clone()))
+        Box::pin(async move {
+            self.held().await;
+            let samples = batch.timestamps().iter().zip(batch.values());
+            let samples = samples.map(|(t, v)| (*t, *v)).collect();
+            let write = (protocol, caller.tenant.to_string(), samples);
+            self.writes.lock().push(write);
+            self.write_outcome.lock().clone()
+        })
     }
 }
 
@@ -136,7 +183,7 @@ impl ClusterApi for Fake {
         self.ask("status".into(), status)
     }
     fn overview(&self) -> BoxFuture<'_, Result<Arc<Overview>, ApiError>> {
-        unreachable!("HTTP alone asks for it")
+        Box::pin(async { Err(ApiError::new(ErrorCode::NotFound, "the fake has none")) })
     }
     fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>> {
         self.done(format!("checksums {groups:?}"), vec![])
@@ -198,7 +245,7 @@ impl AccessApi for Fake {
         self.asked.lock().push(format!("{}: {what}", by.who));
         Box::pin(std::future::ready(Ok(())))
     }
-    fn refusals(&self) -> BoxFuture<'_, Vec<quorate_api::RefusedBy>> {
+    fn refusals(&self) -> BoxFuture<'_, Vec<RefusedBy>> {
         Box::pin(async { Vec::new() })
     }
     fn changes(&self) -> Result<Vec<Change>, ApiError> {
@@ -216,17 +263,17 @@ impl QueryApi for Fake {
         caller: Caller,
         params: InstantParams,
     ) -> BoxFuture<'_, Result<Answer<Value>, ApiError>> {
-        let value = Value::Scalar {
-            timestamp_ms: params.time_ms,
-            value: 1e-7,
-        };
-        self.answer(format!("{} {params:?}", caller.tenant), value)
+        Box::pin(self.value(format!("{} {params:?}", caller.tenant)))
     }
-    fn range(&self, _: Caller, params: RangeParams) -> BoxFuture<'_, Result<Answer<Value>, ApiError>> {
-        self.answer(format!("{params:?}"), Value::Matrix(vec![]))
+    fn range(&self, caller: Caller, params: RangeParams) -> BoxFuture<'_, Result<Answer<Value>, ApiError>> {
+        Box::pin(self.value(format!("{} {params:?}", caller.tenant)))
     }
     fn raw(&self, _: Caller, params: RawParams) -> BoxFuture<'_, Result<Answer<Vec<RawSeries>>, ApiError>> {
-        self.answer(format!("{params:?}"), vec![])
+        let question = format!("{:?} {} {}", params.matchers, params.start_ms, params.end_ms);
+        let mut present = series("b");
+        present.samples.timestamps.pop();
+        present.samples.values.pop();
+        self.answer(question, vec![series("a"), present])
     }
     /// Two parts, or one after the other without end if somebody wants to know when they aren't taken any more.
     fn raw_stream(&self, _: Caller, params: RawParams) -> BoxStream<'static, Result<RawPart, ApiError>> {
@@ -249,17 +296,39 @@ impl QueryApi for Fake {
     }
     fn exemplars(
         &self,
-        _: Caller,
+        caller: Caller,
         params: ExemplarParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<SeriesExemplars>>, ApiError>> {
-        self.answer(format!("{params:?}"), vec![])
+        let question = format!("{} {params:?}", caller.tenant);
+        let exemplar = |timestamp_ms, value, trace: &str| Exemplar {
+            timestamp_ms,
+            value,
+            labels: Labels::from_pairs([("trace_id", trace)]).unwrap(),
+        };
+        let found = SeriesExemplars {
+            labels: Labels::from_pairs([("__name__", "up"), ("job", "a")]).unwrap(),
+            exemplars: vec![
+                exemplar(NOW_MS, 0.25, "x\"y"),
+                exemplar(NOW_MS + 877, f64::INFINITY, "z"),
+            ],
+        };
+        self.answer(question, vec![found])
     }
     fn metadata(
         &self,
-        _: Caller,
+        caller: Caller,
         params: MetadataParams,
     ) -> BoxFuture<'_, Result<Answer<BTreeMap<String, Metadata>>, ApiError>> {
-        self.answer(format!("{params:?}"), BTreeMap::new())
+        let question = format!("{} {params:?}", caller.tenant);
+        let family = |name: &str, kind, help: &str| {
+            let (help, unit) = (help.to_owned(), "s".to_owned());
+            (name.to_owned(), Metadata { kind, help, unit })
+        };
+        let found = [
+            family("a", MetricType::Counter, "Says \"a\"."),
+            family("b", MetricType::GaugeHistogram, ""),
+        ];
+        self.answer(question, found.into())
     }
     fn series(&self, _: Caller, params: MetaParams) -> BoxFuture<'_, Result<Answer<Vec<Labels>>, ApiError>> {
         let found = ["a", "b", "c"].map(|job| series(job).labels);
@@ -270,7 +339,7 @@ impl QueryApi for Fake {
         _: Caller,
         params: MetaParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<String>>, ApiError>> {
-        self.answer(format!("{params:?}"), vec!["job".into()])
+        self.answer(format!("{params:?}"), vec!["__name__".into(), "job".into()])
     }
     fn label_values(
         &self,
@@ -278,11 +347,11 @@ impl QueryApi for Fake {
         name: String,
         params: MetaParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<String>>, ApiError>> {
-        self.answer(format!("{name} {params:?}"), vec!["a".into()])
+        self.answer(format!("{name} {params:?}"), vec![name])
     }
 }
 
-impl quorate_api::CleaningApi for Fake {
+impl CleaningApi for Fake {
     fn apply(&self, _: String, _: String, _: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         Box::pin(async { Ok(()) })
     }
@@ -292,17 +361,19 @@ impl quorate_api::CleaningApi for Fake {
     }
 }
 
-impl quorate_api::PushgatewayApi for Fake {
+impl PushgatewayApi for Fake {
     fn change<'a>(
         &'a self,
         _: &'a Caller,
-        _: quorate_api::GroupingKey,
-        _: Option<quorate_api::GroupPush<'a>>,
-    ) -> BoxFuture<'a, Result<quorate_api::WriteReport, ApiError>> {
-        Box::pin(async { Ok(Default::default()) })
+        key: GroupingKey,
+        _: Option<GroupPush<'a>>,
+    ) -> BoxFuture<'a, Result<WriteReport, ApiError>> {
+        self.asked.lock().push(format!("{key:?}"));
+        let outcome = self.write_outcome.lock().clone();
+        Box::pin(async { outcome.failure.map_or(Ok(outcome.report), Err) })
     }
 
-    fn groups<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<Vec<quorate_api::PushedGroup>, ApiError>> {
+    fn groups<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<Vec<PushedGroup>, ApiError>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 }
