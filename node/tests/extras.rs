@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::write_client::WriteClient;
@@ -18,7 +17,7 @@ use quorate_proto::v1::{
     WriteRequest,
 };
 use serde_json::{Value, json};
-use support::{Cluster, agent, verify};
+use support::{Cluster, agent, now_ms, verify, wait_for};
 
 /// `prometheus.WriteRequest`: what it holds has the field numbers of our own messages.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -195,15 +194,7 @@ fn sum_of(cluster: &Cluster, line: &str) -> u64 {
 }
 
 fn until(what: &str, mut done: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    while !done() {
-        assert!(Instant::now() < deadline, "waited too long for {what}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
-}
-
-fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as i64
+    wait_for(what, || done().then_some(()));
 }
 
 #[test]

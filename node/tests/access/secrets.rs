@@ -2,6 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
+use std::path::Path;
 
 use serde_json::{Value, json};
 
@@ -207,18 +208,29 @@ fn receivers(server: &str) -> Value {
     })
 }
 
+/// A node that logs much, and also answers without TLS.
+fn verbose_node(dir: &Path) -> Node {
+    certificates(dir);
+    let settings = ["--insecure=true", "--log-level=debug,openraft=error"];
+    Node::start(dir, &settings.map(String::from))
+}
+
+/// Looks through these texts and the node's log.
+fn assert_no_canary(dir: &Path, mut shown: Vec<String>) {
+    shown.push(std::fs::read_to_string(dir.join("log")).unwrap());
+    let login = base64("ann:canary");
+    let lines = shown.iter().flat_map(|text| text.lines());
+    let leaks: Vec<_> = lines
+        .filter(|line| line.contains("canary") || line.contains(&login))
+        .collect();
+    assert!(leaks.is_empty(), "{leaks:#?}");
+}
+
 #[test]
 fn no_secret_of_a_receiver_is_shown_anywhere() {
     let tmp = tempfile::tempdir().unwrap();
     let dir = tmp.path();
-    certificates(dir);
-    let node = Node::start(
-        dir,
-        &[
-            "--insecure=true".into(),
-            "--log-level=debug,openraft=error".into(),
-        ],
-    );
+    let node = verbose_node(dir);
     let file = dir.join("alertmanager.yml");
     std::fs::write(&file, receivers(&stranger()).to_string()).unwrap();
     let mut shown = vec![output(quorate().args(["alerts", "config", "check"]).arg(&file))];
@@ -260,11 +272,7 @@ fn no_secret_of_a_receiver_is_shown_anywhere() {
         assert_eq!(status, 200, "{path}: {text}");
         shown.push(text);
     }
-    shown.push(std::fs::read_to_string(dir.join("log")).unwrap());
-    let login = base64("ann:canary");
-    for line in shown.iter().flat_map(|text| text.lines()) {
-        assert!(!line.contains("canary") && !line.contains(&login), "{line}");
-    }
+    assert_no_canary(dir, shown);
 }
 
 /// Jobs whose scrapes and discoveries fail at `server` or before.
@@ -293,14 +301,7 @@ fn scrape_jobs(server: &str) -> Vec<Value> {
 fn no_secret_of_a_scrape_job_is_shown_anywhere() {
     let tmp = tempfile::tempdir().unwrap();
     let dir = tmp.path();
-    certificates(dir);
-    let node = Node::start(
-        dir,
-        &[
-            "--insecure=true".into(),
-            "--log-level=debug,openraft=error".into(),
-        ],
-    );
+    let node = verbose_node(dir);
     let (file, jobs) = (dir.join("prometheus.yml"), scrape_jobs(&stranger()));
     let text = json!({"scrape_configs": jobs}).to_string();
     std::fs::write(&file, &text).unwrap();
@@ -343,13 +344,7 @@ fn no_secret_of_a_scrape_job_is_shown_anywhere() {
         "{:?}",
         quorate_scrape::ScrapeConfig::read(&text, &Default::default()).unwrap()
     ));
-    shown.push(std::fs::read_to_string(dir.join("log")).unwrap());
-    let login = base64("ann:canary");
-    let lines = shown.iter().flat_map(|text| text.lines());
-    let leaks: Vec<_> = lines
-        .filter(|line| line.contains("canary") || line.contains(&login))
-        .collect();
-    assert!(leaks.is_empty(), "{leaks:#?}");
+    assert_no_canary(dir, shown);
 }
 
 #[test]
