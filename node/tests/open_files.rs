@@ -73,6 +73,10 @@ fn store_through_idle_connections(nodes: usize, files: u64) {
     let base = figure(http, "process_open_fds");
 
     let held = [idle(http), idle(grpc)];
+    for port in ["http", "grpc"] {
+        let closed = format!("quorate_{port}_connections_closed_idle_total");
+        wait_for(&closed, || (figure(http, &closed) > 0.0).then_some(()));
+    }
     let mut flushed = figure(http, "quorate_group_flushed_index");
     for _ in 0..FLUSHES {
         flushed = wait_for("a flush", || {
@@ -82,9 +86,6 @@ fn store_through_idle_connections(nodes: usize, files: u64) {
     }
     let most = figure(http, "process_open_fds");
     assert!(most < files as f64, "{most} of {files} files are open");
-    let closed =
-        ["http", "grpc"].map(|port| figure(http, &format!("quorate_{port}_connections_closed_idle_total")));
-    assert!(closed.iter().all(|count| *count > 0.0), "{closed:?}");
     let log = std::fs::read_to_string(dir.path().join("node-1/log")).unwrap();
     assert!(
         log.contains(&format!("the limit of open files is {files}, ")),

@@ -8,9 +8,13 @@ use anyhow::{Context, ensure};
 use prometheus_client::metrics::gauge::Gauge;
 use quorate_config::{Config, flag};
 use quorate_metrics::Metrics;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use crate::{Connection, Connections, Descriptors, Entrances, Tls};
+
+/// Connections that may wait to be accepted; the kernel lowers it to `net.core.somaxconn`. A client beyond it tries
+/// again only after a second, and tokio's 128 are too few when the agents of a dead node all come at once.
+const BACKLOG: u32 = 4_096;
 
 /// The bound ports.
 #[derive(Debug)]
@@ -49,7 +53,7 @@ impl Listeners {
             .iter()
             .map(|address| ("grpc_also_listen", *address));
         for (key, address) in first.into_iter().chain(http).chain(grpc) {
-            match TcpListener::bind(address).await {
+            match listen(address) {
                 Ok(listener) => bound.push((key, listener)),
                 Err(error) => problems.push(format!(
                     "can't listen on {address} ({key}, {}): {error}",
@@ -77,6 +81,17 @@ impl Listeners {
             grpc_address,
         })
     }
+}
+
+fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
+    let socket = match address {
+        SocketAddr::V4(_) => TcpSocket::new_v4()?,
+        SocketAddr::V6(_) => TcpSocket::new_v6()?,
+    };
+    // A restart needn't wait until the kernel has forgotten the old connections.
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
 }
 
 /// The port of gRPC with its connections.
