@@ -1,6 +1,6 @@
 //! Writes a minute of a sine wave, waits for the acknowledgement and reads it back.
 //!
-//! `cargo run -p quorate-client --example write_and_query -- 127.0.0.1:9095,127.0.0.1:9096`
+//! `cargo run -p quorate-client --example write_and_query -- 10.0.0.1:7401,10.0.0.2:7401`
 
 use quorate_client::{Client, QueryOptions, RangeWindow, ReadLevel, Series};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -9,7 +9,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let endpoints = std::env::args()
         .nth(1)
-        .unwrap_or_else(|| "127.0.0.1:9095".to_owned());
+        .unwrap_or_else(|| "127.0.0.1:7401".to_owned());
     let client = Client::builder().endpoints(endpoints.split(',')).connect()?;
 
     let now_ms = i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?;

@@ -8,7 +8,7 @@
 //! # async fn example() -> Result<(), quorate_client::ClientError> {
 //! use quorate_client::{Client, QueryOptions, Series};
 //!
-//! let client = Client::builder().endpoints(["127.0.0.1:9095", "127.0.0.1:9096"]).connect()?;
+//! let client = Client::builder().endpoints(["10.0.0.1:7401", "10.0.0.2:7401"]).connect()?;
 //! let temperature = Series::new("room_celsius").label("room", "lab").sample(1_700_000_000_000, 21.5);
 //! let written = client.write(vec![temperature]).await?;
 //! assert!(written.rejections.is_empty());
