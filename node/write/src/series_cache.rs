@@ -243,6 +243,16 @@ mod tests {
     }
 
     #[test]
+    fn forgotten_series_count_towards_the_bound() {
+        let cache = SeriesCache::new(100);
+        for id in 0..1_000 {
+            cache.insert([(key(1), known(id))]);
+            cache.remove(key(1));
+        }
+        assert!(cache.state.read().young.slots.len() <= 50);
+    }
+
+    #[test]
     fn a_new_epoch_forgets_all() {
         let cache = SeriesCache::new(1000);
         cache.enter_epoch(1);
