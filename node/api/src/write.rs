@@ -105,7 +105,8 @@ pub struct WriteOutcome {
     pub report: WriteReport,
     /// Where they were committed.
     pub receipts: Vec<Receipt>,
-    /// Set when some part is not resolved, with a retryable code; sending all again is harmless.
+    /// Set when some part is not resolved; sending all again is harmless. The code is retryable, or `TooLarge` if
+    /// relabelling has made the batch too large.
     pub failure: Option<ApiError>,
 }
 
