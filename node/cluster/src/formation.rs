@@ -242,9 +242,6 @@ pub async fn bind_peers(binding: Arc<Binding>, peers: Arc<Peers>, readiness: Arc
 }
 
 async fn bind_peer(peers: &Peers, identity: &Identity, node: u64) -> Result<(), String> {
-    let channel = peers
-        .channel(node, Purpose::Read)
-        .map_err(|e| e.message().to_string())?;
     let request = FoundRequest {
         cluster_id: identity.cluster_id.clone(),
         founder: identity.node_id,
@@ -257,10 +254,14 @@ async fn bind_peer(peers: &Peers, identity: &Identity, node: u64) -> Result<(), 
             })
             .collect(),
     };
-    let reply = PeerClient::new(channel)
-        .found(peers.request(request, Some(CALL_TIMEOUT)))
-        .await;
-    match reply.map(|r| r.into_inner().refused) {
+    let reply = peers.call(
+        node,
+        Purpose::Read,
+        request,
+        CALL_TIMEOUT,
+        |mut peer, request| async move { peer.found(request).await },
+    );
+    match reply.await.map(|reply| reply.refused) {
         Ok(refused) if refused.is_empty() => Ok(()),
         Ok(refused) => Err(refused),
         Err(e) => Err(e.message().to_string()),

@@ -11,10 +11,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
+use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::{CLUSTER_ID_HEADER, ErrorCode, FORMAT_LEVEL_HEADER, NODE_ID_HEADER, PASS_HEADER, status};
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tonic::transport::{Channel, Endpoint};
-use tonic::{Request, Status};
+use tonic::{Request, Response, Status};
 
 use super::level;
 use super::meta::NodeInfo;
@@ -337,6 +338,23 @@ impl Peers {
         };
         peer.channels.insert(purpose, channel.clone());
         Ok(channel)
+    }
+
+    /// Asks `node` one question. `timeout` includes connecting; after it, the status is `DeadlineExceeded`.
+    pub async fn call<Q, A, F: Future<Output = Result<Response<A>, Status>>>(
+        &self,
+        node: u64,
+        purpose: Purpose,
+        question: Q,
+        timeout: Duration,
+        method: impl FnOnce(PeerClient<Channel>, Request<Q>) -> F,
+    ) -> Result<A, Status> {
+        let peer = PeerClient::new(self.channel(node, purpose)?).max_decoding_message_size(MAX_MESSAGE_BYTES);
+        let answer = tokio::time::timeout(timeout, method(peer, self.request(question, Some(timeout)))).await;
+        let answer =
+            answer.map_err(|_| Status::deadline_exceeded(format!("no answer within {timeout:?}")))??;
+        self.answered(node);
+        Ok(answer.into_inner())
     }
 
     /// Notes that `node` answered.

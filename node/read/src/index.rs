@@ -9,7 +9,6 @@ use futures_util::future::BoxFuture;
 use quorate_api::ApiError;
 use quorate_cluster::{Leaders, Peers, Purpose};
 use quorate_proto::ErrorCode;
-use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{GroupAllegiance, GroupReadIndex, ReadIndexRequest, ReadIndexResponse};
 use quorate_raft_log::{Allegiance, ReadError};
 use quorate_replica::Shards;
@@ -188,34 +187,21 @@ impl ReadIndexes {
             timeout_ms: millis(timeout),
             followed,
         };
-        let asked = self.call(node, request, timeout).await;
-        asked.map_err(|error| (groups, error))
-    }
-
-    async fn call(
-        &self,
-        node: u64,
-        request: ReadIndexRequest,
-        timeout: Duration,
-    ) -> Result<ReadIndexResponse, ApiError> {
-        let failed = |e: tonic::Status| {
-            ApiError::new(
-                quorate_proto::code_of(&e),
-                format!("read index from node {node}: {}", e.message()),
-            )
-        };
-        let channel = self.peers.channel(node, Purpose::Read).map_err(failed)?;
-        let mut client = PeerClient::new(channel);
-        let call = client.read_index(self.peers.request(request, Some(timeout)));
-        let reply = tokio::time::timeout(timeout, call).await.map_err(|_| {
-            ApiError::new(
-                ErrorCode::NoLeader,
-                format!("node {node} did not answer for its read index"),
-            )
-        })?;
-        let reply = reply.map_err(failed)?;
-        self.peers.answered(node);
-        Ok(reply.into_inner())
+        let answer = self.peers.call(
+            node,
+            Purpose::Read,
+            request,
+            timeout,
+            |mut peer, request| async move { peer.read_index(request).await },
+        );
+        answer.await.map_err(|status| {
+            let code = match status.code() {
+                tonic::Code::DeadlineExceeded => ErrorCode::NoLeader,
+                _ => quorate_proto::code_of(&status),
+            };
+            let what = format!("read index from node {node}: {}", status.message());
+            (groups, ApiError::new(code, what))
+        })
     }
 
     /// Whom the replicas here follow at this moment.

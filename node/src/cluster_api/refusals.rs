@@ -6,8 +6,8 @@ use futures_util::future::join_all;
 use quorate_access::Refusals;
 use quorate_api::{RefusedBy, RefusedRequests};
 use quorate_cluster::{Peers, Purpose};
-use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{Refusal, RefusalsRequest, RefusalsResponse};
+use tonic::Code;
 
 /// How long the others may take to answer.
 const PEER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -20,12 +20,18 @@ pub(super) async fn of_all(peers: &Peers, own: &Refusals) -> Vec<RefusedBy> {
 }
 
 async fn ask(peers: &Peers, node: u64) -> Result<Vec<RefusedRequests>, String> {
-    let said = |status: tonic::Status| status.code().description().to_lowercase();
-    let mut client = PeerClient::new(peers.channel(node, Purpose::Read).map_err(said)?);
-    let call = client.refusals(peers.request(RefusalsRequest {}, None));
-    let answer = tokio::time::timeout(PEER_TIMEOUT, call).await;
-    let answer = answer.map_err(|_| format!("no answer within {PEER_TIMEOUT:?}"))?;
-    let refusals = answer.map_err(said)?.into_inner().refusals.into_iter();
+    let said = |status: tonic::Status| match status.code() {
+        Code::DeadlineExceeded | Code::Cancelled => format!("no answer within {PEER_TIMEOUT:?}"),
+        code => code.description().to_lowercase(),
+    };
+    let answer = peers.call(
+        node,
+        Purpose::Read,
+        RefusalsRequest {},
+        PEER_TIMEOUT,
+        |mut peer, request| async move { peer.refusals(request).await },
+    );
+    let refusals = answer.await.map_err(said)?.refusals.into_iter();
     let refusals = refusals.map(|refused| RefusedRequests {
         first_ms: refused.first_ms,
         last_ms: refused.last_ms,

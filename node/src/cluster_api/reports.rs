@@ -10,7 +10,6 @@ use quorate_api::{NodeReport, ReplicaReport};
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::meta::WATCH_GROUP;
 use quorate_cluster::{CurrentView, Gate, Peers, Purpose, Reconciler};
-use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{self, ReportRequest, ReportResponse};
 use quorate_replica::{Group, Shards};
 use rustix::time::{ClockId, clock_gettime};
@@ -109,18 +108,14 @@ impl Reports {
     }
 
     async fn ask(&self, node: u64) -> Result<NodeReport, String> {
-        let channel = self.peers.channel(node, Purpose::Read);
-        let channel = channel.map_err(|status| status.message().to_owned())?;
-        let mut client = PeerClient::new(channel);
-        let call = client.report(self.peers.request(ReportRequest {}, Some(REPORT_TIMEOUT)));
-        match tokio::time::timeout(REPORT_TIMEOUT, call).await {
-            Ok(Ok(answer)) => {
-                self.peers.answered(node);
-                Ok(received(answer.into_inner()))
-            }
-            Ok(Err(status)) => Err(why_silent(&status)),
-            Err(_) => Err(format!("no answer within {REPORT_TIMEOUT:?}")),
-        }
+        let answer = self.peers.call(
+            node,
+            Purpose::Read,
+            ReportRequest {},
+            REPORT_TIMEOUT,
+            |mut peer, request| async move { peer.report(request).await },
+        );
+        answer.await.map(received).map_err(|status| why_silent(&status))
     }
 }
 

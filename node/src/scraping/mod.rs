@@ -16,7 +16,6 @@ use quorate_cluster::meta::{Command, Reply, ScrapeText, ScrapeTexts};
 use quorate_cluster::{MetaReplica, Peers, Purpose, level};
 use quorate_config::Config;
 use quorate_proto::ErrorCode;
-use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{ScrapedRequest, ScrapedResponse};
 use quorate_proto::v1::ListTargetsResponse;
 use quorate_scrape::{Reading, ScrapeConfig, Scraper, add_scrapes, hide_secrets};
@@ -149,17 +148,17 @@ impl Scraping {
     }
 
     async fn ask(&self, node: u64, tenant: &str) -> Result<ListTargetsResponse, Status> {
-        let request = self.peers.request(
-            ScrapedRequest {
-                tenant: tenant.into(),
-            },
-            Some(PEER_TIMEOUT),
+        let question = ScrapedRequest {
+            tenant: tenant.into(),
+        };
+        let answer = self.peers.call(
+            node,
+            Purpose::Read,
+            question,
+            PEER_TIMEOUT,
+            |mut peer, request| async move { peer.scraped(request).await },
         );
-        let mut client = PeerClient::new(self.peers.channel(node, Purpose::Read)?)
-            .max_decoding_message_size(quorate_cluster::MAX_MESSAGE_BYTES);
-        let answer = tokio::time::timeout(PEER_TIMEOUT, client.scraped(request)).await;
-        let answer = answer.map_err(|late| Status::deadline_exceeded(late.to_string()))??;
-        ListTargetsResponse::decode(answer.into_inner().targets)
+        ListTargetsResponse::decode(answer.await?.targets)
             .map_err(|error| Status::internal(error.to_string()))
     }
 }

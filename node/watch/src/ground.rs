@@ -12,7 +12,6 @@ use quorate_alerting::rules::RuleResult;
 use quorate_api::ApiError;
 use quorate_cluster::meta::WATCH_GROUP;
 use quorate_cluster::{CurrentView, Peers, Purpose, propose_error};
-use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
 use quorate_proto::{ErrorCode, code_of};
 use quorate_raft_log::{GroupStatus, Role};
@@ -145,10 +144,14 @@ impl Neighbours for Network {
             let failed = |status: tonic::Status| {
                 ApiError::new(code_of(&status), format!("node {node}: {}", status.message()))
             };
-            let channel = self.peers.channel(node, Purpose::Read).map_err(failed)?;
-            let request = self.peers.request(WatchCallRequest { call }, Some(timeout));
-            let answer = PeerClient::new(channel).watch_call(request).await;
-            Ok(answer.map_err(failed)?.into_inner())
+            let answer = self.peers.call(
+                node,
+                Purpose::Read,
+                WatchCallRequest { call },
+                timeout,
+                |mut peer, request| async move { peer.watch_call(request).await },
+            );
+            answer.await.map_err(failed)
         }
         .boxed()
     }

@@ -9,7 +9,6 @@ use quorate_api::{ApiError, matcher_from_proto, matcher_to_proto};
 use quorate_cluster::meta::{Command as MetaCommand, Reply};
 use quorate_cluster::{Gate, Leader, Leaders, Peers, Purpose, propose_error};
 use quorate_proto::ErrorCode;
-use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::shard_command_request::Command as Body;
 use quorate_proto::internal::{
     MatcherSet, QuotaRequest, SampleDeletion, ShardCommandRequest, ShardCommandResponse,
@@ -123,23 +122,26 @@ impl ShardCommands {
 
     async fn ask(&self, node: u64, shard: u32, body: &Body, deadline: Instant) -> Result<bool, ApiError> {
         let left = deadline.saturating_duration_since(Instant::now());
-        let failed = |e: tonic::Status| {
-            ApiError::new(
+        let failed = |e: tonic::Status| match e.code() {
+            tonic::Code::DeadlineExceeded => late(shard),
+            _ => ApiError::new(
                 quorate_proto::code_of(&e),
                 format!("command at node {node}: {}", e.message()),
-            )
+            ),
         };
         let request = ShardCommandRequest {
             shard,
             timeout_ms: u32::try_from(left.as_millis()).unwrap_or(u32::MAX),
             command: Some(body.clone()),
         };
-        let channel = self.peers.channel(node, Purpose::Forward).map_err(failed)?;
-        let mut client = PeerClient::new(channel);
-        let call = client.command(self.peers.request(request, Some(left)));
-        let reply = tokio::time::timeout(left, call).await.map_err(|_| late(shard))?;
-        let reply = reply.map_err(failed)?.into_inner();
-        self.peers.answered(node);
+        let reply = self.peers.call(
+            node,
+            Purpose::Forward,
+            request,
+            left,
+            |mut peer, request| async move { peer.command(request).await },
+        );
+        let reply = reply.await.map_err(failed)?;
         if reply.code.is_empty() {
             return Ok(reply.granted);
         }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use quorate_api::ApiError;
 use quorate_proto::internal::MetaRequest;
-use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::{ErrorCode, code_of, status};
 use quorate_raft_log::Role;
 use tonic::Status;
@@ -79,10 +78,14 @@ pub(crate) async fn propose_remote(
             command: bytes.clone(),
             timeout_ms,
         };
-        let channel = peers.channel(node, Purpose::Read)?;
-        let mut client = PeerClient::new(channel);
-        let answer = client.meta(peers.request(request, Some(timeout))).await;
-        match answer.map(tonic::Response::into_inner) {
+        let answer = peers.call(
+            node,
+            Purpose::Read,
+            request,
+            timeout,
+            |mut peer, request| async move { peer.meta(request).await },
+        );
+        match answer.await {
             Ok(reply) if reply.code.is_empty() => {
                 return decode_reply(&reply.reply).map_err(|e| status(ErrorCode::Internal, e));
             }
