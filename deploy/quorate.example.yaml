@@ -153,6 +153,9 @@ write:
   # How often leaders close their batches and propose them, all shards together. A round costs the
   # same for many samples as for few, and a write waits half of this for company on average.
   linger: 10ms
+  # Most series whose ids this node remembers, 34 bytes each. Keep it above twice the series that it receives, or
+  # samples cost more CPU. 0: what fits into a fifteenth of memory.budget_bytes.
+  max_cached_series: 0
   # Most memory for remembering what the cleaning of tenants makes of each series.
   cleaning_cache_bytes: 256MiB
   # Most memory for aggregating one window of one rule. A window that needs more has no results.
