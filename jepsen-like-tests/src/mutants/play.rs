@@ -46,6 +46,7 @@ pub(super) async fn play(stage: &Stage) -> Result<Extra> {
         Scenario::SyncFails => sync_fails(stage).await?,
         Scenario::KillAfterFlush => kill_after_flush(stage).await?,
         Scenario::DeafLeader => deaf_leader(stage).await?,
+        Scenario::ReadsInTurn => reads_in_turn(stage).await,
         Scenario::ForgottenLease => forgotten_lease(stage).await?,
         Scenario::ForgottenVote => forgotten_vote(stage).await?,
         Scenario::WipedDisk => wiped_disk(stage).await?,
@@ -164,6 +165,13 @@ async fn deaf_leader(stage: &Stage) -> Result<()> {
     led_by_another(stage, &others, leader).await?;
     // Both sides have clients.
     stage.acknowledged(150).await
+}
+
+/// A follower is ahead of its leader only for moments, which the probes' reads mostly miss.
+async fn reads_in_turn(stage: &Stage) {
+    for node in stage.bed.ids().into_iter().cycle().take(600) {
+        look(stage, node).await;
+    }
 }
 
 /// Waits until one of `asked` says that shard 1 is led by somebody else than `than`.

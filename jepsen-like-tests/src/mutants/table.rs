@@ -32,6 +32,8 @@ pub enum Scenario {
     KillAfterFlush,
     /// A leader that clients reach is cut off from its followers.
     DeafLeader,
+    /// One reader asks node after node, without a pause.
+    ReadsInTurn,
     /// A leader is cut off while a follower that promised it a lease restarts.
     ForgottenLease,
     /// A voter loses power just after it voted, and goes on with the leader it voted out.
@@ -57,13 +59,14 @@ pub enum Scenario {
 }
 
 /// Every scenario.
-pub const SCENARIOS: [Scenario; 17] = [
+pub const SCENARIOS: [Scenario; 18] = [
     Scenario::Calm,
     Scenario::Overwrites,
     Scenario::PowerCuts,
     Scenario::SyncFails,
     Scenario::KillAfterFlush,
     Scenario::DeafLeader,
+    Scenario::ReadsInTurn,
     Scenario::ForgottenLease,
     Scenario::ForgottenVote,
     Scenario::WipedDisk,
@@ -104,7 +107,7 @@ pub const MUTANTS: [Mutant; 26] = [
     mutant("old_answer_confirms", Scenario::DeafLeader, "stale_linearizable"),
     // RDS-6: the read index is what the leader has applied, though others may have applied more. A leader has
     // nearly always applied as much as the others, so here every replica applies slowly.
-    mutant("read_index_of_applied", Scenario::DeafLeader, "went_back"),
+    mutant("read_index_of_applied", Scenario::ReadsInTurn, "went_back"),
     // REP-1: a snapshot leaves out the samples of the oldest flush.
     mutant("snapshot_drops_range", Scenario::WipedDisk, "diverged"),
     // STO-7: a received snapshot takes effect before all of it is there. The sender's next snapshot repairs
@@ -206,7 +209,7 @@ impl Scenario {
 
     /// Whether probes look how fresh reads are.
     pub(super) fn has_probes(self) -> bool {
-        self == Scenario::DeafLeader
+        matches!(self, Scenario::DeafLeader | Scenario::ReadsInTurn)
     }
 }
 
