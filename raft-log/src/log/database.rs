@@ -59,7 +59,8 @@ pub fn open_database(
 }
 
 fn cut_torn_tail(directory: &Path) -> Result<(), LogDamage> {
-    let torn = wal::torn_tail(directory)?;
+    // The newest segment may be empty. Older ones can't be torn, and the journal finds their damage when it opens.
+    let torn = wal::torn_tail_within(directory, 2)?;
     if torn.is_empty() {
         return Ok(());
     }

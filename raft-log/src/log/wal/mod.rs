@@ -91,16 +91,20 @@ pub struct TornTail {
 /// Finds the torn tail of a database that is not open, if there is one; of several logs when the newer ones hold
 /// nothing that can be read. Changes nothing.
 pub fn torn_tail(database: &Path) -> Result<Vec<TornTail>, LogDamage> {
+    torn_tail_within(database, usize::MAX)
+}
+
+/// The same, but of the journal only the `newest_segments` are read.
+pub(super) fn torn_tail_within(database: &Path, newest_segments: usize) -> Result<Vec<TornTail>, LogDamage> {
     let failed = |source| LogDamage::Io {
         database: database.to_owned(),
         source,
     };
     let oldest = manifest::oldest_needed(database).map_err(failed)?;
     let mut torn = torn_of(logs(database, oldest).map_err(failed)?, failed)?;
-    torn.extend(torn_of(
-        logs(&database.join(JOURNAL), 0).map_err(failed)?,
-        failed,
-    )?);
+    let mut segments = logs(&database.join(JOURNAL), 0).map_err(failed)?;
+    segments.drain(..segments.len().saturating_sub(newest_segments));
+    torn.extend(torn_of(segments, failed)?);
     Ok(torn)
 }
 
