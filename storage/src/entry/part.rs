@@ -475,9 +475,13 @@ fn decode_runs(reader: &mut Reader<'_>, series: u64, columns: &mut Columns) -> R
             .filter(|times| time_step * (len - 1) < times.len() as u64)
             .ok_or_else(|| malformed("part", "a run names a timestamp that is not there"))?;
         let tag = if ordinal { ORDINAL_BIT } else { 0 };
-        columns
-            .refs
-            .extend((0..len).map(|i| (first + series_step * i) | tag));
+        if series_step == 1 {
+            columns.refs.extend(first | tag..(last + 1) | tag);
+        } else {
+            columns
+                .refs
+                .extend(std::iter::repeat_n(first | tag, len as usize));
+        }
         if time_step == 1 {
             columns.timestamps.extend_from_slice(&times[..len as usize]);
         } else {
@@ -495,12 +499,10 @@ fn decode_values(reader: &mut Reader<'_>, bytes: &[u8], columns: &mut Columns) -
     if count != columns.refs.len() {
         return Err(malformed("part", "its runs and values differ in number"));
     }
-    columns.values.clear();
-    columns.values.reserve(count);
+    columns.values.resize(count, 0.0);
     let mut at = reader.position();
-    for _ in 0..count {
-        let value = value::get(bytes, &mut at).ok_or_else(|| malformed("part", "its values are cut"))?;
-        columns.values.push(value);
+    for value in &mut columns.values {
+        *value = value::get(bytes, &mut at).ok_or_else(|| malformed("part", "its values are cut"))?;
     }
     Ok(at)
 }
