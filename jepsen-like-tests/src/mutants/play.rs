@@ -46,7 +46,7 @@ pub(super) async fn play(stage: &Stage) -> Result<Extra> {
         Scenario::SyncFails => sync_fails(stage).await?,
         Scenario::KillAfterFlush => kill_after_flush(stage).await?,
         Scenario::DeafLeader => deaf_leader(stage).await?,
-        Scenario::ReadsInTurn => reads_in_turn(stage).await,
+        Scenario::ReadsInTurn => reads_in_turn(stage).await?,
         Scenario::ForgottenLease => forgotten_lease(stage).await?,
         Scenario::ForgottenVote => forgotten_vote(stage).await?,
         Scenario::WipedDisk => wiped_disk(stage).await?,
@@ -167,11 +167,20 @@ async fn deaf_leader(stage: &Stage) -> Result<()> {
     stage.acknowledged(150).await
 }
 
-/// A follower is ahead of its leader only for moments, which the probes' reads mostly miss.
-async fn reads_in_turn(stage: &Stage) {
-    for node in stage.bed.ids().into_iter().cycle().take(600) {
-        look(stage, node).await;
+/// One write at a time: under load, followers that apply slowly stay behind, and none is ever ahead of its leader.
+async fn reads_in_turn(stage: &Stage) -> Result<()> {
+    for number in 0..80 {
+        let reads = async {
+            for node in stage.bed.ids().into_iter().cycle() {
+                look(stage, node).await;
+            }
+        };
+        tokio::select! {
+            written = probe(stage, VICTIM, number) => written?,
+            () = reads => {}
+        }
     }
+    Ok(())
 }
 
 /// Waits until one of `asked` says that shard 1 is led by somebody else than `than`.

@@ -32,7 +32,7 @@ pub enum Scenario {
     KillAfterFlush,
     /// A leader that clients reach is cut off from its followers.
     DeafLeader,
-    /// One reader asks node after node, without a pause.
+    /// One reader asks node after node while a write is under way.
     ReadsInTurn,
     /// A leader is cut off while a follower that promised it a lease restarts.
     ForgottenLease,
@@ -204,12 +204,12 @@ impl Scenario {
 
     /// Whether there is load from the start.
     pub(super) fn has_load(self) -> bool {
-        self != Scenario::ForgottenLease
+        !matches!(self, Scenario::ForgottenLease | Scenario::ReadsInTurn)
     }
 
     /// Whether probes look how fresh reads are.
     pub(super) fn has_probes(self) -> bool {
-        matches!(self, Scenario::DeafLeader | Scenario::ReadsInTurn)
+        self == Scenario::DeafLeader
     }
 }
 
