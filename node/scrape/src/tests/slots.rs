@@ -178,7 +178,8 @@ async fn only_a_target_that_is_gone_gets_markers_also_from_a_new_owner() {
     world.run("a", 1).await;
     world.configure(&format!("{JOB}, scrape_timeout: 5s"));
     world.run("a", 3).await;
+    world.run("b", 2).await;
     world.configure("");
-    world.run("b", 5).await;
-    assert_eq!(world.history(), "a a a a -");
+    world.run("a", 5).await;
+    assert_eq!(world.history(), "a a a a b b -");
 }
