@@ -45,6 +45,8 @@ pub(crate) struct Scrape {
     pub error: Option<String>,
     pub scraped: usize,
     kept: usize,
+    /// Of those kept, the lines that repeat an earlier one. `sample_limit` doesn't count them.
+    repeated: usize,
     added: usize,
     body_bytes: usize,
 }
@@ -116,10 +118,14 @@ impl Sampler {
                 error,
                 scraped: scrape.scraped,
                 kept: scrape.kept,
+                body_bytes: scrape.body_bytes,
                 ..Scrape::default()
             };
         }
-        self.known.retain(|_, known| known.page == self.pages);
+        // The series of a target that was away aren't new when it is back.
+        if scrape.scraped > 0 {
+            self.known.retain(|_, known| known.page == self.pages);
+        }
         self.spare_metadata(&mut scrape);
         for ended in before.difference(&scrape.live) {
             scrape.samples.stale_marker(ended, time_ms);
@@ -194,18 +200,19 @@ impl Sampler {
                 labels.del(name);
             }
         }
-        let labels = self
-            .job
-            .metric_relabelling
-            .apply(&mut labels)
-            .then(|| self.target.with_external_labels(labels.build()));
+        let is_kept = self.job.metric_relabelling.apply(&mut labels);
+        let own = labels.build();
+        if !is_kept || own.is_empty() {
+            return Ok(None);
+        }
+        let all = self.target.with_external_labels(own.clone());
         // A target can't speak for its scraper.
-        let labels = labels.filter(|labels| !labels.is_empty() && !self.report.contains(labels));
-        labels
-            .iter()
-            .try_for_each(|labels| self.check(labels))
-            .map_err(PageError::Refused)?;
-        Ok(labels)
+        if self.report.contains(&all) {
+            return Ok(None);
+        }
+        // Limits were chosen for Prometheus, which adds external labels only when it sends.
+        self.check(&own).map_err(PageError::Refused)?;
+        Ok(Some(all))
     }
 
     fn check(&self, labels: &Labels) -> Result<(), String> {
@@ -264,13 +271,16 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn read(&mut self, page: &Page) -> Result<(), String> {
         let body = page.unpacked()?;
+        // Also OpenMetrics needs no `# EOF` then.
+        if body.is_empty() {
+            return Ok(());
+        }
         self.scrape.body_bytes = body.len();
         self.scrape.live.reserve(self.before.len());
         read_page(&body, page.format, self).map_err(|error| error.to_string())?;
+        let count = self.scrape.kept - self.scrape.repeated;
         match self.sampler.job.settings.sample_limit {
-            Some(limit) if self.scrape.kept > limit => {
-                Err(format!("sample_limit exceeded: {} > {limit}", self.scrape.kept))
-            }
+            Some(limit) if count > limit => Err(format!("sample_limit exceeded: {count} > {limit}")),
             _ => Ok(()),
         }
     }
@@ -320,13 +330,14 @@ impl PageReader for Reader<'_> {
                 })
             }
         };
-        known.page = sampler.pages;
+        let was_on_page = std::mem::replace(&mut known.page, sampler.pages) == sampler.pages;
         let Some(labels) = &known.labels else {
             return Ok(());
         };
         scrape.kept += 1;
         scrape.has_foreign_series |= known.is_foreign;
         let own_ms = sample.timestamp_ms.filter(|_| sampler.job.honor_timestamps);
+        scrape.repeated += usize::from(was_on_page && own_ms.is_none());
         let is_tracked = own_ms.is_none() || sampler.job.track_timestamps_staleness;
         let is_repeated = is_tracked && !scrape.live.insert(labels.clone());
         if !is_repeated || own_ms.is_some() {

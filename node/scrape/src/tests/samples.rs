@@ -7,23 +7,29 @@ use super::*;
 use crate::fetch::Page;
 use crate::samples::{Sampler, Scrape};
 
-/// What is stored of the last of these pages, and why it failed.
-fn scrape(keys: &str, pages: &[&str]) -> (String, String) {
+/// The scrape of the last of these pages.
+fn last_scrape(keys: &str, format: PageFormat, pages: &[impl AsRef<[u8]>]) -> (Sampler, Scrape) {
     let job = read(keys).unwrap().jobs.remove(0);
     let (mut sampler, mut scrape) = (Sampler::new(job.clone(), target(&job)), Scrape::default());
     for page in pages {
         let mut body = Vec::new();
-        flate2::read::GzEncoder::new(page.as_bytes(), flate2::Compression::fast())
+        flate2::read::GzEncoder::new(page.as_ref(), flate2::Compression::fast())
             .read_to_end(&mut body)
             .unwrap();
         let page = Page {
             body: body.into(),
             is_gzip: true,
-            format: PageFormat::Text,
+            format,
             max_bytes: 100,
         };
         scrape = sampler.read(Ok(page), 9, &scrape.live, &OPTIONS);
     }
+    (sampler, scrape)
+}
+
+/// What is stored of the last of these pages, and why it failed.
+fn scrape(keys: &str, pages: &[&str]) -> (String, String) {
+    let (_, scrape) = last_scrape(keys, PageFormat::Text, pages);
     let samples = decode(&scrape.samples.all().concat()).into_iter().map(|it| {
         let value = if it.value.to_bits() == STALE_NAN_BITS {
             "stale".into()
@@ -62,11 +68,13 @@ fn external_labels_fill_in_what_a_series_lacks() {
     };
     let read = |labels| {
         ScrapeConfig::read(
-            &format!("global: {{external_labels: {labels}}}\nscrape_configs: [{{job_name: j}}]"),
+            &format!(
+                "global: {{external_labels: {labels}}}\nscrape_configs: [{{job_name: j, label_limit: 4}}]"
+            ),
             &reading,
         )
     };
-    let job = read("{site: x}").unwrap().jobs.remove(0);
+    let job = read("{site: x, zone: z}").unwrap().jobs.remove(0);
     let page = Page {
         body: "a 1\nb{site=\"own\"} 1\nup 0".into(),
         is_gzip: false,
@@ -129,5 +137,45 @@ async fn only_an_empty_page_needs_no_content_type() {
             Ok(_) => assert_eq!(page, ""),
             Err(error) => assert!(!page.is_empty() && error.contains("Content-Type"), "{error}"),
         }
+    }
+}
+
+#[test]
+fn the_report_counts_as_prometheus_does() {
+    // Up, scraped, kept, added, bytes.
+    for (pages, expected) in [
+        (&["a 1\na 2\n# EOF"][..], [1, 2, 2, 1, 13]),
+        (&["a 1 5\na 2 6\n# EOF"], [0, 2, 2, 0, 17]),
+        (&["a 1"], [0, 1, 1, 0, 3]),
+        (&[""], [1, 0, 0, 0, 0]),
+        (&["a 1\n# EOF", "<html>", "a 1\n# EOF"], [1, 1, 1, 0, 9]),
+        (&["a 1\n# EOF", "b 1\n# EOF", "a 1\n# EOF"], [1, 1, 1, 1, 9]),
+    ] {
+        let keys = "sample_limit: 1, extra_scrape_metrics: true";
+        let (sampler, mut scrape) = last_scrape(keys, PageFormat::OpenMetrics, pages);
+        sampler.add_report(&mut scrape, 9);
+        let stored = decode(&scrape.samples.all().concat());
+        let found = [0_usize, 2, 3, 4, 7].map(|index| {
+            let series = &sampler.report[index];
+            stored.iter().find(|it| it.labels == *series).unwrap().value as i32
+        });
+        assert_eq!(found, expected, "{pages:?}");
+    }
+}
+
+#[test]
+fn a_label_in_conflict_moves_aside_unless_it_is_honored() {
+    for (keys, page, expected) in [
+        ("", r#"a{job="x"} 1"#, ["j", "x", ""]),
+        ("", r#"a{job=""} 1"#, ["j", "", ""]),
+        ("", r#"a{job="x",exported_job="y"} 1"#, ["j", "y", "x"]),
+        ("honor_labels: true", r#"a{job="x"} 1"#, ["x", "", ""]),
+        ("honor_labels: true", r#"a{job=""} 1"#, ["", "", ""]),
+    ] {
+        let (_, scrape) = last_scrape(keys, PageFormat::Text, &[page]);
+        let series = scrape.live.iter().next().unwrap();
+        let names = ["job", "exported_job", "exported_exported_job"];
+        let found = names.map(|name| series.get(name).unwrap_or_default());
+        assert_eq!(found, expected, "{keys} {page}");
     }
 }
