@@ -52,6 +52,21 @@ pub(crate) fn parse_flag(text: &str) -> Result<bool, String> {
     }
 }
 
+fn is_off(text: &str) -> bool {
+    text.is_empty() || text.parse() == Ok(0.0) || parse_flag(text) == Ok(false)
+}
+
+/// `None` if the text turns its key off.
+pub(crate) fn parse_unless_off<T: std::str::FromStr>(
+    text: &str,
+    expected: &str,
+) -> Result<Option<T>, String> {
+    let number = (!is_off(text)).then(|| text.replace('_', "").parse::<T>());
+    number
+        .transpose()
+        .map_err(|_| format!("expected {expected}, found {text:?}"))
+}
+
 /// Like `10MB`. As in Prometheus, KB is 1,024 bytes too.
 pub(crate) fn parse_bytes(text: &str) -> Result<usize, String> {
     let wrong = || format!("expected a size like 10MB, found {text:?}");
@@ -114,7 +129,7 @@ impl Keys for Fields<'_> {
 
     fn unsupported(&mut self, name: &str, advice: &str) {
         if let Some((node, text)) = self.scalar(name)
-            && !(text.is_empty() || text.parse() == Ok(0.0) || parse_flag(text) == Ok(false))
+            && !is_off(text)
         {
             self.mistakes()
                 .at(node, format!("`{name}` is not supported; {advice}"));

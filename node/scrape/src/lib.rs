@@ -12,6 +12,7 @@ mod keys;
 mod messages;
 mod metrics;
 mod pool;
+mod resolution;
 mod samples;
 mod scraper;
 mod slots;

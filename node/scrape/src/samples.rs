@@ -281,7 +281,7 @@ impl Reader<'_> {
         let count = self.scrape.kept - self.scrape.repeated;
         match self.sampler.job.settings.sample_limit {
             Some(limit) if count > limit => Err(format!("sample_limit exceeded: {count} > {limit}")),
-            _ => Ok(()),
+            _ => self.scrape.error.take().map_or(Ok(()), Err),
         }
     }
 
@@ -341,12 +341,17 @@ impl PageReader for Reader<'_> {
         let is_tracked = own_ms.is_none() || sampler.job.track_timestamps_staleness;
         let is_repeated = is_tracked && !scrape.live.insert(labels.clone());
         if !is_repeated || own_ms.is_some() {
-            scrape.samples.sample(
-                labels,
-                own_ms.unwrap_or(self.time_ms),
-                sample.value,
-                sample.exemplars,
-            );
+            let time_ms = own_ms.unwrap_or(self.time_ms);
+            let fitted = sampler.job.settings.resolution.fit(sample.value, |value| {
+                scrape.samples.sample(labels, time_ms, value, sample.exemplars);
+            });
+            // The reading goes on, so that the report counts the whole page.
+            if let Err(excess) = fitted {
+                let metric = labels.get(NAME).unwrap_or_default();
+                scrape.error = Some(format!(
+                    "{metric:.200} has {excess}, even at the lowest resolution"
+                ));
+            }
         }
         if let Some(family) = self.family.take() {
             scrape.metadata.metadata(&family);

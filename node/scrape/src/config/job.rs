@@ -10,7 +10,8 @@ use quorate_yaml::{Fields, Value};
 use super::Protocol;
 use crate::discovery::Source;
 use crate::http_client::HttpClient;
-use crate::keys::{Keys as _, Reading, parse_bytes, plain_text};
+use crate::keys::{Keys as _, Reading, parse_bytes, parse_unless_off, plain_text};
+use crate::resolution::{Resolution, schema_of_factor};
 
 /// The keys that a job takes from `global` unless it has its own. Fields have their names.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -32,6 +33,8 @@ pub(crate) struct Settings {
     pub scrape_native_histograms: bool,
     pub always_scrape_classic_histograms: bool,
     pub extra_scrape_metrics: bool,
+    /// From `native_histogram_bucket_limit` and `native_histogram_min_bucket_factor`.
+    pub resolution: Resolution,
 }
 
 impl Settings {
@@ -94,13 +97,22 @@ impl Settings {
         ] {
             *is_on = fields.switch(key).unwrap_or(*is_on);
         }
-        for key in [
+        let buckets = fields.read("native_histogram_bucket_limit", |text| {
+            parse_unless_off::<usize>(text, "a whole number")
+        });
+        let factor = fields.read("native_histogram_min_bucket_factor", |text| {
+            parse_unless_off::<f64>(text, "a number like 1.1")
+        });
+        new.resolution = Resolution {
+            max_buckets: buckets.flatten().or(self.resolution.max_buckets),
+            max_schema: factor
+                .flatten()
+                .map_or(self.resolution.max_schema, schema_of_factor),
+        };
+        fields.unsupported(
             "convert_classic_histograms_to_nhcb",
-            "native_histogram_bucket_limit",
-            "native_histogram_min_bucket_factor",
-        ] {
-            fields.unsupported(key, "without it, histograms are stored as the target shows them");
-        }
+            "without it, histograms are stored as the target shows them",
+        );
         new
     }
 

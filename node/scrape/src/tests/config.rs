@@ -10,7 +10,9 @@ fn mistakes_say_what_is_wrong() {
         ("}, {job_name: j", "a job named \"j\" already"),
         ("body_size_limit: 10", "a size like 10MB"),
         ("ec2_sd_configs: [{}]", "http_sd_configs"),
-        ("native_histogram_bucket_limit: 9", "not supported"),
+        ("convert_classic_histograms_to_nhcb: true", "not supported"),
+        ("native_histogram_bucket_limit: -1", "a whole number"),
+        ("native_histogram_min_bucket_factor: fine", "a number like"),
         ("static_configs: [{targets: ['http://a']}]", "no host:port"),
         (
             "relabel_configs: [{action: keep, regex: '('}]",

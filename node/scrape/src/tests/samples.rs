@@ -179,3 +179,44 @@ fn a_label_in_conflict_moves_aside_unless_it_is_honored() {
         assert_eq!(found, expected, "{keys} {page}");
     }
 }
+
+#[test]
+fn native_histograms_get_as_coarse_as_the_job_says() {
+    let sized = |bytes: &[u8]| [&[bytes.len() as u8][..], bytes].concat();
+    let behind = |head: &[u8], message: &[u8]| [head.to_vec(), sized(message)].concat();
+    // Count 7, schema 3, and from index 0 on the buckets 1, 2, 0 and 4.
+    let metric = behind(
+        b"\x3a",
+        b"\x08\x07\x28\x06\x62\x02\x10\x04\x6a\x04\x02\x02\x03\x08",
+    );
+    let page = sized(&behind(b"\x0a\x01h\x18\x04\x22", &metric));
+    let format = PageFormat::Protobuf {
+        native_histograms: true,
+        classic_too: false,
+    };
+    for (key, expected) in [
+        ("bucket_limit: 0", "3 [] [1, 1, -2, 4]"),
+        ("bucket_limit: 3", "3 [1.0, 2.0, 4.0]"),
+        ("bucket_limit: 2", "1 [1.0, 6.0]"),
+        ("bucket_limit: 1", "h has more buckets than"),
+        ("min_bucket_factor: 1", "3 [] [1, 1, -2, 4]"),
+        ("min_bucket_factor: 1.03", "3 [1.0, 2.0, 4.0]"),
+        ("min_bucket_factor: 1.15", "2 [1.0, 2.0, 4.0]"),
+        ("min_bucket_factor: 4", "-1 [1.0, 6.0]"),
+        ("min_bucket_factor: 99999", "-4 [1.0, 6.0]"),
+    ] {
+        let (_, scrape) = last_scrape(
+            &format!("native_histogram_{key}"),
+            format,
+            std::slice::from_ref(&page),
+        );
+        let (request, mut batch) = (scrape.samples.all().concat(), quorate_ingest::Batch::new());
+        let limits = quorate_ingest::DecodeLimits::DEFAULT;
+        quorate_ingest::decode_write_request(&request, &limits, &mut batch).unwrap();
+        let found = match batch.get(0).and_then(|series| series.histograms().next()) {
+            Some(it) => format!("{} {:?} {:?}", it.schema, it.positive_counts, it.positive_deltas),
+            None => scrape.error.unwrap(),
+        };
+        assert!(found.starts_with(expected), "{key}: {found}");
+    }
+}

@@ -1,0 +1,100 @@
+//! Lowers the resolution of native histograms to what a job allows.
+
+use quorate_ingest::{BucketSpan, HistogramRef, PageValue, WireCount};
+use quorate_series::histogram::{Histogram, MAX_SCHEMA, MIN_SCHEMA, Span};
+
+/// The finest schema that is reserved for exponential buckets.
+const FINEST_SCHEMA: i32 = 52;
+
+/// What a job allows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Resolution {
+    pub max_schema: Option<i32>,
+    /// Empty buckets and the zero bucket don't count.
+    pub max_buckets: Option<usize>,
+}
+
+/// The finest schema whose buckets grow at least by this factor, else the coarsest. `None`: any will do.
+pub(crate) fn schema_of_factor(factor: f64) -> Option<i32> {
+    let is_wide_enough = |schema: &i32| f64::from(-*schema).exp2().exp2() >= factor;
+    let finest = (MIN_SCHEMA..=MAX_SCHEMA).rfind(is_wide_enough);
+    (factor > 1.0).then_some(finest.unwrap_or(MIN_SCHEMA))
+}
+
+impl Resolution {
+    /// Calls `store` with the value, or with a coarser one. It fails if even the coarsest has too many buckets.
+    pub(crate) fn fit(self, value: PageValue<'_>, store: impl FnOnce(PageValue<'_>)) -> Result<(), String> {
+        let limited = match value {
+            PageValue::Histogram(sent) if self != Resolution::default() => Some(sent).zip(checked(sent)),
+            _ => None,
+        };
+        // An invalid histogram goes on too: the write refuses it, and says why.
+        let Some((sent, mut histogram)) = limited else {
+            store(value);
+            return Ok(());
+        };
+        histogram.compact();
+        histogram.reduce_resolution(self.max_schema.unwrap_or(MAX_SCHEMA));
+        let limit = self.max_buckets.unwrap_or(usize::MAX);
+        while histogram.positive_buckets.len() + histogram.negative_buckets.len() > limit {
+            if histogram.schema <= MIN_SCHEMA {
+                return Err(format!("more buckets than native_histogram_bucket_limit={limit}"));
+            }
+            histogram.reduce_resolution(histogram.schema - 1);
+        }
+        let span = |&Span { offset, length }: &Span| BucketSpan { offset, length };
+        let negative_spans: Vec<_> = histogram.negative_spans.iter().map(span).collect();
+        let positive_spans: Vec<_> = histogram.positive_spans.iter().map(span).collect();
+        // Nodes store whole counts alike, whether they come as integers or as floats.
+        store(PageValue::Histogram(&HistogramRef {
+            schema: histogram.schema,
+            count: WireCount::Float(histogram.count),
+            zero_count: WireCount::Float(histogram.zero_count),
+            negative_spans: &negative_spans,
+            negative_deltas: &[],
+            negative_counts: &histogram.negative_buckets,
+            positive_spans: &positive_spans,
+            positive_deltas: &[],
+            positive_counts: &histogram.positive_buckets,
+            ..*sent
+        }));
+        Ok(())
+    }
+}
+
+/// `None` unless it is valid and has exponential buckets.
+fn checked(sent: &HistogramRef<'_>) -> Option<Histogram> {
+    let is_float = matches!(sent.count, WireCount::Float(_));
+    let number = |count: WireCount| match count {
+        WireCount::Int(count) => count as f64,
+        WireCount::Float(count) => count,
+    };
+    let buckets = |deltas: &[i64], counts: &[f64]| -> Vec<f64> {
+        let sums = deltas.iter().scan(0.0_f64, |sum, delta| {
+            *sum += *delta as f64;
+            Some(*sum)
+        });
+        if is_float { counts.to_vec() } else { sums.collect() }
+    };
+    let span = |&BucketSpan { offset, length }: &BucketSpan| Span { offset, length };
+    let mut histogram = Histogram {
+        // The checks know only the schemas that are stored.
+        schema: sent.schema.min(MAX_SCHEMA),
+        count: number(sent.count),
+        zero_count: number(sent.zero_count),
+        sum: sent.sum,
+        negative_spans: sent.negative_spans.iter().map(span).collect(),
+        negative_buckets: buckets(sent.negative_deltas, sent.negative_counts),
+        positive_spans: sent.positive_spans.iter().map(span).collect(),
+        positive_buckets: buckets(sent.positive_deltas, sent.positive_counts),
+        ..Histogram::default()
+    };
+    match is_float {
+        true => histogram.validate().ok()?,
+        false => histogram.validate_integer().ok()?,
+    }
+    histogram.schema = sent.schema;
+    (MIN_SCHEMA..=FINEST_SCHEMA)
+        .contains(&sent.schema)
+        .then_some(histogram)
+}
