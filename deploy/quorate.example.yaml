@@ -115,7 +115,8 @@ http_cors_origin: .*
 
 # The consensus protocol.
 raft:
-  # How often a leader tells its followers that it is alive.
+  # How often a leader tells its followers that it is alive. While all answer, it leaves out up to two
+  # heartbeats of three.
   heartbeat_interval: 75ms
   # A follower that hears nothing starts an election after a random time, at least this long…
   election_timeout_min: 250ms

@@ -7,7 +7,8 @@ use thiserror::Error;
 /// Settings of one group. Every replica of a group must use the same times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupConfig {
-    /// How often a leader sends heartbeats, and the deadline of each. Default 100 ms.
+    /// How often a leader sends heartbeats, and the deadline of each. While all are answered, it leaves up to two of
+    /// three out. Default 100 ms.
     pub heartbeat_interval_ms: u64,
     /// Shortest election timeout. Default 300 ms.
     pub election_timeout_min_ms: u64,
@@ -145,6 +146,8 @@ pub enum ConfigError {
 }
 
 const MAX_INFLIGHT_BYTES: usize = 1 << 30;
+/// The most heartbeat intervals between two heartbeats.
+const MAX_REST_BEATS: u64 = 3;
 
 impl GroupConfig {
     /// Checks the relations between the settings.
@@ -247,6 +250,18 @@ impl GroupConfig {
         let late = self.heartbeat_interval_ms + self.heartbeat_interval_ms / 4 + 1;
         let spare = self.election_timeout_min_ms.saturating_sub(late);
         (spare / 2).min(self.heartbeat_interval_ms)
+    }
+
+    /// Between heartbeats while all are answered. If one is lost, the next is sent by the end of the leader's lease.
+    pub(crate) fn heartbeat_rest(&self) -> Duration {
+        let in_a_lease = self.election_timeout_max_ms / self.heartbeat_interval_ms;
+        let beats = in_a_lease.saturating_sub(2).clamp(1, MAX_REST_BEATS);
+        Duration::from_millis(beats * self.heartbeat_interval_ms)
+    }
+
+    /// How long after its leader's last message a follower stands for election at the earliest: the lease ends first.
+    pub(crate) fn first_election(&self) -> Duration {
+        self.election_timeout_max() + Duration::from_millis(self.election_timeout_min_ms)
     }
 
     pub(crate) fn election_timeout_max(&self) -> Duration {

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::StreamExt as _;
+use futures_util::{Stream, stream};
 use quorate_proto::internal::raft_client::RaftClient;
 use quorate_proto::internal::{ControlReplies, ControlReply, ControlRequest, ControlRequests};
 use quorate_raft_log::{NetworkError, Target};
+use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 
@@ -39,8 +40,7 @@ impl ControlLinks {
         timeout: Duration,
     ) -> Result<Bytes, NetworkError> {
         let open = |peers: &Peers, channel: Channel, requests: ReceiverStream<ControlRequest>| {
-            let requests = requests.ready_chunks(MAX_BUNDLED_MESSAGES);
-            let request = peers.request(requests.map(|requests| ControlRequests { requests }), None);
+            let request = peers.request(bundles(requests.into_inner()), None);
             async move { opened_soon(RaftClient::new(channel).control(request)).await }
         };
         let numbered = |reply: ControlReply| (reply.sequence, reply);
@@ -63,8 +63,21 @@ impl ControlLinks {
     }
 }
 
+/// Messages of all the requests that wait.
+fn bundles(queue: mpsc::Receiver<ControlRequest>) -> impl Stream<Item = ControlRequests> + Send {
+    stream::unfold(queue, |mut queue| async move {
+        let mut requests = vec![queue.recv().await?];
+        // The groups that beat along with the first have their turn now.
+        tokio::task::yield_now().await;
+        let more = std::iter::from_fn(|| queue.try_recv().ok());
+        requests.extend(more.take(MAX_BUNDLED_MESSAGES - 1));
+        Some((ControlRequests { requests }, queue))
+    })
+}
+
 #[cfg(test)]
 mod tests {
+    use futures_util::StreamExt as _;
     use futures_util::stream::BoxStream;
     use quorate_proto::internal::raft_server::{Raft, RaftServer};
     use quorate_proto::internal::{AppendFrames, SnapshotFrame, SnapshotReply};

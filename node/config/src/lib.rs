@@ -173,7 +173,8 @@ section! {
 section! {
     /// The consensus protocol.
     pub struct RaftConfig {
-        /// How often a leader tells its followers that it is alive.
+        /// How often a leader tells its followers that it is alive. While all answer, it leaves out up to two
+        /// heartbeats of three.
         pub heartbeat_interval: Duration = Duration::from_millis(75),
         /// A follower that hears nothing starts an election after a random time, at least this long…
         pub election_timeout_min: Duration = Duration::from_millis(250),

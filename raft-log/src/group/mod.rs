@@ -156,6 +156,7 @@ impl<R: AsyncRuntime> Group<R> {
             network: parts.network,
             holds: PurgeHolds::new(Duration::from_millis(config.purge_hold_ms)),
             config: config.clone(),
+            missed: Arc::default(),
             told: ToldCommitted::default(),
             spares: Arc::new(Spares::new(
                 Duration::from_millis(config.spare_lag_ms),
@@ -211,7 +212,7 @@ impl<R: AsyncRuntime> Group<R> {
             status,
             config,
         });
-        status::follow(&inner, parts.on_group_fatal);
+        status::follow(&inner, parts.on_group_fatal, node_start);
         pace::keep(&inner, node_start);
         Ok(Self { inner })
     }

@@ -4,6 +4,9 @@
 //! neither is. With nine groups a node that was half of what an idle one did. So ticks are off while nothing can come of
 //! them: on a leader, which is told when to send heartbeats, all leaders of a node at the same moment; and on a
 //! follower that has just heard of its leader.
+//!
+//! A leader whose heartbeats are answered leaves some of them out. Followers wait for its lease and then for their
+//! election timeout, however often they hear of it, so a failover takes no longer for that.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,14 +19,19 @@ use crate::runtime::next_beat;
 /// Keeps the pace of a group until it is closed. Leaders of a node that share `node_start` beat together.
 pub(super) fn keep<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>, node_start: R::Instant) {
     let weak = Arc::downgrade(inner);
-    let contact = inner.contact.clone();
+    let (contact, missed) = (inner.contact.clone(), inner.peers.missed.clone());
     drop(R::spawn(async move {
         while let Some(inner) = weak.upgrade() {
             let Some(next) = inner.beat(node_start).await else {
                 return;
             };
+            let interval = Duration::from_millis(inner.config.heartbeat_interval_ms);
             drop(inner);
-            R::select2(R::sleep_until(next), contact.role_changed()).await;
+            let after_a_miss = async {
+                missed.notified().await;
+                R::sleep_until(next_beat(node_start, R::Instant::now(), interval)).await;
+            };
+            R::select3(R::sleep_until(next), contact.role_changed(), after_a_miss).await;
         }
     }));
 }
@@ -33,19 +41,19 @@ impl<R: AsyncRuntime> GroupInner<R> {
     /// has stopped.
     async fn beat(&self, node_start: R::Instant) -> Option<R::Instant> {
         let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
-        let now = R::Instant::now();
+        let (now, rest) = (R::Instant::now(), self.config.heartbeat_rest());
         if self.contact.leads() {
             self.raft.runtime_config().tick(false);
             self.raft.trigger().heartbeat().await.ok()?;
-            return Some(next_beat(node_start, now, interval));
+            return Some(next_beat(node_start, now, rest));
         }
         // Ticks have to be there when the first election could be due.
-        let quiet = Duration::from_millis(self.config.election_timeout_min_ms).saturating_sub(interval);
+        let quiet = self.config.first_election().saturating_sub(interval);
         let left = self.contact.heard_within(quiet);
         self.raft.runtime_config().tick(left.is_none());
         let due = now + left.unwrap_or(interval);
         // The node wakes for the beats of its leaders anyway.
-        let beat = next_beat(node_start, now.max(due - interval), interval);
+        let beat = next_beat(node_start, now.max(due - rest), rest);
         Some(due.min(beat))
     }
 }

@@ -14,13 +14,14 @@ use tokio::sync::watch;
 use super::{Group, GroupInner};
 use crate::net::{Control, Target};
 use crate::position::{GroupId, LogKey, LogPosition, ReplicaId};
+use crate::runtime::next_beat;
 use crate::type_config::{TypeConfig, position};
 
 /// Called once for a group that stopped because of an error, with the reason.
 pub(crate) type OnGroupFatal = Arc<dyn Fn(GroupId, ReplicaId, &str) + Send + Sync>;
 
-/// Watchers are told of changes at most this often.
-const GATHER: Duration = Duration::from_millis(20);
+/// Watchers are told of the log's progress at most this often, and of new leaders and members at once.
+const GATHER: Duration = Duration::from_millis(60);
 
 /// What a replica is in its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -157,8 +158,12 @@ fn from_metrics<R: AsyncRuntime>(log: LogKey, metrics: &RaftMetrics<TypeConfig<R
 }
 
 /// Follows openraft's metrics for the watchers, and sees a group that died.
-pub(super) fn follow<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>, on_fatal: OnGroupFatal) {
-    let mut metrics = inner.raft.metrics();
+pub(super) fn follow<R: AsyncRuntime>(
+    inner: &Arc<GroupInner<R>>,
+    on_fatal: OnGroupFatal,
+    node_start: R::Instant,
+) {
+    let (mut metrics, mut roles) = (inner.raft.metrics(), inner.raft.server_metrics());
     let weak: Weak<GroupInner<R>> = Arc::downgrade(inner);
     drop(R::spawn(async move {
         loop {
@@ -192,7 +197,8 @@ pub(super) fn follow<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>, on_fatal: OnGr
             }
             drop(inner);
             if has_changed {
-                R::sleep(GATHER).await;
+                let beat = next_beat(node_start, R::Instant::now(), GATHER);
+                R::select2(R::sleep_until(beat), roles.changed()).await;
             }
             if metrics.changed().await.is_err() {
                 // openraft's core is gone; one more look to see why.
@@ -226,7 +232,7 @@ impl<R: AsyncRuntime> Group<R> {
         self.inner.status()
     }
 
-    /// The state as it changes; changes within a few milliseconds are seen as one.
+    /// The state as it changes; steps of the log within some tens of milliseconds are seen as one.
     pub fn watch(&self) -> watch::Receiver<GroupStatus> {
         self.inner.status.subscribe()
     }

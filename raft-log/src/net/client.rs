@@ -22,6 +22,7 @@ use openraft::raft::{
 use openraft::{AsyncRuntime, Instant, OptionalSend, RaftNetworkFactory, Snapshot};
 use parking_lot::Mutex;
 use rand::Rng;
+use tokio::sync::Notify;
 
 use super::commits::{COMMIT_WAIT, ToldCommitted, paced};
 use super::frame::{self, Control, FrameError, TransferAnswer, TransferAsk, VoteAnswer, VoteAsk};
@@ -49,6 +50,8 @@ pub(crate) struct Peers<R: AsyncRuntime> {
     pub(crate) network: Arc<dyn Network>,
     pub(crate) holds: PurgeHolds<R>,
     pub(crate) config: GroupConfig,
+    /// Told when a heartbeat got no answer.
+    pub(crate) missed: Arc<Notify>,
     pub(crate) told: ToldCommitted,
     pub(crate) spares: Arc<Spares<R>>,
 }
@@ -97,25 +100,16 @@ impl<R: AsyncRuntime> Peer<R> {
         option: &RPCOption,
     ) -> Result<A, RPCError<C<R>>> {
         let payload = frame::encode(ask).map_err(unreachable)?;
-        let answer = self.send_control(kind, payload, option.hard_ttl()).await?;
-        frame::decode(&answer).map_err(unreachable)
-    }
-
-    async fn send_control(
-        &self,
-        kind: Control,
-        payload: Bytes,
-        timeout: Duration,
-    ) -> Result<Bytes, RPCError<C<R>>> {
+        let timeout = option.hard_ttl();
         let call = self
             .peers
             .network
             .control(self.target, kind as u32, payload, timeout);
         // The transport has the deadline too; this one holds even if the transport forgets it.
-        match R::timeout(timeout, call).await {
-            Ok(answer) => answer.map_err(unreachable),
-            Err(_) => Err(unreachable(NetworkError::Timeout(timeout))),
-        }
+        let answer = R::timeout(timeout, call)
+            .await
+            .unwrap_or(Err(NetworkError::Timeout(timeout)));
+        frame::decode(&answer.map_err(unreachable)?).map_err(unreachable)
     }
 
     async fn heartbeat(
@@ -125,9 +119,14 @@ impl<R: AsyncRuntime> Peer<R> {
     ) -> Result<StreamAppendResult<C<R>>, RPCError<C<R>>> {
         self.peers.told.note(&request);
         let payload = frame::encode_append(request).map_err(unreachable)?;
-        let answer = self
-            .send_control(Control::Heartbeat, payload, option.hard_ttl())
-            .await?;
+        let mut unanswered = UnansweredHeartbeat(Some(&self.peers.missed));
+        let (network, kind) = (&self.peers.network, Control::Heartbeat as u32);
+        // openraft has a timer of its own for this.
+        let answer = network
+            .control(self.target, kind, payload, option.hard_ttl())
+            .await;
+        let answer = answer.map_err(unreachable)?;
+        unanswered.0 = None;
         frame::decode_append_answer(&answer).map_err(unreachable)
     }
 
@@ -148,6 +147,17 @@ impl<R: AsyncRuntime> Peer<R> {
             vote_granted: answer.granted,
             last_log_id: answer.last.map(log_id),
         })
+    }
+}
+
+/// Tells of a miss when it is dropped: openraft gives a late heartbeat up by dropping its future.
+struct UnansweredHeartbeat<'a>(Option<&'a Notify>);
+
+impl Drop for UnansweredHeartbeat<'_> {
+    fn drop(&mut self) {
+        if let Some(missed) = self.0 {
+            missed.notify_one();
+        }
     }
 }
 
@@ -198,7 +208,8 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
             let Some(first) = input.next().await else {
                 return Ok(Box::pin(stream::empty()) as Answers<'s, R>);
             };
-            let later = paced(input, COMMIT_WAIT, self.peers.spares.clone(), self.target.replica);
+            let wait = COMMIT_WAIT.max(Duration::from_millis(self.peers.config.spare_lag_ms));
+            let later = paced(input, wait, self.peers.spares.clone(), self.target.replica);
             let input = stream::iter([first]).chain(later);
             let sent: Unanswered<R> = Arc::default();
             let (noted, peers) = (sent.clone(), self.peers.clone());

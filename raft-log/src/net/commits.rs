@@ -13,7 +13,8 @@ use super::Spares;
 use crate::position::{LogPosition, ReplicaId};
 use crate::type_config::{TypeConfig, position};
 
-/// How long a follower may learn later than it could that entries are committed, see [`paced`].
+/// How long a follower may learn later than it could that entries are committed, see [`paced`]. Where a spare may lag
+/// for longer, so may every follower.
 pub(super) const COMMIT_WAIT: Duration = Duration::from_millis(20);
 
 /// The newest entry that this replica, as leader, told another one to be committed. Followers apply no more than they

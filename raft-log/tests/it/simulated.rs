@@ -10,6 +10,7 @@ use quorate_raft_log::{AsyncRuntime, Group, WriterMode};
 
 use crate::support::Cluster;
 use crate::support::cluster::LIMIT;
+use crate::support::network::HEARTBEAT;
 
 type Rt = SimRuntime;
 type Moment = <Rt as AsyncRuntime>::Instant;
@@ -114,6 +115,37 @@ fn a_spare_gets_few_messages_until_it_is_needed() {
         first.await.unwrap();
         let (_, slowest) = commit_some(&leader).await;
         assert!(slowest < SOON, "{slowest:?}");
+        cluster.shutdown().await;
+    });
+}
+
+#[test]
+fn heartbeats_are_rare_until_one_is_lost() {
+    SimRuntime::with_seed(1).block_on(async {
+        let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
+        cluster.config.heartbeat_interval_ms = 75;
+        let node = cluster.form().await;
+        let term = cluster.group(node).status().term;
+        let in_nine_seconds = async || {
+            let sent = || cluster.hub.recorded(HEARTBEAT).len();
+            let before = sent();
+            Rt::sleep(Duration::from_secs(9)).await;
+            sent() - before
+        };
+        let at_rest = in_nine_seconds().await;
+        assert!((78..=82).contains(&at_rest), "{at_rest} to two followers");
+
+        for _ in 0..20 {
+            cluster.hub.lose(&[HEARTBEAT]);
+            Rt::sleep(Duration::from_millis(420)).await;
+            cluster.hub.lose(&[]);
+            Rt::sleep(Duration::from_millis(80)).await;
+            let age = cluster.group(cluster.others(node)[0]).quorum_age();
+            assert!(age <= Duration::from_millis(80), "{age:?}");
+        }
+        assert_eq!(cluster.group(node).status().term, term);
+        let again = in_nine_seconds().await;
+        assert!((78..=82).contains(&again), "{again} to two followers");
         cluster.shutdown().await;
     });
 }

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 pub type Node = u64;
 
 /// Kinds of control messages, as they are sent.
+pub const HEARTBEAT: u32 = 1;
 pub const VOTE: u32 = 2;
 pub const PRE_VOTE: u32 = 3;
 pub const ALLEGIANCE: u32 = 6;
