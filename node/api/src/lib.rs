@@ -20,6 +20,7 @@ pub mod parsing;
 mod pushgateway;
 mod query;
 mod readiness;
+mod rounds;
 mod rule_queries;
 mod scraping;
 mod unpack;
@@ -54,6 +55,7 @@ pub use query::{
     RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport, SAMPLES_PER_PART, ShardRead,
 };
 pub use readiness::Readiness;
+pub use rounds::{next_round, until_multiple};
 pub use rule_queries::{ParsedQuery, RuleAnswer, RuleQueries, RuleQuery};
 pub use scraping::{NoScraping, ScrapeApi};
 pub use unpack::Encoding;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_api::next_round;
 use tokio_util::sync::CancellationToken;
 
 use super::meta::{Command, NodeInfo};
@@ -22,7 +23,7 @@ pub async fn announce(
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
-            () = tokio::time::sleep(ROUND) => {}
+            () = next_round(ROUND) => {}
         }
         let known = view.get().and_then(|view| view.nodes.get(&own.id).cloned());
         // A node that the meta state lacks has to be admitted first.

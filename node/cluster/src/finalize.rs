@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_api::ApiError;
+use quorate_api::{ApiError, next_round};
 use quorate_proto::ErrorCode;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -68,7 +68,7 @@ impl LevelKeeper {
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = tokio::time::sleep(ROUND) => {}
+                () = next_round(ROUND) => {}
             }
             let Ok(level) = self.level() else { continue };
             if after.is_zero() || !due.check(level, self.peers.common_level().ok(), after) {

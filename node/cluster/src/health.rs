@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use quorate_api::{ApiError, Clock};
+use quorate_api::{ApiError, Clock, next_round};
 use quorate_proto::ErrorCode;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -168,7 +168,7 @@ pub async fn watch_disk(gate: Arc<Gate>, dir: PathBuf, reserve_bytes: u64, stop:
         }
         tokio::select! {
             () = stop.cancelled() => return,
-            () = tokio::time::sleep(CHECK_INTERVAL) => {}
+            () = next_round(CHECK_INTERVAL) => {}
         }
     }
 }
@@ -216,7 +216,7 @@ pub async fn watch_clock(gate: Arc<Gate>, peers: Arc<Peers>, stop: CancellationT
         }
         tokio::select! {
             () = stop.cancelled() => return,
-            () = tokio::time::sleep(CHECK_INTERVAL) => {}
+            () = next_round(CHECK_INTERVAL) => {}
         }
     }
 }

@@ -6,12 +6,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use quorate_api::ApiError;
+use quorate_api::{ApiError, next_round};
 use quorate_proto::ErrorCode;
 use tokio_util::sync::CancellationToken;
 
 /// How often the resident memory is read: one small file of /proc.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// The same while at least [`AMPLE_BYTES`] of the budget are left.
+const AMPLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// More than a node takes in [`AMPLE_CHECK_INTERVAL`].
+const AMPLE_BYTES: u64 = 2 << 30;
 /// Writes are taken again below this share of the budget, so that a node does not go to and fro.
 const RESUME_PERCENT: u64 = 90;
 /// From this share on, shards are flushed before their time.
@@ -120,9 +124,13 @@ pub async fn watch_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) {
             let _ = trimming.await;
             trimmed = Instant::now();
         }
+        let interval = match memory.bytes().saturating_sub(memory.resident()) {
+            AMPLE_BYTES.. => AMPLE_CHECK_INTERVAL,
+            _ => CHECK_INTERVAL,
+        };
         tokio::select! {
             () = stop.cancelled() => return,
-            () = tokio::time::sleep(CHECK_INTERVAL) => {}
+            () = next_round(interval) => {}
         }
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use quorate_api::next_round;
 use quorate_raft_log::{GroupStatus, ReplicaId, Role};
 use quorate_replica::{Group, Shards};
 use quorate_storage::{Limits, Shard, encode_limits_entry, encode_retentions_entry};
@@ -77,7 +78,7 @@ impl Reconciler {
 
     async fn keep_groups(&self) {
         loop {
-            tokio::time::sleep(self.pause()).await;
+            next_round(self.pause()).await;
             let Some(view) = self.view.get() else { continue };
             let groups = self.groups();
             let kept = groups.iter().map(|group| self.keep(&view, group));
@@ -99,7 +100,7 @@ impl Reconciler {
     async fn place_leaders(&self) {
         let mut steady_since = BTreeMap::new();
         loop {
-            tokio::time::sleep(ROUND).await;
+            next_round(ROUND).await;
             let Some(view) = self.view.get() else { continue };
             for node in view.nodes.keys() {
                 if self.peers.may_lead(*node) {

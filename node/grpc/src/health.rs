@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_api::next_round;
 use quorate_proto::v1::query_server::SERVICE_NAME as QUERY;
 use quorate_proto::v1::write_server::SERVICE_NAME as WRITE;
 use tonic_health::ServingStatus;
@@ -9,7 +10,10 @@ use tonic_health::server::HealthReporter;
 
 use super::Frontend;
 
+/// How often a node that is not ready is looked at.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// How often one that is ready. That it stops is told at once.
+const READY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Frontend {
     /// Keeps the status of the whole server and of the public services up to date. Never ends.
@@ -28,7 +32,10 @@ impl Frontend {
                 }
                 reported = Some(ready);
             }
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            tokio::select! {
+                () = next_round(if ready { READY_CHECK_INTERVAL } else { CHECK_INTERVAL }) => {}
+                () = self.gate.closing(), if ready => {}
+            }
         }
     }
 

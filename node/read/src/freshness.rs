@@ -10,8 +10,10 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::RwLock;
+use quorate_api::next_round;
 use quorate_replica::Shards;
 use rustix::time::{ClockId, clock_gettime};
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::index::ReadIndexes;
@@ -77,6 +79,8 @@ pub struct Freshness {
     polls: RwLock<BTreeMap<u32, ShardPolls>>,
     /// When somebody last wanted to know.
     asked: RwLock<Duration>,
+    /// Told when somebody wants to know after [`IDLE_AFTER`].
+    asked_again: Notify,
 }
 
 impl Freshness {
@@ -84,7 +88,10 @@ impl Freshness {
     /// which has applied `applied`. `None`: not known, as the leader was not heard of yet.
     pub fn age(&self, shard: u32, applied: u64) -> Option<Duration> {
         let now = since_start();
-        *self.asked.write() = now;
+        let before = std::mem::replace(&mut *self.asked.write(), now);
+        if now.saturating_sub(before) >= IDLE_AFTER {
+            self.asked_again.notify_one();
+        }
         let polls = *self.polls.read().get(&shard)?;
         polls.age(applied, now)
     }
@@ -97,40 +104,45 @@ impl Freshness {
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let mut ticks = tokio::time::interval(POLL_INTERVAL);
-            ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
             // Replicas and their leaders come in the first seconds.
             *self.asked.write() = since_start();
-            let mut last: Option<Duration> = None;
             loop {
-                tokio::select! {
-                    () = stop.cancelled() => return,
-                    _ = ticks.tick() => {}
-                }
                 let sent = since_start();
-                let idle = sent.saturating_sub(*self.asked.read()) >= IDLE_AFTER;
-                // A tick may come a little early.
-                let soon =
-                    |last: Duration| sent.saturating_sub(last) < IDLE_POLL_INTERVAL - POLL_INTERVAL / 2;
-                if idle && last.is_some_and(soon) {
-                    continue;
-                }
-                last = Some(sent);
                 let wanted: Vec<u32> = shards.all().iter().map(|r| r.id()).collect();
                 let (found, _) = indexes.try_once(&wanted, POLL_INTERVAL * 2).await;
-                let mut polls = self.polls.write();
-                polls.retain(|shard, _| wanted.contains(shard));
-                for (shard, index) in found {
-                    let Some(applied) = shards.get(shard).and_then(|r| r.storage().applied()) else {
-                        continue;
-                    };
-                    polls
-                        .entry(shard)
-                        .or_default()
-                        .polled(Poll { sent, index }, applied.index);
+                self.note(&shards, &wanted, sent, found);
+                tokio::select! {
+                    () = stop.cancelled() => return,
+                    () = self.next_poll() => {}
                 }
             }
         })
+    }
+
+    async fn next_poll(&self) {
+        if since_start().saturating_sub(*self.asked.read()) >= IDLE_AFTER {
+            tokio::select! {
+                () = next_round(IDLE_POLL_INTERVAL) => {}
+                () = self.asked_again.notified() => {}
+            }
+        } else {
+            next_round(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Takes the read indexes that a poll for the shards `wanted` has found.
+    fn note(&self, shards: &Shards, wanted: &[u32], sent: Duration, found: BTreeMap<u32, u64>) {
+        let mut polls = self.polls.write();
+        polls.retain(|shard, _| wanted.contains(shard));
+        for (shard, index) in found {
+            let Some(applied) = shards.get(shard).and_then(|r| r.storage().applied()) else {
+                continue;
+            };
+            polls
+                .entry(shard)
+                .or_default()
+                .polled(Poll { sent, index }, applied.index);
+        }
     }
 }
 

@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use parking_lot::RwLock;
-use quorate_api::ApiError;
+use quorate_api::{ApiError, until_multiple};
 use quorate_cluster::{Gate, propose_error};
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
@@ -198,7 +198,8 @@ impl Task {
 
     /// Takes parts until the entry is full or the next tick comes.
     async fn gather(&mut self) {
-        let tick = Instant::now() + until_tick(self.limits.linger, SystemTime::now());
+        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let tick = Instant::now() + until_multiple(since_epoch, self.limits.linger);
         while self.bytes < self.limits.bytes {
             tokio::select! {
                 biased;
@@ -225,16 +226,6 @@ impl Task {
         self.bytes -= bytes;
         taken
     }
-}
-
-/// How long it is from `now` to the next multiple of `period` since the Unix epoch.
-fn until_tick(period: Duration, now: SystemTime) -> Duration {
-    let (period, now) = (
-        period.as_nanos(),
-        now.duration_since(UNIX_EPOCH).unwrap_or_default(),
-    );
-    let since = now.as_nanos().checked_rem(period).unwrap_or(0);
-    Duration::from_nanos(u64::try_from(period - since).unwrap_or(u64::MAX))
 }
 
 async fn propose(replica: Arc<ShardReplica>, batch: Vec<Submitted>, gate: Arc<Gate>) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use quorate_api::{Clock as _, SystemClock};
+use quorate_api::{Clock as _, SystemClock, next_round};
 use quorate_metrics::Metrics;
 
 use super::folder::{AUTHORITIES, CERTIFICATE, Files, Loaded};
@@ -50,7 +50,7 @@ impl Tls {
             tokio::spawn(async move {
                 let mut complaint = None;
                 loop {
-                    tokio::time::sleep(ROUND).await;
+                    next_round(ROUND).await;
                     let failed = web.reload().err().map(|error| format!("{error:#}"));
                     if let Some(error) = failed.as_ref().filter(|_| failed != complaint) {
                         tracing::error!(%error, "can't use the new file; the one before stays in force");
@@ -86,7 +86,7 @@ impl Tls {
                 expires.get_or_create(&Which { file }).set(end);
                 announce(file, end - SystemClock.now_ms() / 1_000, announced);
             }
-            tokio::time::sleep(ROUND).await;
+            next_round(ROUND).await;
         }
     }
 }
