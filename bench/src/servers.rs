@@ -311,6 +311,19 @@ impl Running {
         Ok(())
     }
 
+    /// Kills the first node of a cluster, starts it again, and waits until it is ready.
+    pub fn restart_first_node(&mut self) -> Result<()> {
+        signal(self.pids[0], Signal::KILL)?;
+        let mut restart = Command::new(quorate_path()?);
+        restart
+            .args(["dev", "restart", "1", "--dir"])
+            .arg(&self.directory);
+        let said = String::from_utf8(restart.stderr(Stdio::inherit()).output()?.stdout)?;
+        let pid = said.split(", ").find_map(|part| part.strip_prefix("pid "));
+        self.pids[0] = pid.with_context(|| format!("{restart:?} failed"))?.parse()?;
+        self.await_ok("/-/ready")
+    }
+
     /// Ends all its processes at once, as a crash would.
     pub fn kill(mut self) -> Result<()> {
         for pid in &self.pids {

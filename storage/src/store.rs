@@ -26,7 +26,8 @@ pub struct StoreOptions {}
 pub struct Store {
     db: Arc<Db>,
     scratch_dir: PathBuf,
-    open: Mutex<HashMap<ReplicaKey, Weak<Shard>>>,
+    /// Each has a lock of its own, so that several are opened at a time.
+    open: Mutex<HashMap<ReplicaKey, Arc<Mutex<Weak<Shard>>>>>,
 }
 
 impl Store {
@@ -69,14 +70,18 @@ impl Store {
     /// behind [`Shard::durable`]. A replica that is open already is returned as it is.
     pub fn open_shard(&self, shard: u32, replica: u64) -> Result<Arc<Shard>, StorageError> {
         let key = ReplicaKey { shard, replica };
-        let mut open = self.open.lock();
-        open.retain(|_, shard| shard.strong_count() > 0);
-        if let Some(shard) = open.get(&key).and_then(Weak::upgrade) {
+        let slot = {
+            let mut open = self.open.lock();
+            open.retain(|_, slot| Arc::strong_count(slot) > 1 || slot.lock().strong_count() > 0);
+            open.entry(key).or_default().clone()
+        };
+        let mut slot = slot.lock();
+        if let Some(shard) = slot.upgrade() {
             return Ok(shard);
         }
         let state = open::open(&self.db, key)?;
         let shard = Arc::new(Shard::new(key, self.db.clone(), self.scratch_dir.clone(), state));
-        open.insert(key, Arc::downgrade(&shard));
+        *slot = Arc::downgrade(&shard);
         Ok(shard)
     }
 
@@ -99,7 +104,8 @@ impl Store {
         pause: &mut dyn FnMut() -> ControlFlow<()>,
     ) -> Result<bool, StorageError> {
         let key = ReplicaKey { shard, replica };
-        if let Some(open) = self.open.lock().remove(&key).and_then(|open| open.upgrade()) {
+        let slot = self.open.lock().remove(&key);
+        if let Some(open) = slot.and_then(|slot| slot.lock().upgrade()) {
             open.poison("the replica was dropped");
         }
         // First, so that no restart looks for rows that are gone.

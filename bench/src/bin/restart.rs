@@ -1,4 +1,4 @@
-//! How long a cluster takes to be ready again after all its processes were killed, with a long log to apply.
+//! How long it takes to be ready again after a kill, with a long log to apply: one node, then all of them.
 
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
@@ -37,6 +37,8 @@ struct Run {
     samples: u64,
     /// Entries of all groups, of one node.
     log_bytes: f64,
+    /// From the kill of one node until it is ready.
+    one_ready_s: f64,
     /// From the start of the processes until every node is ready and every shard has a leader.
     ready_s: f64,
     /// CPU time of all nodes until then.
@@ -61,12 +63,18 @@ fn main() -> Result<()> {
         rate: None,
     };
     eprintln!("writing {} scrapes of {} series ...", args.scrapes, args.series);
-    let running = Product::Quorate.start(directory.path())?;
+    let mut running = Product::Quorate.start(directory.path())?;
     let samples = load.send(&running.targets)?.acked;
     let log_bytes = running.figure("quorate_log_bytes_total")? / running.targets.len() as f64;
+
+    eprintln!("starting one node again ...");
+    let started = Instant::now();
+    running.restart_first_node()?;
+    let one_ready_s = started.elapsed().as_secs_f64();
+    running.await_samples(&load)?;
     running.kill()?;
 
-    eprintln!("starting again ...");
+    eprintln!("starting all again ...");
     let started = Instant::now();
     let running = Product::Quorate.start_again(directory.path())?;
     let ready_s = started.elapsed().as_secs_f64();
@@ -79,6 +87,7 @@ fn main() -> Result<()> {
         series: args.series,
         samples,
         log_bytes,
+        one_ready_s,
         ready_s,
         cpu_s,
     };
@@ -91,13 +100,15 @@ fn show(run: &Run) -> String {
         "series",
         "samples",
         "log MB a node",
-        "ready s",
+        "one ready s",
+        "all ready s",
         "CPU s, all nodes",
     ];
     let row = [
         run.series.to_string(),
         run.samples.to_string(),
         format!("{:.0}", run.log_bytes / 1e6),
+        format!("{:.1}", run.one_ready_s),
         format!("{:.1}", run.ready_s),
         format!("{:.1}", run.cpu_s),
     ];

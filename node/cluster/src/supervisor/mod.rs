@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use futures_util::future::BoxFuture;
+use futures_util::{StreamExt as _, stream};
 use quorate_api::Readiness;
 use quorate_raft_log::{GroupConfig, GroupId, GroupStatus, LogKey, ReplicaId, StateMachine};
 use quorate_replica::{Group, RaftLog, ShardMachine, ShardReplica, Shards, Unflushed};
@@ -144,8 +145,13 @@ impl Supervisor {
             .readiness
             .wait_for("shards", format!("{} shards to be opened", missing.len()));
         let mut failures = Vec::new();
-        for replica in missing {
-            match parts.open(replica).await {
+        // Each replica applies its log again, which takes one core.
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let opening =
+            stream::iter(missing).map(|replica| async move { (replica, parts.open(replica).await) });
+        let mut opening = opening.buffer_unordered(cores);
+        while let Some((replica, opened)) = opening.next().await {
+            match opened {
                 Ok(group) => {
                     parts.found(view, group);
                     self.departures.opened(replica);
