@@ -97,6 +97,23 @@ impl<'a> Reader<'a> {
         value
     }
 
+    /// [`Self::varint`] for a column of numbers whose lengths can't be foreseen: no branch depends on them.
+    #[inline(always)]
+    pub fn varint_of_column(&mut self) -> Option<u64> {
+        let word = self.bytes.get(self.at..).and_then(<[u8]>::first_chunk);
+        let word = word.map_or(u32::MAX, |word| u32::from_le_bytes(*word));
+        let ends = !word & 0x8080_8080;
+        if ends == 0 {
+            return self.varint();
+        }
+        let before_last = ends.trailing_zeros() / 8;
+        let digits = word & (ends ^ ends.wrapping_sub(1)) & 0x7f7f_7f7f;
+        let pairs = digits & 0x007f_007f | (digits & 0x7f00_7f00) >> 1;
+        self.at += before_last as usize + 1;
+        let is_shortest = (before_last == 0) | (digits >> (8 * before_last) != 0);
+        is_shortest.then_some(u64::from(pairs & 0x3fff | (pairs & 0x3fff_0000) >> 2))
+    }
+
     fn varint_long(&mut self) -> Option<u64> {
         let mut value = 0u64;
         for index in 0..MAX_LEN {
@@ -170,6 +187,17 @@ mod tests {
             prop_assert_eq!(reader.varint_i64(), Some(signed));
             prop_assert_eq!(reader.bytes(), Some(&b"xy"[..]));
             prop_assert!(reader.is_empty());
+        }
+
+        #[test]
+        fn a_column_reads_as_single_numbers_do(
+            bytes in proptest::collection::vec(prop_oneof![any::<u8>(), Just(0), Just(0x80)], 0..40),
+        ) {
+            let (mut one, mut other) = (Reader::new(&bytes), Reader::new(&bytes));
+            while let Some(value) = one.varint() {
+                prop_assert_eq!((other.varint_of_column(), other.position()), (Some(value), one.position()));
+            }
+            prop_assert_eq!(other.varint_of_column(), None);
         }
 
         #[test]

@@ -13,13 +13,13 @@ use hashbrown::HashMap;
 use quorate_series::{
     Histogram, Labels, Metadata,
     labels::check_canonical,
-    varint::{Reader, put_bytes, put_i64, put_u64},
+    varint::{Reader, put_bytes, put_i64, put_u64, unzigzag},
 };
 
 use super::deltas::{self, Delta, DeltaRow, DeltaRows, DeltaSeries};
 use super::extras::{self, ExtraRows};
 use super::histograms::{self, HistogramRow, HistogramRows};
-use super::{EntryError, MAX_ENTRY_BYTES, MAX_TENANT_BYTES, malformed, value};
+use super::{EntryError, MAX_ENTRY_BYTES, MAX_TENANT_BYTES, UNREGISTERED, malformed, value};
 use crate::extras::exemplars::StoredExemplar;
 use crate::extras::metadata::MetadataRow;
 
@@ -325,6 +325,22 @@ pub(crate) struct Columns {
     dictionary: Vec<i64>,
 }
 
+impl Columns {
+    /// Names the series that came with labels by `ids`, those that they were given.
+    pub(crate) fn name_by_ids(&mut self, ids: &[u64]) {
+        if ids.is_empty() {
+            return;
+        }
+        for reference in &mut self.refs {
+            if let SeriesRef::Ordinal(ordinal) = SeriesRef::of(*reference)
+                && ids[ordinal] != UNREGISTERED
+            {
+                *reference = ids[ordinal];
+            }
+        }
+    }
+}
+
 /// A reference in [`Columns::refs`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SeriesRef {
@@ -436,9 +452,10 @@ fn decode_header<'a>(reader: &mut Reader<'a>) -> Result<PartView<'a>, EntryError
 fn decode_dictionary(reader: &mut Reader<'_>, dictionary: &mut Vec<i64>) -> Option<()> {
     let count = reader.varint_usize().filter(|n| *n <= reader.remaining())?;
     dictionary.clear();
+    dictionary.reserve(count);
     let mut previous = 0i64;
     for _ in 0..count {
-        previous = previous.wrapping_add(reader.varint_i64()?);
+        previous = previous.wrapping_add(unzigzag(reader.varint_of_column()?));
         dictionary.push(previous);
     }
     Some(())
@@ -451,7 +468,7 @@ fn decode_runs(reader: &mut Reader<'_>, series: u64, columns: &mut Columns) -> R
     let mut expected = [0u64; 2];
     for _ in 0..reader.varint().ok_or_else(cut)? {
         let head = reader.varint().ok_or_else(cut)?;
-        let step = reader.varint_i64().ok_or_else(cut)?;
+        let step = unzigzag(reader.varint_of_column().ok_or_else(cut)?);
         let time = reader.varint().ok_or_else(cut)?;
         let ordinal = head & FLAG_ORDINAL != 0;
         let series_step = u64::from(head & FLAG_SERIES_STEP != 0);
@@ -475,6 +492,12 @@ fn decode_runs(reader: &mut Reader<'_>, series: u64, columns: &mut Columns) -> R
             .filter(|times| time_step * (len - 1) < times.len() as u64)
             .ok_or_else(|| malformed("part", "a run names a timestamp that is not there"))?;
         let tag = if ordinal { ORDINAL_BIT } else { 0 };
+        // Where series come and go, most runs are like this.
+        if len == 1 {
+            columns.refs.push(first | tag);
+            columns.timestamps.push(times[0]);
+            continue;
+        }
         if series_step == 1 {
             columns.refs.extend(first | tag..(last + 1) | tag);
         } else {

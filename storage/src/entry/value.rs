@@ -7,6 +7,8 @@
 //!
 //! A decimal form is used only when decoding it gives back the same bits.
 
+use std::hint::select_unpredictable;
+
 use quorate_series::STALE_NAN_BITS;
 use quorate_series::varint::{unzigzag, zigzag};
 
@@ -73,34 +75,28 @@ fn decimal(value: f64) -> Option<(i64, usize)> {
 /// Reads one value at `*at` and moves past it; `None` when the bytes are cut or malformed.
 #[inline]
 pub(crate) fn get(bytes: &[u8], at: &mut usize) -> Option<f64> {
-    let first = *bytes.get(*at)?;
-    if first < 0x80 {
-        *at += 1;
-        return Some(f64::from(first));
-    }
-    let length = usize::from(first & 7);
-    let exponent = usize::from(first >> 3 & 15);
+    let (first, rest) = bytes.get(*at..)?.split_first()?;
+    // What kind of number comes can't be foreseen, so there is no branch for it.
+    let is_small = *first < 0x80;
+    let length = select_unpredictable(is_small, 0, usize::from(first & 7));
+    let exponent = select_unpredictable(is_small, 0, usize::from(first >> 3 & 15));
     let Some(power) = POWERS.get(exponent) else {
-        return get_special(first, bytes, at);
+        return get_special(*first, bytes, at);
     };
-    if length == 0 {
+    if !is_small & (length == 0) {
         return None;
     }
-    let start = *at + 1;
-    let coded = match bytes.get(start..start + 8) {
-        Some(word) => {
-            let word = u64::from_le_bytes(word.try_into().ok()?);
-            word & (u64::MAX >> (64 - 8 * length))
-        }
+    let word = match rest.first_chunk() {
+        Some(word) => *word,
         None => {
             let mut word = [0; 8];
-            word[..length].copy_from_slice(bytes.get(start..start + length)?);
-            u64::from_le_bytes(word)
+            word[..length].copy_from_slice(rest.get(..length)?);
+            word
         }
     };
-    *at = start + length;
-    let mantissa = unzigzag(coded) as f64;
-    Some(if exponent == 0 { mantissa } else { mantissa / power })
+    let coded = u64::from_le_bytes(word) & !(u64::MAX << (8 * length));
+    *at += 1 + length;
+    Some(select_unpredictable(is_small, i64::from(*first), unzigzag(coded)) as f64 / power)
 }
 
 fn get_special(first: u8, bytes: &[u8], at: &mut usize) -> Option<f64> {

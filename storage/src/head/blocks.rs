@@ -60,7 +60,7 @@ impl Blocks {
     #[inline]
     pub(crate) fn push(&mut self, chain: &mut Chain, word: u64) {
         if chain.room == 0 {
-            self.grow(chain);
+            *chain = self.grown(*chain);
         }
         self.cells_mut(chain.end, 2).copy_from_slice(&word.to_be_bytes());
         chain.end += 2;
@@ -68,18 +68,18 @@ impl Blocks {
     }
 
     #[inline(never)]
-    fn grow(&mut self, chain: &mut Chain) {
+    fn grown(&mut self, chain: Chain) -> Chain {
         let class = class_of(chain.blocks);
         let room = BLOCK_WORDS[class];
         let place = self.free[class]
             .pop()
             .unwrap_or_else(|| self.allocate(cells_of(room)));
         self.cells_mut(place, 1).copy_from_slice(&chain.end.to_ne_bytes());
-        *chain = Chain {
+        Chain {
             end: place + 1,
             room,
             blocks: chain.blocks + 1,
-        };
+        }
     }
 
     fn allocate(&mut self, cells: u32) -> u32 {

@@ -161,6 +161,7 @@ impl Shard {
                 now_ms: state.clock.now_ms,
             };
             register(registry, &part, &limits, quota, &mut outcome).map_err(unreadable)?;
+            state.columns.name_by_ids(&outcome.new_ids);
             outcomes.push(self.apply_part(state, &part, outcome)?);
         }
         Ok(outcomes)
