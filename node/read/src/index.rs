@@ -5,13 +5,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
 use quorate_api::ApiError;
-use quorate_cluster::{Leaders, Peers, Purpose};
+use quorate_cluster::{Exchanges, Leaders, Peers, Purpose};
 use quorate_proto::ErrorCode;
+use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{GroupAllegiance, GroupReadIndex, ReadIndexRequest, ReadIndexResponse};
 use quorate_raft_log::{Allegiance, ReadError};
 use quorate_replica::Shards;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::transport::Channel;
+use tonic::{Status, Streaming};
 
 const RETRY: Duration = Duration::from_millis(20);
 /// Rounds for a shard that has lost its quorum, as far as this node knows: the others may be better off.
@@ -24,6 +30,9 @@ const CALL_TIMEOUT: Duration = Duration::from_millis(1_000);
 /// How long a node is waited for that is asked only whom it follows.
 const WITNESS_WITHIN: Duration = Duration::from_millis(20);
 
+/// Questions on the stream to a peer that wait to be sent, and that are worked on at a time there.
+const QUESTIONS: usize = 256;
+
 fn millis(timeout: Duration) -> u32 {
     u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX)
 }
@@ -33,6 +42,7 @@ pub struct ReadIndexes {
     shards: Arc<Shards>,
     leaders: Arc<Leaders>,
     peers: Arc<Peers>,
+    streams: Exchanges<ReadIndexRequest, ReadIndexResponse>,
 }
 
 impl ReadIndexes {
@@ -41,6 +51,7 @@ impl ReadIndexes {
         ReadIndexes {
             shards,
             leaders,
+            streams: Exchanges::new(peers.clone(), Purpose::Read),
             peers,
         }
     }
@@ -155,7 +166,7 @@ impl ReadIndexes {
                 groups: led_here,
                 timeout_ms: millis(timeout),
                 allegiances,
-                followed: Vec::new(),
+                ..ReadIndexRequest::default()
             };
             answers.extend(self.answer(request).await.groups);
         }
@@ -186,15 +197,19 @@ impl ReadIndexes {
             groups: groups.clone(),
             timeout_ms: millis(timeout),
             followed,
+            sequence: 0,
         };
-        let answer = self.peers.call(
-            node,
-            Purpose::Read,
-            request,
-            timeout,
-            |mut peer, request| async move { peer.read_index(request).await },
-        );
-        answer.await.map_err(|status| {
+        let asked = async {
+            if let Some(answer) = self.ask_on_stream(node, &request).await {
+                return Ok(answer);
+            }
+            // Older versions have no stream, and only a call tells why a node refuses.
+            let call = |mut peer: PeerClient<Channel>, request| async move { peer.read_index(request).await };
+            self.peers.call(node, Purpose::Read, request, timeout, call).await
+        };
+        let late = |_| Err(Status::deadline_exceeded(format!("no answer within {timeout:?}")));
+        let answer = tokio::time::timeout(timeout, asked).await.unwrap_or_else(late);
+        answer.map_err(|status| {
             let code = match status.code() {
                 tonic::Code::DeadlineExceeded => ErrorCode::NoLeader,
                 _ => quorate_proto::code_of(&status),
@@ -202,6 +217,33 @@ impl ReadIndexes {
             let what = format!("read index from node {node}: {}", status.message());
             (groups, ApiError::new(code, what))
         })
+    }
+
+    /// An answer has the number of its question, so one that comes late is taken for no other (RDS-1).
+    async fn ask_on_stream(&self, node: u64, request: &ReadIndexRequest) -> Option<ReadIndexResponse> {
+        let open = |peers: &Peers, channel: Channel, requests: ReceiverStream<ReadIndexRequest>| {
+            let request = peers.request(requests, None);
+            async move { PeerClient::new(channel).read_indexes(request).await }
+        };
+        let numbered = |answer: ReadIndexResponse| [(answer.sequence, answer)];
+        let stream = self.streams.with(node, QUESTIONS, open, numbered).ok()?;
+        let answer = stream.ask_at_once(|sequence| ReadIndexRequest {
+            sequence,
+            ..request.clone()
+        });
+        answer.await.ok()
+    }
+
+    /// Answers the questions of a peer's stream.
+    pub fn serve(
+        self: Arc<Self>,
+        requests: Streaming<ReadIndexRequest>,
+    ) -> BoxStream<'static, Result<ReadIndexResponse, Status>> {
+        let answers = requests.map_ok(move |request| {
+            let indexes = self.clone();
+            async move { Ok(indexes.answer(request).await) }
+        });
+        Box::pin(answers.try_buffer_unordered(QUESTIONS))
     }
 
     /// Whom the replicas here follow at this moment.
@@ -228,6 +270,7 @@ impl ReadIndexes {
                 .into_iter()
                 .map(|group| self.answer_one(group, others, timeout));
             ReadIndexResponse {
+                sequence: request.sequence,
                 allegiances: self.allegiances(&request.followed),
                 groups: futures_util::future::join_all(groups).await,
             }

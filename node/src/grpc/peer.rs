@@ -136,6 +136,16 @@ impl Peer for PeerService {
         ))
     }
 
+    type ReadIndexesStream = Replies<ReadIndexResponse>;
+
+    async fn read_indexes(
+        &self,
+        request: Request<Streaming<ReadIndexRequest>>,
+    ) -> Result<Response<Self::ReadIndexesStream>, Status> {
+        let indexes = self.node(request.metadata())?.reader.indexes().clone();
+        Ok(Response::new(indexes.serve(request.into_inner())))
+    }
+
     type ReadShardStream = Replies<ReadShardResponse>;
 
     async fn read_shard(
