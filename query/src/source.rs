@@ -57,6 +57,11 @@ pub trait SeriesCursor: Send {
     /// The series' labels, its name included.
     fn labels(&self) -> &Labels;
 
+    /// How many series it stands for; more than one only under [`Needs::count_only`].
+    fn stands_for(&self) -> u32 {
+        1
+    }
+
     /// Appends the samples to `out`, which the caller has cleared, in strictly ascending time. Stale markers stay in
     /// with their exact bits; hints of histograms are not looked at, but for gauges. It is called at most once; what a cursor holds can be freed with it.
     fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError>;

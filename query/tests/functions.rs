@@ -378,3 +378,50 @@ fn aggregations_see_what_they_need() {
         assert_eq!(ask(&reduced, &query, NOW_MS), expected, "{query}");
     }
 }
+
+/// Gives each series for three where they are only counted.
+struct Thrice(Memory);
+
+struct ThriceSeries(Box<dyn SeriesCursor>);
+
+impl SeriesCursor for ThriceSeries {
+    fn labels(&self) -> &Labels {
+        self.0.labels()
+    }
+
+    fn stands_for(&self) -> u32 {
+        3
+    }
+
+    fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError> {
+        self.0.samples(out)
+    }
+}
+
+impl Source for Thrice {
+    fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
+        let selected = self.0.select(request)?.into_iter();
+        let wrap = |series| match request.hints.needs.count_only {
+            true => Box::new(ThriceSeries(series)) as Box<dyn SeriesCursor>,
+            false => series,
+        };
+        Ok(selected.map(wrap).collect())
+    }
+}
+
+#[test]
+fn only_a_count_takes_several_series_for_one() {
+    let series = ["x{a=\"1\"} 5x10", "x{a=\"2\"} 7x10"];
+    let (plain, thrice) = (memory(&series), Thrice(memory(&series)));
+    for (query, same) in [
+        ("count(x)", "3 * count(x)"),
+        ("count by (a) ((x))", "3 * count by (a) (x)"),
+        ("count(x) + sum(x)", "count(x) + sum(x)"),
+        ("count without (a) (x)", "count(x)"),
+        ("max(x)", "max(x)"),
+    ] {
+        let expected = ask(&plain, same, NOW_MS);
+        assert!(expected.is_ok(), "{query}: {expected:?}");
+        assert_eq!(ask(&thrice, query, NOW_MS), expected, "{query}");
+    }
+}

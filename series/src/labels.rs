@@ -150,17 +150,23 @@ pub struct LabelPair<'a> {
 /// The labels of bytes that [`check_canonical`] accepts.
 #[inline]
 pub fn canonical_pairs(bytes: &[u8]) -> impl Iterator<Item = LabelPair<'_>> {
-    let mut reader = Reader::new(bytes);
-    std::iter::from_fn(move || {
-        let start = reader.position();
-        let name = reader.bytes()?;
-        let value = reader.bytes()?;
-        Some(LabelPair {
-            bytes: bytes.get(start..reader.position())?,
-            name,
-            value,
-        })
-    })
+    CanonicalPairs(bytes)
+}
+
+/// What is left of canonical bytes. Not a closure: that would be a call for each pair.
+struct CanonicalPairs<'a>(&'a [u8]);
+
+impl<'a> Iterator for CanonicalPairs<'a> {
+    type Item = LabelPair<'a>;
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<LabelPair<'a>> {
+        let mut reader = Reader::new(self.0);
+        let (name, value) = (reader.bytes()?, reader.bytes()?);
+        let (bytes, rest) = self.0.split_at_checked(reader.position())?;
+        self.0 = rest;
+        Some(LabelPair { bytes, name, value })
+    }
 }
 
 /// Checks that `bytes` are a canonical label set.

@@ -130,6 +130,7 @@ pub(crate) fn look_up(c: &mut Criterion) {
         newest_only: true,
         without_starts: true,
         labels: Some(&name),
+        count_only: false,
     };
     // As a dashboard sends what was selected: the dots are any character.
     let selected: Vec<String> = (0..30_000)

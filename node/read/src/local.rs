@@ -149,6 +149,10 @@ impl SeriesCursor for LocalCursor {
         &self.0.labels
     }
 
+    fn stands_for(&self) -> u32 {
+        self.0.stands_for()
+    }
+
     fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError> {
         self.0
             .samples(out)

@@ -127,6 +127,14 @@ impl Grid {
         self.step_ms
     }
 
+    /// By how much the time looked at moves from step to step: not at all under `@`.
+    pub(super) fn shift_ms(self, times: Times) -> i64 {
+        match self.count {
+            0 | 1 => 0,
+            _ => times.reference_ms(self.time_ms(1)) - times.reference_ms(self.time_ms(0)),
+        }
+    }
+
     /// The oldest and the newest time looked at, if there is any step.
     pub(super) fn span(self, times: Times) -> Option<(i64, i64)> {
         let last = self.count.checked_sub(1)?;

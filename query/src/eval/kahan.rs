@@ -1,17 +1,20 @@
 //! Neumaier's improvement of Kahan's compensated summation, step by step as Prometheus does it.
 
+use std::hint::select_unpredictable;
+
 /// Adds `increment` to `sum`; `compensation` collects what rounding lost.
 #[inline]
 pub(super) fn add(increment: f64, sum: f64, compensation: f64) -> (f64, f64) {
     let total = sum + increment;
-    let compensation = if total.is_infinite() {
-        0.0
-    } else if sum.abs() >= increment.abs() {
-        compensation + ((sum - total) + increment)
-    } else {
-        compensation + ((increment - total) + sum)
-    };
-    (total, compensation)
+    // Choices of values, not branches: so several steps are added at a time.
+    let is_larger = sum.abs() >= increment.abs();
+    let larger = select_unpredictable(is_larger, sum, increment);
+    let smaller = select_unpredictable(is_larger, increment, sum);
+    let compensation = compensation + ((larger - total) + smaller);
+    (
+        total,
+        select_unpredictable(total.is_infinite(), 0.0, compensation),
+    )
 }
 
 /// A compensated sum.

@@ -11,6 +11,7 @@ mod binary;
 mod build;
 mod column;
 mod context;
+mod even;
 mod format;
 mod functions;
 mod grid;

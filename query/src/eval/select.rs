@@ -7,6 +7,7 @@ use quorate_series::{CounterResetHint, Histogram, Labels, Needs, STALE_NAN_BITS,
 use super::ahead::{Ahead, Worker};
 use super::column::{Column, samples_of};
 use super::context::Context;
+use super::even::Even;
 use super::grid::{Grid, Times};
 use super::memory::Charge;
 use super::smoothed;
@@ -41,6 +42,8 @@ pub(super) enum Take {
     Timestamp,
     /// Since when its counter counts, in seconds; 0 if that isn't known.
     Start,
+    /// How many series have it: the source may give several as one.
+    Count,
 }
 
 /// Evaluates an instant selector.
@@ -61,6 +64,7 @@ pub(super) fn instant<'q>(
         needs: Needs {
             newest_only: grid.count == 1 && !smoothed,
             labels: ctx.labels_used(selector),
+            count_only: take == Take::Count,
             without_starts: take != Take::Start,
         },
     };
@@ -111,6 +115,10 @@ impl<'q> Worker<'q> for Instants<'q> {
         out: &mut Column<'q>,
     ) -> Result<usize, EvalError> {
         out.clear();
+        let series = cursor.stands_for();
+        if series > 1 {
+            self.ctx.count_read(series as usize - 1, series as usize - 1);
+        }
         let samples = self.reader.read(cursor)?;
         let timestamps = samples.timestamps.as_slice();
         self.ctx.work(self.grid.count)?;
@@ -119,11 +127,17 @@ impl<'q> Worker<'q> for Instants<'q> {
         if self.take == Take::Value && samples.histograms.is_empty() {
             let (grid, times, lookback_ms) = (self.grid, self.times, self.lookback_ms);
             let values = &samples.values[..timestamps.len()];
+            let (mut even, mut is_recent) = (Even::new(grid.shift_ms(times)), false);
             out.fill(|step| {
-                let reference_ms = times.reference_ms(grid.time_ms(step));
-                past = advance(timestamps, past, reference_ms);
-                let is_recent =
-                    *timestamps.get(past.wrapping_sub(1))? > reference_ms.saturating_sub(lookback_ms);
+                if let Some(samples_on) = even.shift() {
+                    past += samples_on;
+                } else {
+                    let reference_ms = times.reference_ms(grid.time_ms(step));
+                    past = advance(timestamps, past, reference_ms);
+                    is_recent =
+                        *timestamps.get(past.wrapping_sub(1))? > reference_ms.saturating_sub(lookback_ms);
+                    even.found(timestamps, past, past);
+                }
                 Some(values[past - 1]).filter(|value| is_recent && !is_stale(*value))
             });
             return Ok(timestamps.len());
@@ -141,6 +155,7 @@ impl<'q> Worker<'q> for Instants<'q> {
             match (self.take, samples.histogram(latest)) {
                 (Take::Value, None) => out.set(step, value),
                 (Take::Value, Some(histogram)) => out.set_histogram(step, Arc::clone(histogram))?,
+                (Take::Count, _) => out.set(step, f64::from(series)),
                 (Take::Timestamp, _) => out.set(step, timestamp_ms as f64 / 1000.0),
                 (Take::Start, _) => {
                     let start_ms = samples.starts.get(latest).copied().unwrap_or_default();

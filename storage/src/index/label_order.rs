@@ -73,9 +73,10 @@ fn number_by_order(pairs: &Pairs, numbers: &mut [PairId]) {
 /// Gives series their labels without those that nobody looks at. Series that are left with the same ones share them.
 pub(crate) struct Reduced {
     names: SmallVec<[NameId; 4]>,
-    known: HashMap<SmallVec<[PairId; 4]>, Labels>,
-    /// What the series before was left with: the next one mostly is of the same target.
-    last: Option<(SmallVec<[PairId; 4]>, Labels)>,
+    numbers: HashMap<SmallVec<[PairId; 4]>, usize>,
+    /// By number. The last that was asked for is tried first: the next series mostly is of the same target.
+    left: Vec<(SmallVec<[PairId; 4]>, Labels)>,
+    last: usize,
 }
 
 impl Reduced {
@@ -83,24 +84,34 @@ impl Reduced {
     pub(crate) fn new(pairs: &Pairs, names: &[String]) -> Reduced {
         Reduced {
             names: names.iter().filter_map(|name| pairs.find_name(name)).collect(),
-            known: HashMap::new(),
-            last: None,
+            numbers: HashMap::new(),
+            left: Vec::new(),
+            last: 0,
         }
     }
 
-    /// What is left of the labels of a series with these pairs.
-    pub(crate) fn labels(&mut self, pairs: &Pairs, of: PairIter<'_>) -> Labels {
-        let mut kept: SmallVec<[PairId; 4]> = SmallVec::new();
-        if !self.names.is_empty() {
-            kept.extend(of.filter(|pair| self.names.contains(&pairs.name_of(*pair))));
+    /// What is left of the labels of a series with these pairs, and a number for that. They are given out in order.
+    #[inline]
+    pub(crate) fn labels(&mut self, pairs: &Pairs, of: PairIter<'_>) -> (usize, &Labels) {
+        if !self.names.is_empty() || self.left.is_empty() {
+            self.find(pairs, of);
         }
-        if let Some((_, labels)) = self.last.as_ref().filter(|(last, _)| *last == kept) {
-            return labels.clone();
+        (self.last, &self.left[self.last].1)
+    }
+
+    fn find(&mut self, pairs: &Pairs, of: PairIter<'_>) {
+        let named = of.filter(|pair| self.names.contains(&pairs.name_of(*pair)));
+        let kept: SmallVec<[PairId; 4]> = named.take(self.names.len()).collect();
+        if !self
+            .left
+            .get(self.last)
+            .is_some_and(|(last, _)| last.iter().eq(&kept))
+        {
+            self.last = *self.numbers.entry(kept).or_insert_with_key(|kept| {
+                let labels = Labels::from_pieces(kept.iter().map(|pair| pairs.bytes(*pair)));
+                self.left.push((kept.clone(), labels));
+                self.left.len() - 1
+            });
         }
-        let known = self.known.entry(kept.clone());
-        let labels = known.or_insert_with(|| Labels::from_pieces(kept.iter().map(|pair| pairs.bytes(*pair))));
-        let labels = labels.clone();
-        self.last = Some((kept, labels.clone()));
-        labels
     }
 }

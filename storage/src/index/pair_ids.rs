@@ -6,6 +6,18 @@ use smallvec::SmallVec;
 /// Up to this many ids are a plain list, which takes less than a bitmap.
 const LIST_MAX: usize = 24;
 
+/// The set of ids in any order. Adding them to it one by one would move its content again and again.
+fn set_of(mut ids: Vec<u32>) -> RoaringBitmap {
+    let bytes = ids.iter().max().map_or(0, |max| *max as usize / 8 + 1);
+    if bytes > 16 * ids.len() {
+        ids.sort_unstable();
+        return ids.into_iter().collect();
+    }
+    let mut bits = vec![0u8; bytes];
+    ids.iter().for_each(|id| bits[*id as usize / 8] |= 1 << (id % 8));
+    RoaringBitmap::from_lsb0_bytes(0, &bits)
+}
+
 /// Ids that carry one label pair; most pairs of a churning label belong to few series.
 #[derive(Debug)]
 pub(crate) enum Postings {
@@ -77,8 +89,11 @@ impl Postings {
             Some(within) => sets.union() & within,
             None => sets.union(),
         };
-        let listed = all.iter().flat_map(|postings| postings.list()).copied();
-        found.extend(listed.filter(|id| within.is_none_or(|within| within.contains(*id))));
+        let listed = set_of(all.iter().flat_map(|postings| postings.list()).copied().collect());
+        found |= match within {
+            Some(within) => listed & within,
+            None => listed,
+        };
         found
     }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use quorate_series::{Labels, Matcher, Needs, SampleColumns};
+use quorate_series::{Labels, Matcher, Needs, STALE_NAN_BITS, SampleColumns};
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
@@ -23,6 +23,7 @@ use crate::head::histogram_chunk::HistogramWindow;
 use crate::head::histogram_head::HistogramCopy;
 use crate::head::series::SeriesTable;
 use crate::index::label_order::Reduced;
+use crate::index::pairs::Pairs;
 use crate::read::starts::{self, companion_labels};
 use crate::shard::{Shard, State};
 
@@ -62,6 +63,8 @@ pub struct SelectedSeries {
 enum Held {
     /// The only sample that is looked at.
     Newest(Sample),
+    /// That of one of so many series that are only counted.
+    Counted(Sample, u32),
     Window(Box<SeriesWindow>),
     /// The series, and the one that holds the start timestamps of its samples.
     WithStarts(Box<[Held; 2]>),
@@ -116,13 +119,21 @@ impl SelectedSeries {
         out.clear();
         self.held.samples(out)
     }
+
+    /// How many series it stands for; more than one only under [`Needs::count_only`].
+    pub fn stands_for(&self) -> u32 {
+        match self.held {
+            Held::Counted(_, series) => series,
+            _ => 1,
+        }
+    }
 }
 
 impl Held {
     /// How many bytes of unflushed chunks were copied.
     fn copied_bytes(&self) -> u64 {
         match self {
-            Held::Newest(_) => 0,
+            Held::Newest(_) | Held::Counted(..) => 0,
             Held::Window(window) => window.head.bytes(),
             Held::WithStarts(both) => both.iter().map(Held::copied_bytes).sum(),
         }
@@ -131,7 +142,7 @@ impl Held {
     /// Fills `out`, which is empty.
     fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
         match self {
-            Held::Newest((t, bits)) => out.push(*t, f64::from_bits(*bits)),
+            Held::Newest((t, bits)) | Held::Counted((t, bits), _) => out.push(*t, f64::from_bits(*bits)),
             Held::Window(window) => window.samples(out)?,
             Held::WithStarts(both) => {
                 let mut starts = SampleColumns::new();
@@ -273,11 +284,15 @@ impl Shard {
         });
         let pairs_of = |id: u32| table.pairs_of(u64::from(id));
         let mut reduced = needs.labels.map(|names| Reduced::new(index.pairs(), names));
-        let ids = match reduced {
+        let mut selected = Vec::new();
+        let ids = match &mut reduced {
+            Some(reduced) if needs.newest_only && needs.count_only => {
+                count(&state, &view, &ids, (index.pairs(), reduced), &mut selected)
+            }
             Some(_) => ids.iter().collect(),
             None => index.in_order(&ids, pairs_of),
         };
-        let mut selected = Vec::with_capacity(ids.len());
+        selected.reserve_exact(ids.len());
         let mut bytes = 0;
         let take = |id: u32| hold(&state, &view, id, needs.newest_only);
         let any_starts = !needs.without_starts && needs.labels.is_none() && starts::any(index);
@@ -286,7 +301,7 @@ impl Shard {
                 table.prefetch_chunks(&ids[at..ids.len().min(at + PREFETCH_SERIES)], start_ms);
             }
             let labels = match &mut reduced {
-                Some(reduced) => reduced.labels(index.pairs(), pairs_of(id)),
+                Some(reduced) => reduced.labels(index.pairs(), pairs_of(id)).1.clone(),
                 None => index.labels(pairs_of(id)),
             };
             let mut held = take(id);
@@ -432,18 +447,48 @@ fn distinct<'t>(texts: impl Iterator<Item = &'t str>) -> Vec<String> {
         .collect()
 }
 
+/// Gives `counted`, which is empty, one series for all that `reduced` leaves with the same labels. Returns the series
+/// whose samples have to be looked at instead.
+fn count(
+    state: &State,
+    view: &View,
+    ids: &RoaringBitmap,
+    (pairs, reduced): (&Pairs, &mut Reduced),
+    counted: &mut Vec<SelectedSeries>,
+) -> Vec<u32> {
+    let mut others = Vec::new();
+    ids.iter().for_each(|id| {
+        let Some(sample) = newest(state, view, id).filter(|(_, bits)| *bits != STALE_NAN_BITS) else {
+            return others.push(id);
+        };
+        let (number, labels) = reduced.labels(pairs, state.table.pairs_of(u64::from(id)));
+        match counted.get_mut(number).map(|one| &mut one.held) {
+            Some(Held::Counted(_, series)) => *series += 1,
+            _ => counted.push(SelectedSeries {
+                labels: labels.clone(),
+                held: Held::Counted(sample, 1),
+            }),
+        }
+    });
+    others
+}
+
+/// The newest sample of a series, if it is in the window. A head knows it, unless it is a histogram or was deleted.
+#[inline(always)]
+fn newest(state: &State, view: &View, id: u32) -> Option<Sample> {
+    let is_in = |set: &RoaringBitmap| !set.is_empty() && set.contains(id);
+    let head = state.table.head(u64::from(id))?;
+    let is_known = !is_in(&state.with_histograms) && !is_in(&state.vacant);
+    (is_known && (view.start_ms..=view.end_ms).contains(&head.newest_ms))
+        .then_some((head.newest_ms, head.newest_bits))
+}
+
 /// Takes along what is needed of a series.
 fn hold(state: &State, view: &Arc<View>, id: u32, newest_only: bool) -> Held {
-    let with_histograms = state.with_histograms.contains(id);
-    // A head knows its newest sample, unless that is a histogram or was deleted.
-    if newest_only
-        && !with_histograms
-        && !state.vacant.contains(id)
-        && let Some(head) = state.table.head(u64::from(id))
-        && (view.start_ms..=view.end_ms).contains(&head.newest_ms)
-    {
-        return Held::Newest((head.newest_ms, head.newest_bits));
+    if newest_only && let Some(sample) = newest(state, view, id) {
+        return Held::Newest(sample);
     }
+    let with_histograms = state.with_histograms.contains(id);
     let id = u64::from(id);
     Held::Window(Box::new(SeriesWindow {
         id,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_series::{Histogram, Labels, MatchOp, Matcher, Needs, SampleColumns};
+use quorate_series::{Histogram, Labels, MatchOp, Matcher, Needs, STALE_NAN_BITS, SampleColumns};
 use quorate_storage::{
     ApplyOutcome, LogPosition, PartBuilder, SelectLimits, Shard, encode_limits_entry, encode_quota_entry,
     encode_write_entry,
@@ -296,6 +296,28 @@ impl World {
                 found.sort();
             }
             assert_eq!(found, expected);
+
+            let counted = Needs {
+                count_only: true,
+                ..needs
+            };
+            let mut found = Vec::new();
+            for series in shard
+                .select_needed(tenant, matchers, window_ms, counted, &limits)
+                .unwrap()
+            {
+                series.samples(&mut columns).unwrap();
+                if columns
+                    .values
+                    .last()
+                    .is_some_and(|v| v.to_bits() != STALE_NAN_BITS)
+                {
+                    found.extend((0..series.stands_for()).map(|_| series.labels.clone()));
+                }
+            }
+            found.sort();
+            expected.retain(|(_, _, bits)| *bits != STALE_NAN_BITS);
+            assert!(found.iter().eq(expected.iter().map(|(labels, ..)| labels)));
         }
     }
 

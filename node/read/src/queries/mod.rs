@@ -299,8 +299,8 @@ impl Queries {
                         // Nobody looks at samples.
                         needs: Needs {
                             newest_only: true,
-                            labels: None,
                             without_starts: true,
+                            ..Needs::default()
                         },
                         samples: false,
                     };

@@ -18,6 +18,7 @@ use super::format;
 use super::grid::Grid;
 use super::labelset::{only, without_and_nameless};
 use super::scalar::{self, Scalar};
+use super::select::{Take, instant};
 use super::vector::Vector;
 use crate::ast::{AggregateExpr, AggregateOp, Expr, Grouping};
 use crate::value::EvalError;
@@ -40,6 +41,17 @@ pub(super) fn evaluate<'q>(
                 .map(|param| scalar::evaluate(ctx, param, grid));
             let (ratio, _) = required(expr, ratio.transpose()?)?;
             return limit_ratio::evaluate(ctx, expr, ratio, grid);
+        }
+        // At one time, a source can count its series for less than it takes to hand each over.
+        Op::Count if grid.count == 1 => {
+            if let Expr::VectorSelector(selector) = expr.expr.without_parens()
+                && ctx.labels_used(selector).is_some()
+                && ctx.part(&expr.expr).is_none()
+            {
+                let counts = instant(ctx, selector, grid, Take::Count, None)?;
+                let counts = Grouped::new(counts, &expr.grouping);
+                return fold::evaluate::<fold::Summed>(ctx, counts, grid, selector.span);
+            }
         }
         _ => {}
     }

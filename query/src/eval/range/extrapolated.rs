@@ -19,6 +19,8 @@ pub(super) struct Extrapolated {
     resets: Marked,
     /// The samples that count what the one before has counted already.
     overlaps: Marked,
+    /// Whether the series has neither resets nor starts.
+    is_plain: bool,
     /// How many windows of the series had such samples.
     overlapping_windows: u32,
     /// The reach of the window before: the next one mostly lies to its samples alike.
@@ -86,6 +88,7 @@ impl Extrapolated {
             range_seconds: range_ms as f64 / 1000.0,
             resets: Marked::default(),
             overlaps: Marked::default(),
+            is_plain: false,
             overlapping_windows: 0,
             last: None,
         }
@@ -123,15 +126,19 @@ impl Extrapolated {
             Some((last, reach)) if *last == placement => *reach,
             _ => self.last.insert((placement, self.reach(placement))).1,
         };
-        // Most counters are far from zero, which shows without a division.
-        let is_far = first_value >= gain && reach.sampled >= reach.to_start;
-        if self.is_counter && !is_far && gain > 0.0 && first_value >= 0.0 {
+        if !self.stays_above_zero(&reach, gain, first_value) && gain > 0.0 && first_value >= 0.0 {
             let to_zero = reach.sampled * (first_value / gain);
             if to_zero < reach.to_start {
                 return self.factor_of(reach.sampled, to_zero, reach.to_end);
             }
         }
         reach.factor
+    }
+
+    /// Whether zero is no bound for sure. Most counters are far from it, which shows without a division.
+    #[inline(always)]
+    fn stays_above_zero(&self, reach: &Reach, gain: f64, first_value: f64) -> bool {
+        !self.is_counter || first_value >= gain && reach.sampled >= reach.to_start
     }
 
     fn reach(&self, placement: Placement) -> Reach {
@@ -194,10 +201,16 @@ impl Placement {
 impl Kernel for Extrapolated {
     fn begin(&mut self, samples: &SampleColumns) {
         self.overlapping_windows = 0;
-        if !self.is_counter {
+        let has_starts = !samples.starts.is_empty();
+        // Without an early end, several pairs are compared at a time.
+        let pairs = samples.values.windows(2);
+        let has_resets = self.is_counter && pairs.fold(false, |any, pair| any | (pair[1] < pair[0]));
+        self.is_plain = !has_starts && !has_resets;
+        if self.is_plain || !self.is_counter {
+            self.resets.restart(std::iter::empty());
+            self.overlaps.restart(std::iter::empty());
             return;
         }
-        let has_starts = !samples.starts.is_empty();
         let pairs = samples.values.windows(2).zip(1..);
         self.resets.restart(
             pairs
@@ -221,7 +234,7 @@ impl Kernel for Extrapolated {
 
     #[inline(always)]
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64> {
-        if window.samples.starts.is_empty() && self.resets.indices.is_empty() {
+        if self.is_plain {
             let [first, .., last] = *window.values() else {
                 return None;
             };
@@ -238,6 +251,16 @@ impl Kernel for Extrapolated {
             Some(since_ms) => (gain + first_value) * self.factor_since(since_ms, window),
             None => gain * self.factor(window, gain, first_value),
         })
+    }
+
+    #[inline(always)]
+    fn evaluate_shifted(&self, values: &[f64]) -> Option<f64> {
+        let (&[first, .., last], Some((_, reach)), true) = (values, &self.last, self.is_plain) else {
+            return None;
+        };
+        let gain = last - first;
+        self.stays_above_zero(reach, gain, first)
+            .then_some(gain * reach.factor)
     }
 
     fn on_histograms(&self) -> OnHistograms {

@@ -214,7 +214,12 @@ fn uses_starts(function: Option<&FunctionSpec>, boundary: Option<Boundary>) -> b
 }
 
 pub(super) fn drop_stale(samples: &mut SampleColumns) {
-    if samples.values.iter().any(|value| is_stale(*value)) {
+    // Without an early end, several values are looked at at a time.
+    if samples
+        .values
+        .iter()
+        .fold(false, |any, value| any | is_stale(*value))
+    {
         retain(samples, |_, value| !is_stale(value));
     }
 }

@@ -16,6 +16,7 @@ use super::ahead::{Ahead, Worker};
 use super::annotate;
 use super::column::{Cell, Column};
 use super::context::Context;
+use super::even::Even;
 use super::grid::{Grid, Times};
 use super::labelset::metric_name;
 use super::memory::Charge;
@@ -45,6 +46,12 @@ trait Kernel: Clone + Send {
 
     /// The function's value over a window, which holds at least one sample.
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64>;
+
+    /// A short way for a window that lies to its samples as the one before did. `None`: it has to be evaluated.
+    fn evaluate_shifted(&self, values: &[f64]) -> Option<f64> {
+        let _ = values;
+        None
+    }
 
     /// What the function does with histograms.
     fn on_histograms(&self) -> OnHistograms {
@@ -304,12 +311,20 @@ fn slide_plain(
     out: &mut Column<'_>,
 ) {
     let (mut first, mut end) = (0, 0);
+    let mut even = Even::new(grid.shift_ms(times));
     out.fill(|step| {
+        if let Some(samples_on) = even.shift() {
+            (first, end) = (first + samples_on, end + samples_on);
+            if let Some(value) = kernel.evaluate_shifted(&samples.values[first..end]) {
+                return Some(value);
+            }
+        }
         let time_ms = grid.time_ms(step);
         let end_ms = times.reference_ms(time_ms);
         let start_ms = end_ms.saturating_sub(range_ms);
         end = advance(&samples.timestamps, end, end_ms);
         first = advance(&samples.timestamps, first, start_ms);
+        even.found(&samples.timestamps, first, end);
         if first >= end {
             return None;
         }

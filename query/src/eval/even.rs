@@ -1,0 +1,108 @@
+//! Most series are sampled evenly, and most steps are a multiple of that interval. Then the window of a step lies to its
+//! samples as the window before did, and nothing has to be searched.
+
+/// Follows the windows of one series over stretches of evenly spaced samples.
+pub(super) struct Even {
+    /// By how much a window moves from step to step.
+    step_ms: i64,
+    /// The last sample of the stretch that was measured.
+    last: usize,
+    /// How many of its samples a window moves on; 0 if that differs from step to step.
+    stride: usize,
+    /// The first sample behind the window before. Beyond `last` if that window was not within the stretch.
+    end: usize,
+}
+
+impl Even {
+    /// For windows that move by `step_ms`.
+    pub(super) fn new(step_ms: i64) -> Even {
+        Even {
+            step_ms,
+            last: 0,
+            stride: 0,
+            end: usize::MAX,
+        }
+    }
+
+    /// Goes on to the next window. If that is the one before but for some samples further on, tells how many.
+    #[inline(always)]
+    pub(super) fn shift(&mut self) -> Option<usize> {
+        self.end = self.end.saturating_add(self.stride);
+        (self.end <= self.last).then_some(self.stride)
+    }
+
+    /// Takes note of a window that was searched for: it has the samples `first..end`. Its neighbours on both sides have to
+    /// be in the stretch too, because they show that it has no more.
+    #[inline(always)]
+    pub(super) fn found(&mut self, timestamps: &[i64], first: usize, end: usize) {
+        // Each stretch is measured once.
+        if first > self.last && self.step_ms > 0 {
+            self.measure(timestamps, first - 1);
+            self.end = if self.stride > 0 { end } else { usize::MAX };
+        }
+    }
+
+    fn measure(&mut self, timestamps: &[i64], from: usize) {
+        let mut distances = timestamps[from..]
+            .windows(2)
+            .map(|two| two[1].wrapping_sub(two[0]));
+        let distance_ms = distances.next().unwrap_or(0);
+        let more = distances.take_while(|other| *other == distance_ms).count();
+        self.last = from + 1 + more;
+        self.stride = match more > 0 && distance_ms > 0 && self.step_ms % distance_ms == 0 {
+            true => usize::try_from(self.step_ms / distance_ms).unwrap_or(0),
+            false => 0,
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Checks each shifted window against a search. Tells how many there were.
+    fn shifted(timestamps: &[i64], step_ms: i64, range_ms: i64) -> usize {
+        let (mut even, mut shifts) = (Even::new(step_ms), 0);
+        let mut before = (0, 0, 0);
+        for end_ms in (0..timestamps.len() as i64).map(|step| 3 + step * step_ms) {
+            let first = timestamps.partition_point(|t| *t <= end_ms - range_ms);
+            let end = timestamps.partition_point(|t| *t <= end_ms);
+            let age_ms = end.checked_sub(1).map_or(0, |newest| end_ms - timestamps[newest]);
+            match even.shift() {
+                Some(by) => {
+                    assert_eq!((first, end, age_ms), (before.0 + by, before.1 + by, before.2));
+                    shifts += 1;
+                }
+                None => even.found(timestamps, first, end),
+            }
+            before = (first, end, age_ms);
+        }
+        shifts
+    }
+
+    #[test]
+    fn a_gap_costs_only_the_windows_around_it() {
+        let mut timestamps: Vec<i64> = (0..200).map(|n| n * 10).collect();
+        assert_eq!(shifted(&timestamps, 10, 50), 193);
+        assert_eq!(shifted(&timestamps, 15, 50), 0);
+        timestamps.remove(100);
+        assert!(shifted(&timestamps, 10, 50) > 180);
+    }
+
+    proptest! {
+        #[test]
+        fn shifted_windows_are_those_that_a_search_finds(
+            distances in proptest::collection::vec(prop_oneof![20 => Just(10i64), 1 => 1i64..40], 0..120),
+            step_ms in prop_oneof![Just(10i64), Just(30), 1i64..50],
+            range_ms in 0i64..80,
+        ) {
+            let sums = distances.iter().scan(0, |time_ms, distance| {
+                *time_ms += distance;
+                Some(*time_ms)
+            });
+            shifted(&sums.collect::<Vec<_>>(), step_ms, range_ms);
+        }
+    }
+}
