@@ -65,6 +65,11 @@ impl<'q> Repeated<'q> {
         self.vectors.values().any(|shared| is_it(shared.first))
     }
 
+    /// Whether an instant vector is written in several places.
+    pub(super) fn has_vector(&self, expr: &Expr) -> bool {
+        self.vector(expr).is_some()
+    }
+
     /// Whether the samples of a range selector serve several functions.
     pub(super) fn has_range(&self, expr: &Expr) -> bool {
         self.range(expr).is_some()
