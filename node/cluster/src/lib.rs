@@ -44,7 +44,7 @@ pub use meta_replica::{MetaReplica, flush_meta, run_meta_flushes};
 pub use others::{GroupKind, OtherGroups};
 pub use peers::{
     CONNECTION_WINDOW_BYTES, Connect, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, Peers, Purpose, Release,
-    STREAM_WINDOW_BYTES,
+    STREAM_WINDOW_BYTES, answer_within,
 };
 pub use reconcile::{Reconciler, missing_limits};
 pub use supervisor::{Supervisor, SupervisorParts, open_meta, report_leader};

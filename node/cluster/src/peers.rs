@@ -350,9 +350,7 @@ impl Peers {
         method: impl FnOnce(PeerClient<Channel>, Request<Q>) -> F,
     ) -> Result<A, Status> {
         let peer = PeerClient::new(self.channel(node, purpose)?).max_decoding_message_size(MAX_MESSAGE_BYTES);
-        let answer = tokio::time::timeout(timeout, method(peer, self.request(question, Some(timeout)))).await;
-        let answer =
-            answer.map_err(|_| Status::deadline_exceeded(format!("no answer within {timeout:?}")))??;
+        let answer = answer_within(timeout, method(peer, self.request(question, Some(timeout)))).await?;
         self.answered(node);
         Ok(answer.into_inner())
     }
@@ -417,6 +415,15 @@ impl Peers {
             )),
         }
     }
+}
+
+/// The answer of a peer, or `DeadlineExceeded` if it takes longer than `timeout`.
+pub async fn answer_within<A>(
+    timeout: Duration,
+    asked: impl Future<Output = Result<A, Status>>,
+) -> Result<A, Status> {
+    let late = |_| Err(Status::deadline_exceeded(format!("no answer within {timeout:?}")));
+    tokio::time::timeout(timeout, asked).await.unwrap_or_else(late)
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use quorate_api::ApiError;
-use quorate_cluster::{Exchanges, Leaders, Peers, Purpose};
+use quorate_cluster::{Exchanges, Leaders, Peers, Purpose, answer_within};
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{GroupAllegiance, GroupReadIndex, ReadIndexRequest, ReadIndexResponse};
@@ -207,9 +207,7 @@ impl ReadIndexes {
             let call = |mut peer: PeerClient<Channel>, request| async move { peer.read_index(request).await };
             self.peers.call(node, Purpose::Read, request, timeout, call).await
         };
-        let late = |_| Err(Status::deadline_exceeded(format!("no answer within {timeout:?}")));
-        let answer = tokio::time::timeout(timeout, asked).await.unwrap_or_else(late);
-        answer.map_err(|status| {
+        answer_within(timeout, asked).await.map_err(|status| {
             let code = match status.code() {
                 tonic::Code::DeadlineExceeded => ErrorCode::NoLeader,
                 _ => quorate_proto::code_of(&status),
