@@ -77,7 +77,7 @@ impl<'q> Context<'q> {
             Repeats::Evaluate => Repeated::default(),
         };
         let mut grouped = plan::grouped(expr);
-        grouped.retain(|grouped| !repeated.has_selector(grouped.selector));
+        grouped.retain(|grouped| !repeated.has_vector(grouped.operand));
         Context {
             source,
             options,

@@ -64,6 +64,8 @@ fn collect_of_totals_only<'q>(
 
 /// A selector whose series go into groups right away.
 pub(super) struct Grouped<'q> {
+    /// The selector as the aggregation has it.
+    pub(super) operand: &'q Expr,
     pub(super) selector: &'q VectorSelector,
     /// The labels of the groups.
     pub(super) by: &'q [String],
@@ -81,7 +83,12 @@ pub(super) fn grouped(expr: &Expr) -> Vec<Grouped<'_>> {
             && let Expr::VectorSelector(selector) = aggregate.expr.without_parens()
             && selector.boundary.is_none()
         {
-            found.push(Grouped { selector, by });
+            let operand = &aggregate.expr;
+            found.push(Grouped {
+                operand,
+                selector,
+                by,
+            });
         }
         left.extend(expr.children());
     }

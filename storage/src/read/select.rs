@@ -61,10 +61,8 @@ pub struct SelectedSeries {
 /// What a selection takes along of a series. Small, because instant queries select very many.
 #[derive(Clone, Debug)]
 enum Held {
-    /// The only sample that is looked at.
-    Newest(Sample),
-    /// That of one of so many series that are only counted.
-    Counted(Sample, u32),
+    /// The only sample that is looked at, and how many series it stands for.
+    Newest(Sample, u32),
     Window(Box<SeriesWindow>),
     /// The series, and the one that holds the start timestamps of its samples.
     WithStarts(Box<[Held; 2]>),
@@ -123,7 +121,7 @@ impl SelectedSeries {
     /// How many series it stands for; more than one only under [`Needs::count_only`].
     pub fn stands_for(&self) -> u32 {
         match self.held {
-            Held::Counted(_, series) => series,
+            Held::Newest(_, series) => series,
             _ => 1,
         }
     }
@@ -133,7 +131,7 @@ impl Held {
     /// How many bytes of unflushed chunks were copied.
     fn copied_bytes(&self) -> u64 {
         match self {
-            Held::Newest(_) | Held::Counted(..) => 0,
+            Held::Newest(..) => 0,
             Held::Window(window) => window.head.bytes(),
             Held::WithStarts(both) => both.iter().map(Held::copied_bytes).sum(),
         }
@@ -142,7 +140,7 @@ impl Held {
     /// Fills `out`, which is empty.
     fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
         match self {
-            Held::Newest((t, bits)) | Held::Counted((t, bits), _) => out.push(*t, f64::from_bits(*bits)),
+            Held::Newest((t, bits), _) => out.push(*t, f64::from_bits(*bits)),
             Held::Window(window) => window.samples(out)?,
             Held::WithStarts(both) => {
                 let mut starts = SampleColumns::new();
@@ -463,10 +461,10 @@ fn count(
         };
         let (number, labels) = reduced.labels(pairs, state.table.pairs_of(u64::from(id)));
         match counted.get_mut(number).map(|one| &mut one.held) {
-            Some(Held::Counted(_, series)) => *series += 1,
+            Some(Held::Newest(_, series)) => *series += 1,
             _ => counted.push(SelectedSeries {
                 labels: labels.clone(),
-                held: Held::Counted(sample, 1),
+                held: Held::Newest(sample, 1),
             }),
         }
     });
@@ -486,7 +484,7 @@ fn newest(state: &State, view: &View, id: u32) -> Option<Sample> {
 /// Takes along what is needed of a series.
 fn hold(state: &State, view: &Arc<View>, id: u32, newest_only: bool) -> Held {
     if newest_only && let Some(sample) = newest(state, view, id) {
-        return Held::Newest(sample);
+        return Held::Newest(sample, 1);
     }
     let with_histograms = state.with_histograms.contains(id);
     let id = u64::from(id);

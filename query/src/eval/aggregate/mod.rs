@@ -46,7 +46,6 @@ pub(super) fn evaluate<'q>(
         Op::Count if grid.count == 1 => {
             if let Expr::VectorSelector(selector) = expr.expr.without_parens()
                 && ctx.labels_used(selector).is_some()
-                && !ctx.repeated.has_vector(&expr.expr)
                 && ctx.part(&expr.expr).is_none()
             {
                 let counts = instant(ctx, selector, grid, Take::Count, None)?;

@@ -17,7 +17,7 @@ use super::grid::Grid;
 use super::memory::Held;
 use super::part::{self, Part, address};
 use super::vector::{Columns, Vector};
-use crate::ast::{Expr, ValueType, VectorSelector};
+use crate::ast::{Expr, ValueType};
 use crate::part::PartSeries;
 use crate::value::{Annotation, EvalError};
 
@@ -57,12 +57,6 @@ impl<'q> Repeated<'q> {
     /// Whether there is anything.
     pub(super) fn has_any(&self) -> bool {
         !self.number_of.is_empty()
-    }
-
-    /// Whether the series of an instant selector are used in several places.
-    pub(super) fn has_selector(&self, selector: &VectorSelector) -> bool {
-        let is_it = |expr: &Expr| matches!(expr, Expr::VectorSelector(own) if std::ptr::eq(&**own, selector));
-        self.vectors.values().any(|shared| is_it(shared.first))
     }
 
     /// Whether an instant vector is written in several places.
