@@ -1,15 +1,15 @@
-//! Three of the planted bugs on real nodes and as many in the simulation, others every day, each to be caught by a
-//! checker that is meant for it. All of them: `make mutants`.
+//! The planted bugs of the simulation, and three on real nodes, others every day. Each is to be caught by a checker
+//! that is meant for it. All of them: `make mutants`.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Result, ensure};
 use quorate_jepsen_like_tests::bed::Bed;
-use quorate_jepsen_like_tests::mutants::{self, MUTANTS, NODE, SIMULATED, SIMULATION};
+use quorate_jepsen_like_tests::mutants::{self, MUTANTS, Mutant, NODE, SIMULATED, SIMULATION};
 use quorate_jepsen_like_tests::report::{number_from_env, say, skip};
 use quorate_jepsen_like_tests::turn;
 
-/// How many of each kind a day.
+/// How many a day on real nodes.
 const CHOSEN: usize = 3;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -22,7 +22,7 @@ async fn three_mutants_are_caught() -> Result<()> {
     let program = mutants::program(NODE)?;
     let _turn = turn::take()?;
     let seed = seed()?;
-    for mutant in chosen(&MUTANTS, seed) {
+    for mutant in chosen(seed) {
         let trial = mutants::run(mutant, &program, seed).await?;
         say(format_args!(
             "mutants: {} was caught after {:.1} s: {}",
@@ -44,7 +44,7 @@ async fn three_mutants_are_caught() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_mutants_are_caught_in_the_simulation() -> Result<()> {
+async fn every_simulated_mutant_is_caught() -> Result<()> {
     let program = match mutants::program(SIMULATION) {
         Ok(program) => program,
         Err(missing) => {
@@ -52,16 +52,16 @@ async fn three_mutants_are_caught_in_the_simulation() -> Result<()> {
             return Ok(());
         }
     };
-    for bug in chosen(&SIMULATED, seed()?) {
+    for bug in &SIMULATED {
         let trial = mutants::simulate(bug, &program).await?;
+        let missed = trial.missed(bug.expected);
+        ensure!(missed.is_none(), "{}: {missed:?}; {}", bug.name, trial.detail);
         say(format_args!(
             "mutants: {} was caught in the simulation after {:.1} s: {}",
             bug.name,
             trial.took.as_secs_f64(),
             trial.findings
         ));
-        let missed = trial.missed(bug.expected);
-        ensure!(missed.is_none(), "{}: {missed:?}; {}", bug.name, trial.detail);
     }
     Ok(())
 }
@@ -73,25 +73,16 @@ fn seed() -> Result<u64> {
 }
 
 /// Others for each of some seeds in a row; together they are all.
-fn chosen<T>(all: &'static [T], seed: u64) -> impl Iterator<Item = &'static T> {
-    let first = seed as usize % all.len() * CHOSEN;
-    (first..first + CHOSEN).map(|at| &all[at % all.len()])
+fn chosen(seed: u64) -> impl Iterator<Item = &'static Mutant> {
+    let first = seed as usize % MUTANTS.len() * CHOSEN;
+    (first..first + CHOSEN).map(|at| &MUTANTS[at % MUTANTS.len()])
 }
 
 #[test]
 fn every_mutant_has_its_turn() {
-    let seeds = || 20_000..20_000 + MUTANTS.len().max(SIMULATED.len()) as u64;
-    let mut names: Vec<&str> = seeds()
-        .flat_map(|seed| chosen(&MUTANTS, seed))
-        .map(|mutant| mutant.name)
-        .collect();
-    let mut simulated: Vec<&str> = seeds()
-        .flat_map(|seed| chosen(&SIMULATED, seed))
-        .map(|bug| bug.name)
-        .collect();
-    for (names, all) in [(&mut names, MUTANTS.len()), (&mut simulated, SIMULATED.len())] {
-        names.sort_unstable();
-        names.dedup();
-        assert_eq!(names.len(), all);
-    }
+    let seeds = 20_000..20_000 + MUTANTS.len() as u64;
+    let mut names: Vec<&str> = seeds.flat_map(chosen).map(|mutant| mutant.name).collect();
+    names.sort_unstable();
+    names.dedup();
+    assert_eq!(names.len(), MUTANTS.len());
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_raft_log::{AsyncRuntime, ReplicaId, Role};
 
 use crate::clients::Worker;
-use crate::network::{CLIENTS, Place};
+use crate::network::{CLIENTS, Conditions, Place};
 use crate::plan::{Client, Crash, Duty, Fault, Victim};
 use crate::runtime::{Death, NodeRuntime as R};
 use crate::world::World;
@@ -16,6 +16,15 @@ use crate::world::node::Running;
 const LOOK: Duration = Duration::from_millis(50);
 /// How long a node may take to stop or to come up before the next is restarted.
 const RESTART_LIMIT: Duration = Duration::from_secs(5);
+/// How long a follower without a leader may take to ask for votes again, unless another fault keeps it from that.
+const ASKS_WITHIN: Duration = Duration::from_secs(1);
+/// Links on which an election and a write fit into half a lease. The other half may have passed since the last heartbeat.
+const QUICK: Conditions = Conditions {
+    delay_min: Duration::from_micros(100),
+    delay_max: Duration::from_micros(500),
+    loss_permille: 0,
+    duplicate_permille: 0,
+};
 
 fn death(crash: Crash) -> Death {
     match crash {
@@ -161,10 +170,13 @@ async fn lease_trap(world: &Arc<World>, first: Duration) {
     world.counts().others += 1;
     // Whoever stands for election must have the whole log.
     world.hold_writes(true);
+    world.hub.set_conditions(QUICK);
     R::sleep(LOOK * 8).await;
     let to_candidate = both(leader, candidate);
     world.hub.cut(&to_candidate);
     R::sleep(first).await;
+    // Its next question reaches them just after their restart. Later, the leader's lease would be over.
+    let _ = R::timeout(ASKS_WITHIN, world.hub.until_control(candidate, others[0])).await;
     let to_others: Vec<_> = others.iter().flat_map(|other| both(leader, *other)).collect();
     world.hub.cut(&to_others);
     for node in others {
@@ -200,6 +212,7 @@ async fn lease_trap(world: &Arc<World>, first: Duration) {
     }
     world.hub.heal(&to_candidate);
     world.hub.heal(&to_others);
+    world.hub.set_conditions(world.plan.conditions);
 }
 
 async fn transfers(world: &Arc<World>, times: u64) {

@@ -86,6 +86,8 @@ struct HubState {
     homes: BTreeMap<ReplicaId, Place>,
     /// How many faults cut a link.
     cuts: BTreeMap<(Place, Place), u32>,
+    /// Who waits for the next control message of a link.
+    listeners: BTreeMap<(Place, Place), Vec<oneshot::Sender<()>>>,
     conditions: Conditions,
     random: Random,
 }
@@ -103,6 +105,7 @@ impl Hub {
             attached: BTreeMap::new(),
             homes: BTreeMap::new(),
             cuts: BTreeMap::new(),
+            listeners: BTreeMap::new(),
             conditions,
             random,
         };
@@ -146,6 +149,18 @@ impl Hub {
                 }
             }
         }
+    }
+
+    /// Waits until one node sends another a control message. That is still under way then.
+    pub async fn until_control(&self, from: Place, to: Place) {
+        let (tell, told) = oneshot::channel();
+        self.state
+            .lock()
+            .listeners
+            .entry((from, to))
+            .or_default()
+            .push(tell);
+        let _ = told.await; // it is told by being dropped
     }
 
     /// What links do to messages now.
@@ -377,6 +392,7 @@ impl Network for Link {
             let Some(place) = hub.place_of(target.replica) else {
                 return Err(NetworkError::Unreachable("no such replica".into()));
             };
+            hub.state.lock().listeners.remove(&(from, place));
             if !hub.carry(from, place).await {
                 return std::future::pending().await;
             }

@@ -84,7 +84,7 @@ pub enum Fault {
     /// While nothing is written, a follower is cut off until it stands for election; then the others restart,
     /// and are cut off from the leader too. If they voted at once, two would lead within the old one's lease.
     LeaseTrap {
-        /// How long the follower is cut off first.
+        /// How long the follower is cut off first, at least.
         first: Duration,
     },
     /// A process ends soon after it reaches a point of its work.

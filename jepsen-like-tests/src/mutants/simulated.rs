@@ -52,7 +52,7 @@ pub const SIMULATED: [Simulated; 25] = [
         "merge_drops_inputs_early",
         &["crashed", "lost", "diverged", "wrong_outcome"],
     ),
-    bug("no_vote_guard", &["stale_linearizable"]),
+    bug("no_vote_guard", &["stale_linearizable", "went_back"]),
     bug("old_answer_confirms", &["stale_linearizable"]),
     bug("purge_beyond_snapshot", &["purged_too_far"]),
     // STO-15: a shard registers series beyond its quota.
@@ -96,21 +96,22 @@ pub fn find_simulated(name: &str) -> Option<&'static Simulated> {
     SIMULATED.iter().chain(&WATCHED).find(|bug| bug.name == name)
 }
 
-/// Runs seeds from the first on until a rule is broken, for [`LIMIT`] at most. `program` is `sim-mutant`.
+/// How many seeds may pass before a mutant is caught. Not a time: a seed runs alike on a slow machine and on a fast one.
+const SEEDS: u64 = 200;
+
+/// Runs seeds from the first on until a rule is broken. `program` is `sim-mutant`.
 pub async fn simulate(bug: &Simulated, program: &Path) -> Result<Trial> {
     if WATCHED.iter().any(|watched| watched.name == bug.name) {
         return simulate_watch(bug).await;
     }
     let began = Instant::now();
-    let seconds = LIMIT.as_secs().to_string();
     let output = Command::new(program)
-        .args(["--seconds", &seconds, "--json", "--no-shrink"])
+        .args(["--seeds", &format!("0..{SEEDS}"), "--json", "--no-shrink"])
         .env("QUORATE_MUTANT", bug.name)
         .stdin(Stdio::null())
         .kill_on_drop(true)
         .output();
-    // The last seed may have just begun when time is up.
-    let output = tokio::time::timeout(2 * LIMIT, output)
+    let output = tokio::time::timeout(5 * LIMIT, output)
         .await
         .context("the simulation did not end")??;
     let report: Value = serde_json::from_slice(&output.stdout)
