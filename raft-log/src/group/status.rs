@@ -248,10 +248,12 @@ impl<R: AsyncRuntime> Group<R> {
         let wait = async {
             loop {
                 let status = watch.borrow_and_update().clone();
-                if condition(&status) {
+                let is_last = status.role == Role::Stopped;
+                // What watchers see may be from before this call.
+                if condition(&status) && (is_last || condition(&self.status())) {
                     return Ok(status);
                 }
-                if status.role == Role::Stopped {
+                if is_last {
                     return Err(WaitError::Stopped(
                         status.fatal.unwrap_or_else(|| "shut down".into()),
                     ));

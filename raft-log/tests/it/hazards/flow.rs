@@ -89,6 +89,22 @@ async fn bytes_in_flight_are_bounded_even_when_callers_give_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_wait_does_not_end_on_a_state_that_is_over() {
+    let mut cluster = Cluster::<Rt>::new(3, THREAD);
+    let leader = cluster.form().await;
+    let group = cluster.group(leader);
+    for _ in 0..10 {
+        let index = cluster.commit("one").await;
+        let is_past = |s: &GroupStatus| s.last_log < Some(index);
+        let waited = group
+            .wait_for("the past", Duration::from_millis(1), is_past)
+            .await;
+        assert!(waited.is_err(), "{waited:?}");
+    }
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_expired_lease_is_waited_out_on_the_same_node() {
     let mut cluster = Cluster::<Rt>::new(3, THREAD);
     // A lease is over long before a quorum counts as lost.
