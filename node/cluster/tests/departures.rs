@@ -248,7 +248,10 @@ impl Node {
         self.look_until("open", || self.log.group(SHARD, replica).is_ok())
             .await;
         let group = self.log.group(SHARD, replica).unwrap();
-        let leads = group.wait_for("a leader", LIMIT, |s| s.leader == Some(replica));
+        // Members can't be changed before the first ones are committed.
+        let leads = group.wait_for("a leader", LIMIT, |s| {
+            s.leader == Some(replica) && s.committed.is_some()
+        });
         leads.await.unwrap();
         group
     }
