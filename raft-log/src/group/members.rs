@@ -6,10 +6,10 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, InitializeError, RaftError};
 use openraft::raft::{ClientWriteResponse, Precondition};
-use openraft::{AsyncRuntime, ChangeMembers};
+use openraft::{AsyncRuntime, ChangeMembers, Instant};
 use thiserror::Error;
 
-use super::{Group, Role};
+use super::{Group, GroupStatus, Role};
 use crate::position::ReplicaId;
 use crate::type_config::TypeConfig;
 
@@ -200,9 +200,9 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Hands leadership to `to`. Proposals wait meanwhile. The target must have the whole log first,
-    /// because openraft's leader gives up for good once it offered leadership, and a target that lags
-    /// could not take it.
+    /// Hands leadership to `to`. The target must have the whole log first, because openraft's leader gives up for good
+    /// once it offered leadership, and a target that lags could not take it. Proposals wait only once the target has
+    /// shown that it follows: one that is dead or far behind doesn't hold them up.
     pub async fn transfer_leader(&self, to: ReplicaId, timeout: Duration) -> Result<(), TransferError> {
         let status = self.status();
         if status.role != Role::Leader {
@@ -216,18 +216,14 @@ impl<R: AsyncRuntime> Group<R> {
         if !status.voters.iter().all(|set| set.contains(&to)) {
             return Err(TransferError::NotVoter(to));
         }
+        let half = timeout / 2;
+        let deadline = R::Instant::now() + half;
+        self.catch_up(to, deadline, |_| status.last_log).await?;
         if self.inner.handing_over.send_replace(true) {
             return Err(TransferError::Busy);
         }
         let _pause = HandOver(&self.inner.handing_over);
-        self.inner.peers.spares.hurry();
-        let half = timeout / 2;
-        // openraft's own metrics, not the gathered status: what counts is now.
-        let mut metrics = self.inner.raft.metrics();
-        let caught_up = async { while self.lag_of(to).is_err() && metrics.changed().await.is_ok() {} };
-        // Whether it came true is looked at below.
-        let _ = R::timeout(half, caught_up).await;
-        self.lag_of(to)?;
+        self.catch_up(to, deadline, |now| now.last_log).await?;
         let offered = self.inner.raft.trigger().transfer_leader(to).await;
         offered.map_err(|fatal| TransferError::Stopped(fatal.to_string()))?;
         let taken = self
@@ -240,8 +236,24 @@ impl<R: AsyncRuntime> Group<R> {
         })
     }
 
-    /// Fails unless this replica leads and `to` has the whole log.
-    fn lag_of(&self, to: ReplicaId) -> Result<(), TransferError> {
+    /// Waits until `to` has the log up to `end`.
+    async fn catch_up(
+        &self,
+        to: ReplicaId,
+        deadline: R::Instant,
+        end: impl Fn(&GroupStatus) -> Option<u64> + Send + Sync,
+    ) -> Result<(), TransferError> {
+        self.inner.peers.spares.hurry();
+        // openraft's own metrics, not the gathered status: what counts is now.
+        let mut metrics = self.inner.raft.metrics();
+        let caught_up = async { while self.lag_of(to, &end).is_err() && metrics.changed().await.is_ok() {} };
+        // Whether it came true is looked at below.
+        let _ = R::timeout_at(deadline, caught_up).await;
+        self.lag_of(to, &end)
+    }
+
+    /// Fails unless this replica leads and `to` has the log up to `end`.
+    fn lag_of(&self, to: ReplicaId, end: impl Fn(&GroupStatus) -> Option<u64>) -> Result<(), TransferError> {
         let status = self.status();
         match status.role {
             Role::Stopped => Err(TransferError::Stopped(
@@ -249,7 +261,7 @@ impl<R: AsyncRuntime> Group<R> {
             )),
             Role::Leader => {
                 let matched = status.matched.get(&to).copied().flatten();
-                if matched < status.last_log {
+                if matched < end(&status) {
                     return Err(TransferError::Lagging {
                         to,
                         matched,

@@ -142,16 +142,20 @@ async fn a_joint_configuration_left_by_a_dead_leader_is_finished() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leadership_is_not_offered_to_a_replica_that_lags() {
+async fn a_replica_that_lags_is_offered_no_leadership_and_holds_no_proposal_up() {
     let (cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
     let lagging = cluster.others(leader)[0];
     cluster.hub.isolate(lagging);
     cluster.group(leader).propose("one".into()).await.unwrap();
     let to = cluster.replica(lagging);
-    let offered = cluster
-        .group(leader)
-        .transfer_leader(to, Duration::from_secs(1))
-        .await;
+    let group = cluster.group(leader).clone();
+    let mut transfer = std::pin::pin!(group.transfer_leader(to, Duration::from_secs(4)));
+    tokio::select! {
+        biased;
+        ended = &mut transfer => panic!("a proposal waited for a transfer that ended with {ended:?}"),
+        proposed = group.propose("meanwhile".into()) => drop(proposed.unwrap()),
+    }
+    let offered = transfer.await;
     assert!(
         matches!(offered, Err(TransferError::Lagging { .. })),
         "{offered:?}"
