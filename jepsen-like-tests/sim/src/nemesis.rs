@@ -170,11 +170,11 @@ async fn lease_trap(world: &Arc<World>, first: Duration) {
     world.counts().others += 1;
     // Whoever stands for election must have the whole log.
     world.hold_writes(true);
-    world.hub.set_conditions(QUICK);
     R::sleep(LOOK * 8).await;
     let to_candidate = both(leader, candidate);
     world.hub.cut(&to_candidate);
     R::sleep(first).await;
+    world.hub.set_conditions(QUICK);
     // Its next question reaches them just after their restart. Later, the leader's lease would be over.
     let _ = R::timeout(ASKS_WITHIN, world.hub.until_control(candidate, others[0])).await;
     let to_others: Vec<_> = others.iter().flat_map(|other| both(leader, *other)).collect();
