@@ -14,11 +14,14 @@ ARGS ?=
 PREFIX ?= $(HOME)/.local
 # Where `make package` puts the package.
 OUT ?= $(CARGO_TARGET_DIR)/package
+# With PROFILED=1, `make install` and `make package` take the binary of `make profiled`.
+PROFILED ?=
 
 # Never a `--release`: the `dev` profile is the optimised one, see Cargo.toml.
 CARGO := scripts/cargo.sh
 LOCKED := --locked
 QUORATE := $(CARGO_TARGET_DIR)/debug/quorate
+SHIPPED := $(if $(PROFILED),$(CARGO_TARGET_DIR)/profiled/quorate-profiled,$(QUORATE))
 
 .PHONY: help
 help: ## List the targets
@@ -36,13 +39,18 @@ build: ## Build the quorate binary and print where it is
 	@$(CARGO) build $(LOCKED) --package quorate-node
 	@echo "$(QUORATE)"
 
+.PHONY: profiled
+profiled: ## Build a binary that needs less CPU, and print where it is; takes an hour on two cores
+	@scripts/setup.sh build
+	@scripts/profiled.sh
+
 .PHONY: install
-install: build ## Put the binary into ~/.local/bin (or PREFIX=... /bin)
-	@install -D -m 755 "$(QUORATE)" "$(PREFIX)/bin/quorate"
+install: $(if $(PROFILED),profiled,build) ## Put the binary into ~/.local/bin (or PREFIX=... /bin)
+	@install -D -m 755 "$(SHIPPED)" "$(PREFIX)/bin/quorate"
 
 .PHONY: package
-package: build ## Make a Debian package of the binary, with unit and completions: make package OUT=dist
-	@scripts/package.sh "$(QUORATE)" "$(OUT)"
+package: $(if $(PROFILED),profiled,build) ## Make a Debian package of the binary, with unit and completions: make package OUT=dist
+	@scripts/package.sh "$(SHIPPED)" "$(OUT)"
 
 # The node and the simulation with planted bugs, which share raft-log and storage. Only our crates are built again;
 # RocksDB is the one that everything shares, because quorate-proto gives it the same features here.

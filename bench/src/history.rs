@@ -27,6 +27,9 @@ struct Line<'r, R> {
     /// Seconds since the Unix epoch.
     time: u64,
     commit: String,
+    /// The name of the file that `QUORATE_BIN` named instead of the usual build.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    program: Option<String>,
     machine: String,
     cores: usize,
     #[serde(flatten)]
@@ -43,6 +46,8 @@ impl HistoryArgs {
         let line = Line {
             time: SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs(),
             commit: commit(),
+            program: std::env::var_os("QUORATE_BIN")
+                .and_then(|path| Some(Path::new(&path).file_name()?.display().to_string())),
             machine,
             cores,
             run,

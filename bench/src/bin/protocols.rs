@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::Parser;
 use quorate_bench::history::HistoryArgs;
 use quorate_bench::pushes::{HOST_SERIES, LAST_SERIES, Protocol};
-use quorate_bench::servers::{DataArgs, Product, Running, until};
+use quorate_bench::servers::{DataArgs, Product, Running, measure_each, until};
 use quorate_bench::table;
 use serde::Serialize;
 
@@ -42,7 +42,7 @@ struct Args {
 struct Row {
     protocol: Protocol,
     quorate_ns: f64,
-    /// `None` if its version doesn't take the protocol.
+    /// `None` if it isn't installed, or its version doesn't take the protocol.
     victoria_metrics_ns: Option<f64>,
 }
 
@@ -53,10 +53,11 @@ fn main() -> Result<()> {
     let (mut rows, mut cells) = (Vec::new(), vec![head.map(String::from).to_vec()]);
     for &protocol in &args.protocols {
         let quorate_ns = measure(&args, Product::Quorate, protocol)?.context("this Quorate takes no OTLP")?;
-        let victoria_metrics_ns = measure(&args, Product::VictoriaMetrics, protocol)?;
+        let peer = measure_each(&[Product::VictoriaMetrics], |peer| measure(&args, peer, protocol))?;
+        let victoria_metrics_ns = peer.into_iter().flatten().next();
         let [peer, ratio] = match victoria_metrics_ns {
             Some(ns) => [format!("{ns:.0}"), format!("{:.2}", quorate_ns / ns)],
-            None => ["too old for it".into(), String::new()],
+            None => ["missing, or too old".into(), String::new()],
         };
         cells.push(vec![
             format!("{protocol:?}"),

@@ -1,0 +1,54 @@
+#!/usr/bin/env bash
+# Builds the program with profile-guided optimisation, and prints where it is. `make profiled` calls this.
+#
+# A first program counts what it does under the benchmarks. The compiler then builds a second one for those counts.
+# LLVM_PROFDATA names an llvm-profdata of rustc's LLVM version. Without it, rustup installs one.
+set -euo pipefail
+
+host="$(rustc --print host-tuple)"
+benchmarks="$CARGO_TARGET_DIR/debug"
+out="$CARGO_TARGET_DIR/profiled"
+built="$out/$host/debug/quorate"
+profile="$out/quorate.profdata"
+
+profdata="${LLVM_PROFDATA:-$(rustc --print sysroot)/lib/rustlib/$host/bin/llvm-profdata}"
+[[ -x "$profdata" || -n "${LLVM_PROFDATA:-}" ]] || rustup component add llvm-tools >&2 || true
+llvm="$(rustc -vV | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')"
+if [[ "$("$profdata" --version 2>/dev/null)" != *"version $llvm."* ]]; then
+    echo "$profdata is no llvm-profdata of LLVM $llvm. Install one, and set LLVM_PROFDATA to its path." >&2
+    exit 1
+fi
+
+# Both programs link the RocksDB of the usual build.
+rocksdb="$(scripts/cargo.sh build --locked --package quorate-node --package quorate-bench \
+    --message-format json-render-diagnostics | sed -n 's/.*"out_dir":"\([^"]*librocksdb-sys-[^"]*\)".*/\1/p')"
+
+build() { # build FLAGS_OF_ALL_CRATES FLAG_OF_THE_PROGRAM...
+    # With a target named, build scripts don't get the flags.
+    CARGO_TARGET_DIR="$out" CARGO_INCREMENTAL=0 ROCKSDB_STATIC=1 ROCKSDB_LIB_DIR="$rocksdb" \
+        scripts/cargo.sh rustc --locked --package quorate-node --bin quorate --target "$host" \
+        --config "target.$host.rustflags=[$1]" -- "${@:2}" >&2
+}
+
+# Counters keep all functions alive, also those that call what scripts/compilers/c++ leaves out of RocksDB.
+build '"-Cprofile-generate"' -C link-arg=-Wl,--gc-sections -C link-arg=-Wl,-z,nostart-stop-gc \
+    -C link-arg=-Wl,--defsym=_ZN7rocksdb12BackupEngine4OpenERKNS_19BackupEngineOptionsEPNS_3EnvEPPS0_=0
+
+if [[ ! "$profile" -nt "$built" ]]; then
+    counts="$(mktemp -d)"
+    trap 'rm -rf -- "$counts"' EXIT
+    train() { # train BENCHMARK ARGUMENT...
+        echo "Counting under the benchmark $1 ..." >&2
+        QUORATE_BIN="$built" LLVM_PROFILE_FILE="$counts/%p.profraw" "$benchmarks/$1" --no-history "${@:2}" >/dev/null
+    }
+    train cost --products quorate,quorate-tls --quick --loads steady,stamps,churn --scrapes 15
+    train protocols --rounds 5
+    train queries --products quorate --series 12000 --times 10
+    train dashboard --series 6000 --hours 6 --times 2 --refreshes 2
+    # Without --sparse, code that no benchmark runs would count as cold, and be made small instead of fast.
+    "$profdata" merge --sparse --output "$profile" "$counts"
+fi
+
+build "\"-Cprofile-use=$profile\",\"-Cembed-bitcode=yes\"" -C lto=thin
+install -m 755 "$built" "$out/quorate-profiled"
+echo "$out/quorate-profiled"
