@@ -7,6 +7,9 @@ use std::ops::Range;
 use crate::history::{Action, FaultKind, Level, Operation, Orphan, Phase, Stage};
 use crate::report::quantile;
 
+/// The shortest pause that [`stalls`] counts.
+pub const STALL_MS: u64 = 500;
+
 /// Times from SIGKILL, in milliseconds, sorted.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Times {
@@ -110,6 +113,18 @@ pub fn failovers_by_kind(history: &[Operation]) -> BTreeMap<FaultKind, Times> {
         .into_iter()
         .map(|(kind, times)| (kind, Times::new(times)))
         .collect()
+}
+
+/// How often a shard acknowledged nothing for [`STALL_MS`] although its leader stayed. The time of a failover doesn't
+/// show that: it ends with the first acknowledgement.
+pub fn stalls(history: &[Operation]) -> usize {
+    let acks = Acks::of(history);
+    let pairs = acks.0.values().flat_map(|acks| acks.array_windows());
+    pairs
+        .filter(|[(from_us, term), (to_us, next_term)]| {
+            term == next_term && *to_us >= from_us + STALL_MS * 1_000
+        })
+        .count()
 }
 
 fn outages(history: &[Operation]) -> Vec<Outage> {
@@ -358,6 +373,19 @@ mod tests {
             (times.quantile_ms(0.5), times.quantile_ms(0.99)),
             (Some(500.0), Some(800.0))
         );
+    }
+
+    #[test]
+    fn a_pause_under_one_leader_is_a_stall_and_a_failover_is_none() {
+        let history = history(vec![
+            ack(90, 1, 4),
+            kill(100),
+            ack(900, 1, 5),
+            ack(1_399, 1, 5),
+            ack(1_600, 2, 5),
+            ack(1_899, 1, 5),
+        ]);
+        assert_eq!(stalls(&history), 1);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::RunOptions;
 use crate::checker::Verdict;
-use crate::failover::{Times, write_failovers};
+use crate::failover::{Times, stalls, write_failovers};
 use crate::history::{Action, FaultKind, Operation};
 use crate::nemesis::Deeds;
 use crate::report_html::{CheckerResult, Coverage, Outcome, RunSummary};
@@ -44,6 +44,8 @@ pub struct RunResult {
     pub failover_ms: Vec<f64>,
     /// Such shards without an acknowledgement.
     pub failover_unfinished: usize,
+    /// How often a shard stood still although its leader stayed.
+    pub stalls: usize,
 }
 
 impl RunResult {
@@ -63,6 +65,7 @@ impl RunResult {
             troubles: deeds.troubles.clone(),
             failover_ms: Vec::new(),
             failover_unfinished: 0,
+            stalls: 0,
         }
     }
 
@@ -138,6 +141,7 @@ impl RunResult {
         let times: Times = write_failovers(history);
         self.failover_unfinished = times.unfinished;
         self.failover_ms = times.sorted_ms().to_vec();
+        self.stalls = stalls(history);
     }
 }
 

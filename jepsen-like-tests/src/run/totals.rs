@@ -6,6 +6,7 @@ use std::fmt;
 use serde_json::{Value, json};
 
 use super::outcome::RunResult;
+use crate::failover::STALL_MS;
 use crate::history::FaultKind;
 use crate::report::quantile;
 
@@ -28,6 +29,8 @@ pub struct Totals {
     pub clean_failover_ms: Vec<f64>,
     /// The same in runs in which other faults overlapped.
     pub failover_ms: Vec<f64>,
+    /// How often a shard stood still although its leader stayed, in runs with no other faults than such kills.
+    pub clean_stalls: usize,
 }
 
 impl Totals {
@@ -44,6 +47,7 @@ impl Totals {
         }
         let alone = result.fired.keys().all(|kind| *kind == FaultKind::KillLeader);
         let times = if alone {
+            self.clean_stalls += result.stalls;
             &mut self.clean_failover_ms
         } else {
             &mut self.failover_ms
@@ -98,6 +102,7 @@ impl Totals {
             "violations": self.violations,
             "failover_alone": figures(&self.clean_failover_ms),
             "failover_among_faults": figures(&self.failover_ms),
+            "stalls_among_kills": self.clean_stalls,
         })
     }
 }
@@ -146,6 +151,13 @@ impl fmt::Display for Totals {
             figures(&self.clean_failover_ms),
             figures(&self.failover_ms)
         )?;
+        if !self.clean_failover_ms.is_empty() {
+            writeln!(
+                f,
+                "pauses of {STALL_MS} ms under one leader, with kills alone: {}",
+                self.clean_stalls
+            )?;
+        }
         match self.violations.is_empty() {
             true => write!(
                 f,
