@@ -23,6 +23,9 @@ fi
 rocksdb="$(scripts/cargo.sh build --locked --package quorate-node --package quorate-bench \
     --message-format json-render-diagnostics | sed -n 's/.*"out_dir":"\([^"]*librocksdb-sys-[^"]*\)".*/\1/p')"
 
+# That build has claimed the sources for this checkout. A second claim would mark them as changed for it.
+install -D -m 644 "$CARGO_TARGET_DIR/checkout" "$out/checkout"
+
 build() { # build FLAGS_OF_ALL_CRATES FLAG_OF_THE_PROGRAM...
     # With a target named, build scripts don't get the flags.
     CARGO_TARGET_DIR="$out" CARGO_INCREMENTAL=0 ROCKSDB_STATIC=1 ROCKSDB_LIB_DIR="$rocksdb" \
