@@ -4,6 +4,8 @@
 //! entries are closed at ticks, a few milliseconds apart, and those of all shards at the same tick: then the
 //! log writers sync them together, and they travel in the same packets. Ticks go by the wall clock, so that
 //! nodes whose clocks agree share them too; nothing depends on that.
+//!
+//! An entry of some hundred samples gains little by waiting, and its sender loses time. It closes at a step between ticks.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Weak};
@@ -21,6 +23,11 @@ use quorate_storage::{PartOutcome, check_part, encode_write_entry};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+
+/// An entry of this size, about 200 samples, doesn't wait for the tick.
+const LARGE_ENTRY_BYTES: usize = 1 << 10;
+/// From one tick to the next.
+const STEPS: u32 = 5;
 
 /// When an entry is closed.
 #[derive(Debug, Clone, Copy)]
@@ -196,18 +203,19 @@ impl Task {
         self.gathered.push_back(part);
     }
 
-    /// Takes parts until the entry is full or the next tick comes.
+    /// Takes parts until the entry is full or its time has come.
     async fn gather(&mut self) {
-        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let tick = Instant::now() + until_multiple(since_epoch, self.limits.linger);
+        let mut closes = Instant::now() + self.limits.linger;
         while self.bytes < self.limits.bytes {
+            let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+            closes = closes.min(Instant::now() + wait(self.limits.linger, self.bytes, since_epoch));
             tokio::select! {
                 biased;
                 part = self.parts.recv() => match part {
                     Some(part) => self.push(part),
                     None => return,
                 },
-                () = tokio::time::sleep_until(tick) => return,
+                () = tokio::time::sleep_until(closes) => return,
             }
         }
     }
@@ -226,6 +234,12 @@ impl Task {
         self.bytes -= bytes;
         taken
     }
+}
+
+/// For how long an entry of this size waits for more parts.
+fn wait(linger: Duration, bytes: usize, since_epoch: Duration) -> Duration {
+    let steps = if bytes < LARGE_ENTRY_BYTES { 1 } else { STEPS };
+    until_multiple(since_epoch, linger / steps)
 }
 
 async fn propose(replica: Arc<ShardReplica>, batch: Vec<Submitted>, gate: Arc<Gate>) {
@@ -321,4 +335,18 @@ async fn answer_early(
             index,
         })
         .collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_entry_closes_at_a_step_and_a_small_one_at_the_tick() {
+        let ms = Duration::from_millis;
+        let waits = |linger, bytes| [0, 3, 9].map(|at| wait(ms(linger), bytes, ms(1_000 + at)));
+        assert_eq!(waits(10, 1_023), [10, 7, 1].map(ms));
+        assert_eq!(waits(10, 1_024), [2, 1, 1].map(ms));
+        assert_eq!(waits(0, 1_024), [Duration::ZERO; 3]);
+    }
 }
