@@ -6,7 +6,7 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Parser;
-use quorate_bench::fleet::Stamps;
+use quorate_bench::fleet::{self, Stamps};
 use quorate_bench::history::HistoryArgs;
 use quorate_bench::load::LoadOptions;
 use quorate_bench::servers::{DataArgs, Product, Running, ask, measure_each};
@@ -280,7 +280,7 @@ fn load(running: &Running, args: &Args, end_s: i64) -> Result<()> {
 
 /// What the server answers for a panel, maybe by what it has kept.
 fn ask_panel(target: &str, query: &str, args: &Args, end_s: i64, cached: bool) -> Result<String> {
-    let query = query.replace("$host", "node-00010.eu-west.example.com:9100");
+    let query = query.replace("$host", &fleet::names(0).1);
     let start_s = end_s - i64::from(args.hours) * 3_600;
     let parameters = [
         ("query", query.as_str()),
