@@ -41,6 +41,16 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} stops answering at times
 
+      - alert: QuorateDiskSlow
+        # A vote may wait for two syncs, and has 250 ms.
+        expr: rate(quorate_log_sync_seconds_sum[5m]) / rate(quorate_log_sync_seconds_count[5m]) > 0.1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a sync
+          description: If another node fails, shards may find no leader. Get a faster disk, or raise the election timeouts.
+
       - alert: QuorateMemoryShort
         expr: quorate_memory_shedding == 1
         for: 2m

@@ -74,6 +74,31 @@ tests:
             exp_annotations:
               summary: b:7400 is 400000 entries behind in group 1
 
+  - name: one disk is slow, another is quick, a third is idle
+    interval: 1m
+    input_series:
+      - series: quorate_log_sync_seconds_sum{instance="a:7400"}
+        values: 0+30x15
+      - series: quorate_log_sync_seconds_count{instance="a:7400"}
+        values: 0+120x15
+      - series: quorate_log_sync_seconds_sum{instance="b:7400"}
+        values: 0+30x15
+      - series: quorate_log_sync_seconds_count{instance="b:7400"}
+        values: 0+6000x15
+      - series: quorate_log_sync_seconds_sum{instance="c:7400"}
+        values: 30x15
+      - series: quorate_log_sync_seconds_count{instance="c:7400"}
+        values: 120x15
+    alert_rule_test:
+      - {eval_time: 4m, alertname: QuorateDiskSlow}
+      - eval_time: 10m
+        alertname: QuorateDiskSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a:7400"}
+            exp_annotations:
+              summary: The disk of a:7400 takes 250ms for a sync
+              description: If another node fails, shards may find no leader. Get a faster disk, or raise the election timeouts.
+
   - name: a disk fills up
     interval: 1m
     input_series:

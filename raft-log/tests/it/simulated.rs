@@ -149,3 +149,24 @@ fn heartbeats_are_rare_until_one_is_lost() {
         cluster.shutdown().await;
     });
 }
+
+#[test]
+fn longer_election_timeouts_let_a_slow_disk_vote() {
+    for seed in 0..20 {
+        SimRuntime::with_seed(seed).block_on(async {
+            let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
+            // Four times a node's defaults. With the defaults, most of these runs find no leader.
+            cluster.config.election_timeout_min_ms = 1_000;
+            cluster.config.election_timeout_max_ms = 1_500;
+            cluster.config.quorum_timeout_ms = 4_000;
+            let leader = cluster.form().await;
+            cluster.converge(&[1, 2, 3]).await;
+            let slow = cluster.disk(cluster.others(leader)[0]);
+            slow.set_sync_delay(Duration::from_millis(400));
+            cluster.power_cut(leader, 0).await;
+            let committed = Rt::timeout(LIMIT / 2, cluster.commit("x")).await;
+            assert!(committed.is_ok(), "seed {seed}");
+            cluster.shutdown().await;
+        });
+    }
+}
