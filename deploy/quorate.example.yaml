@@ -127,7 +127,7 @@ raft:
   quorum_timeout: 1s
   # A follower that the majority doesn't need gets its entries up to this much later, which saves CPU. It
   # gets them at once if a reader waits, or a commit takes a sixth of this time. 0s: always at once.
-  spare_lag: 60ms
+  spare_lag: 120ms
   # A write or sync of the log that takes longer than this means that the disk hangs: the node hands
   # leadership over and takes no writes until the disk has worked well for as long.
   disk_stall_timeout: 5s
@@ -152,7 +152,8 @@ write:
   # Size at which a leader closes a batch and proposes it.
   batch_bytes: 256KiB
   # How often leaders close their batches and propose them, all shards together. A round costs the
-  # same for many samples as for few, and a write waits half of this for company on average.
+  # same for many samples as for few, so a batch waits up to this long for company. One of 1 KiB or more
+  # waits up to a fifth of it.
   linger: 10ms
   # Most series whose ids this node remembers, 34 bytes each. Keep it above twice the series that it receives, or
   # samples cost more CPU. 0: what fits into a fifteenth of memory.budget_bytes.

@@ -185,7 +185,7 @@ section! {
         pub quorum_timeout: Duration = Duration::from_secs(1),
         /// A follower that the majority doesn't need gets its entries up to this much later, which saves CPU. It
         /// gets them at once if a reader waits, or a commit takes a sixth of this time. 0s: always at once.
-        pub spare_lag: Duration = Duration::from_millis(60),
+        pub spare_lag: Duration = Duration::from_millis(120),
         /// A write or sync of the log that takes longer than this means that the disk hangs: the node hands
         /// leadership over and takes no writes until the disk has worked well for as long.
         pub disk_stall_timeout: Duration = Duration::from_secs(5),
@@ -213,7 +213,8 @@ section! {
         /// Size at which a leader closes a batch and proposes it.
         pub batch_bytes: ByteSize = ByteSize(256 << 10),
         /// How often leaders close their batches and propose them, all shards together. A round costs the
-        /// same for many samples as for few, and a write waits half of this for company on average.
+        /// same for many samples as for few, so a batch waits up to this long for company. One of 1 KiB or more
+        /// waits up to a fifth of it.
         pub linger: Duration = Duration::from_millis(10),
         /// Most series whose ids this node remembers, 34 bytes each. Keep it above twice the series that it receives, or
         /// samples cost more CPU. 0: what fits into a fifteenth of memory.budget_bytes.

@@ -124,7 +124,7 @@ pub async fn open(
     let machine = Arc::new(ShardMachine::new(shard.clone(), watched));
     let config = GroupConfig {
         purge_hold_ms: world.plan.purge_hold.as_millis() as u64,
-        spare_lag_ms: world.plan.seed % 2 * 60,
+        spare_lag_ms: world.plan.seed % 2 * 120,
         ..GroupConfig::default()
     };
     let group = log.open_group(GROUP, replica, machine, config).await?;
