@@ -160,8 +160,13 @@ async fn power_cuts_show_whether_nodes_sync() -> Result<()> {
         bed.disk_fault(id, DiskFault::FsyncLies)?;
     }
     write(&bed, "not synced").await?;
-    let skipped = bed.faked(1)?.syncs_skipped;
-    ensure!(skipped > 0, "no sync was skipped");
+    // Any node may be a spare, which syncs later.
+    let skipped = bed.ids().into_iter().map(|id| Ok(bed.faked(id)?.syncs_skipped));
+    let skipped: Vec<_> = skipped.collect::<Result<_>>()?;
+    ensure!(
+        skipped.iter().filter(|syncs| **syncs > 0).count() >= 2,
+        "no majority skipped a sync: {skipped:?}"
+    );
     bed.power_cut(&bed.ids())?;
     for id in bed.ids() {
         bed.disk_fault(id, DiskFault::None)?;
@@ -169,7 +174,7 @@ async fn power_cuts_show_whether_nodes_sync() -> Result<()> {
     start_all(&bed)?;
     let left = count(&bed, 1, "not synced", HEAL).await?;
     say(format_args!(
-        "bed: power of three nodes cut in {took:.0?}; of 100 acknowledged samples 100 are left, {left} with {skipped} syncs skipped"
+        "bed: power of three nodes cut in {took:.0?}; of 100 acknowledged samples 100 are left, {left} with {skipped:?} syncs skipped"
     ));
     ensure!(left < 100, "the missing syncs were not seen");
     ensure!(
