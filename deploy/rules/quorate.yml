@@ -42,14 +42,13 @@ groups:
           summary: The disk of {{ $labels.instance }} stops answering at times
 
       - alert: QuorateDiskSlow
-        # A vote may wait for two syncs, and has 250 ms.
         expr: rate(quorate_log_sync_seconds_sum[5m]) / rate(quorate_log_sync_seconds_count[5m]) > 0.1
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a sync
-          description: If another node fails, shards may find no leader. Get a faster disk, or raise the election timeouts.
+          description: If another node fails, the failover takes seconds, and every write waits for this disk. Get a faster one.
 
       - alert: QuorateMemoryShort
         expr: quorate_memory_shedding == 1

@@ -97,7 +97,7 @@ tests:
           - exp_labels: {severity: warning, instance: "a:7400"}
             exp_annotations:
               summary: The disk of a:7400 takes 250ms for a sync
-              description: If another node fails, shards may find no leader. Get a faster disk, or raise the election timeouts.
+              description: If another node fails, the failover takes seconds, and every write waits for this disk. Get a faster one.
 
   - name: a disk fills up
     interval: 1m

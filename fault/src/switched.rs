@@ -48,6 +48,7 @@ pub const MUTANTS: &[&str] = &[
     "snapshot_drops_range",
     "snapshot_not_atomic",
     "stale_markers_at_handover",
+    "term_ahead_not_stored",
     "told_before_commit",
     "tombstone_forgotten_at_merge",
     "truncate_committed",

@@ -185,6 +185,30 @@ async fn power_cuts_show_whether_nodes_sync() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn shards_find_leaders_though_a_sync_takes_longer_than_an_election() -> Result<()> {
+    let Some((_turn, bed)) = bed(BedOptions::default())? else {
+        return Ok(());
+    };
+    write(&bed, "before").await?;
+    for id in [2, 3] {
+        bed.disk_fault(id, DiskFault::Slow { ms: 300 })?;
+    }
+    bed.kill(1)?;
+    let began = Instant::now();
+    write(&bed, "slow").await.with_context(|| bed.logs())?;
+    say(format_args!(
+        "bed: with syncs of 300 ms, all shards took writes {:.1?} after a kill",
+        began.elapsed()
+    ));
+    for id in [2, 3] {
+        bed.disk_fault(id, DiskFault::None)?;
+    }
+    start_all(&bed)?;
+    ensure!(count(&bed, 1, "slow", HEAL).await? == 100, "something is missing");
+    bed.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn failing_disks_are_seen_by_nodes() -> Result<()> {
     let Some((_turn, bed)) = bed(BedOptions::default())? else {
         return Ok(());

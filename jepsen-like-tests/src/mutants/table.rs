@@ -219,6 +219,11 @@ pub type Tested = (&'static str, &'static str, &'static str);
 /// Planted bugs that no scenario shows. The test may be any of the workspace; nodes that it starts have the bug too.
 pub const TESTED: &[Tested] = &[
     (
+        "term_ahead_not_stored",
+        "raft-log/tests/it/simulated.rs",
+        "a_power_cut_amid_slow_elections_takes_no_vote_back",
+    ),
+    (
         "offset_before_samples",
         "node/tests/push/kafka.rs",
         "every_message_is_stored_once_when_its_reader_is_killed",

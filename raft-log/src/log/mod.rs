@@ -19,6 +19,7 @@ mod store;
 mod view;
 #[cfg(test)]
 mod view_tests;
+mod votes;
 mod wal;
 mod watchdog;
 mod writer;

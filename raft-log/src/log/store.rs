@@ -14,6 +14,7 @@ use quorate_fault::{crash_point, mutant};
 use super::device::{DeviceOp, StoredVote};
 use super::record::{Record, from_record, to_record};
 use super::view::LogView;
+use super::votes::{Saving, Votes};
 use super::writer::LogWriter;
 use crate::type_config::{Entry, LeaderId, LogId, TypeConfig, Vote, log_id, position};
 
@@ -26,18 +27,14 @@ pub(crate) struct LogStore<R> {
     writer: Arc<LogWriter>,
     /// Bytes of payload [`RaftLogReader::limited_get_log_entries`] returns at most.
     max_append_bytes: usize,
+    /// Of use in the first store only: its clones read.
+    votes: Votes,
     runtime: PhantomData<fn() -> R>,
 }
 
 impl<R> Clone for LogStore<R> {
     fn clone(&self) -> Self {
-        let (view, writer) = (self.view.clone(), self.writer.clone());
-        Self {
-            view,
-            writer,
-            max_append_bytes: self.max_append_bytes,
-            runtime: PhantomData,
-        }
+        Self::new(self.view.clone(), self.writer.clone(), self.max_append_bytes)
     }
 }
 
@@ -47,6 +44,7 @@ impl<R> LogStore<R> {
             view,
             writer,
             max_append_bytes,
+            votes: Votes::default(),
             runtime: PhantomData,
         }
     }
@@ -167,10 +165,11 @@ impl<R: AsyncRuntime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
             committed: vote.committed,
         };
         // Durable before it is visible: RFT-2.
-        if mutant!("vote_not_fsynced") {
-            self.writer.order(DeviceOp::Vote(self.view.log, vote))?;
-        } else {
-            self.writer.durable(DeviceOp::Vote(self.view.log, vote)).await?;
+        let op = |stored| DeviceOp::Vote(self.view.log, stored);
+        match self.votes.save(self.view.vote(), vote) {
+            Saving::Sync(stored) if !mutant!("vote_not_fsynced") => self.writer.durable(op(stored)).await?,
+            Saving::Sync(stored) | Saving::Order(stored) => self.writer.order(op(stored))?,
+            Saving::Nothing => {}
         }
         self.view.set_vote(vote);
         Ok(())

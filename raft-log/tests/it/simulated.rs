@@ -150,23 +150,58 @@ fn heartbeats_are_rare_until_one_is_lost() {
     });
 }
 
+/// Kills the leader of a group in which a sync takes 400 ms on `slow` of the other two nodes.
+async fn leaderless_with_slow_disks(slow: usize) -> (Cluster<Rt>, u64) {
+    let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
+    // A node's defaults.
+    cluster.config.heartbeat_interval_ms = 75;
+    cluster.config.election_timeout_min_ms = 250;
+    cluster.config.election_timeout_max_ms = 375;
+    let leader = cluster.form().await;
+    cluster.converge(&[1, 2, 3]).await;
+    for node in &cluster.others(leader)[..slow] {
+        cluster.disk(*node).set_sync_delay(Duration::from_millis(400));
+    }
+    cluster.power_cut(leader, 0).await;
+    (cluster, leader)
+}
+
 #[test]
-fn longer_election_timeouts_let_a_slow_disk_vote() {
-    for seed in 0..20 {
+fn elections_end_though_a_sync_takes_longer_than_one() {
+    for seed in 0..40 {
         SimRuntime::with_seed(seed).block_on(async {
-            let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
-            // Four times a node's defaults. With the defaults, most of these runs find no leader.
-            cluster.config.election_timeout_min_ms = 1_000;
-            cluster.config.election_timeout_max_ms = 1_500;
-            cluster.config.quorum_timeout_ms = 4_000;
-            let leader = cluster.form().await;
-            cluster.converge(&[1, 2, 3]).await;
-            let slow = cluster.disk(cluster.others(leader)[0]);
-            slow.set_sync_delay(Duration::from_millis(400));
-            cluster.power_cut(leader, 0).await;
-            let committed = Rt::timeout(LIMIT / 2, cluster.commit("x")).await;
+            let (cluster, _) = leaderless_with_slow_disks(1 + seed as usize % 2).await;
+            let committed = Rt::timeout(Duration::from_secs(4), cluster.commit("x")).await;
             assert!(committed.is_ok(), "seed {seed}");
             cluster.shutdown().await;
         });
     }
+}
+
+/// RFT-2
+#[test]
+fn a_power_cut_amid_slow_elections_takes_no_vote_back() {
+    let mut found_ahead = 0;
+    for seed in 0..60 {
+        SimRuntime::with_seed(seed).block_on(async {
+            let (mut cluster, dead) = leaderless_with_slow_disks(2).await;
+            Rt::sleep(Duration::from_millis(500 + 50 * seed)).await; // virtual: the moment of the cut
+            for node in cluster.others(dead) {
+                let given = cluster.group(node).allegiance().unwrap();
+                cluster.power_cut(node, 0).await;
+                cluster.start(node).await;
+                let found = cluster.group(node).allegiance().unwrap();
+                assert!(
+                    found == given || found.term > given.term,
+                    "seed {seed}: {found:?} for {given:?}"
+                );
+                found_ahead += usize::from(found.term > given.term + 1);
+            }
+            cluster.start(dead).await;
+            cluster.commit("x").await;
+            cluster.converge(&[1, 2, 3]).await;
+            cluster.shutdown().await;
+        });
+    }
+    assert!(found_ahead > 0, "no cut met a term that lay ahead");
 }

@@ -230,6 +230,7 @@ impl<R: AsyncRuntime> Cluster<R> {
                 if let Ok(committed) = self.group(leader).propose(command.clone()).await {
                     return committed.position.index;
                 }
+                R::sleep(Duration::from_millis(10)).await; // a refusal takes no virtual time
             }
         };
         R::timeout(LIMIT, done)

@@ -1,0 +1,119 @@
+//! What a vote writes, so that elections end on a slow disk too.
+//!
+//! openraft waits one election timeout for a vote, and then begins the next election. A replica whose sync takes longer
+//! would be late in every one. So from the second election in a row on, a replica stores a term that lies ahead, and
+//! gives its votes in the terms before that one without a sync. After a crash it starts in the stored term and refuses
+//! all of them, which is all that a stored vote is for (RFT-2).
+//!
+//! The first vote is stored as it is: a replica that starts in a term ahead unseats its leader.
+
+use quorate_fault::mutant;
+
+use super::device::StoredVote;
+
+/// How many terms ahead a stored term lies.
+const TERMS_AHEAD: u64 = 16;
+
+/// What has to happen before a vote counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Saving {
+    /// This is written and synced.
+    Sync(StoredVote),
+    /// This is queued for the next sync. What is on the disk will do until then.
+    Order(StoredVote),
+    /// What is on the disk will do.
+    Nothing,
+}
+
+/// Knows in which terms a replica may vote without a sync.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Votes {
+    /// The term on the disk if it lies ahead, else 0.
+    ahead: u64,
+}
+
+impl Votes {
+    /// Tells how to save `vote`, which follows `last`.
+    pub(super) fn save(&mut self, last: Option<StoredVote>, vote: StoredVote) -> Saving {
+        let is_covered = vote.term < self.ahead;
+        if vote.committed {
+            // Entries follow now, and openraft takes a saved vote as proof that all before it is synced.
+            self.ahead = 0;
+            return match is_covered {
+                true => Saving::Order(vote),
+                false => Saving::Sync(vote),
+            };
+        }
+        if is_covered {
+            return Saving::Nothing;
+        }
+        if last.is_none_or(|last| last.committed) {
+            return Saving::Sync(vote);
+        }
+        self.ahead = vote.term.saturating_add(TERMS_AHEAD);
+        if mutant!("term_ahead_not_stored") {
+            return Saving::Sync(vote);
+        }
+        Saving::Sync(StoredVote {
+            term: self.ahead,
+            ..vote
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn vote(term: u64, committed: bool) -> StoredVote {
+        StoredVote {
+            term,
+            voted_for: 7,
+            committed,
+        }
+    }
+
+    #[test]
+    fn only_elections_in_a_row_store_a_term_ahead() {
+        let steps = [
+            (vote(1, false), Saving::Sync(vote(1, false))),
+            (vote(1, true), Saving::Sync(vote(1, true))),
+            (vote(2, false), Saving::Sync(vote(2, false))),
+            (vote(3, false), Saving::Sync(vote(19, false))),
+            (vote(18, false), Saving::Nothing),
+            (vote(19, false), Saving::Sync(vote(35, false))),
+            (vote(19, true), Saving::Order(vote(19, true))),
+            (vote(20, false), Saving::Sync(vote(20, false))),
+        ];
+        let (mut votes, mut last) = (Votes::default(), None);
+        for (vote, saving) in steps {
+            assert_eq!(votes.save(last.replace(vote), vote), saving, "{vote:?}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn no_crash_leaves_less_than_the_last_vote(
+            steps in prop::collection::vec((0..12u64, 0..3u64, any::<bool>()), 1..40),
+        ) {
+            let (mut votes, mut last, mut term) = (Votes::default(), None, 1);
+            // The synced vote, and the queued ones after it.
+            let mut may_survive = Vec::new();
+            for (later, voted_for, committed) in steps {
+                term += later;
+                let vote = StoredVote { term, voted_for, committed };
+                match votes.save(last.replace(vote), vote) {
+                    Saving::Sync(stored) => may_survive = vec![stored],
+                    Saving::Order(stored) => may_survive.push(stored),
+                    Saving::Nothing => {}
+                }
+                prop_assert!(!may_survive.is_empty());
+                for stored in &may_survive {
+                    prop_assert!(*stored == vote || stored.term > vote.term, "{stored:?} for {vote:?}");
+                }
+            }
+        }
+    }
+}
