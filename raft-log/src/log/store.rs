@@ -41,10 +41,10 @@ impl<R> Clone for LogStore<R> {
 impl<R> LogStore<R> {
     pub(crate) fn new(view: Arc<LogView>, writer: Arc<LogWriter>, max_append_bytes: usize) -> Self {
         Self {
+            votes: Votes::of(view.log.replica),
             view,
             writer,
             max_append_bytes,
-            votes: Votes::default(),
             runtime: PhantomData,
         }
     }

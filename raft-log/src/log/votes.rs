@@ -10,6 +10,7 @@
 use quorate_fault::mutant;
 
 use super::device::StoredVote;
+use crate::position::ReplicaId;
 
 /// How many terms ahead a stored term lies.
 const TERMS_AHEAD: u64 = 16;
@@ -26,13 +27,17 @@ pub(super) enum Saving {
 }
 
 /// Knows in which terms a replica may vote without a sync.
-#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Votes {
+    replica: ReplicaId,
     /// The term on the disk if it lies ahead, else 0.
     ahead: u64,
 }
 
 impl Votes {
+    pub(super) fn of(replica: ReplicaId) -> Votes {
+        Votes { replica, ahead: 0 }
+    }
+
     /// Tells how to save `vote`, which follows `last`.
     pub(super) fn save(&mut self, last: Option<StoredVote>, vote: StoredVote) -> Saving {
         let is_covered = vote.term < self.ahead;
@@ -56,7 +61,9 @@ impl Votes {
         }
         Saving::Sync(StoredVote {
             term: self.ahead,
-            ..vote
+            // A leader that hears of a later vote for itself never steps down, and commits nothing more.
+            voted_for: self.replica,
+            committed: false,
         })
     }
 }
@@ -77,17 +84,21 @@ mod tests {
 
     #[test]
     fn only_elections_in_a_row_store_a_term_ahead() {
+        let own = |term| StoredVote {
+            voted_for: 1,
+            ..vote(term, false)
+        };
         let steps = [
             (vote(1, false), Saving::Sync(vote(1, false))),
             (vote(1, true), Saving::Sync(vote(1, true))),
             (vote(2, false), Saving::Sync(vote(2, false))),
-            (vote(3, false), Saving::Sync(vote(19, false))),
+            (vote(3, false), Saving::Sync(own(19))),
             (vote(18, false), Saving::Nothing),
-            (vote(19, false), Saving::Sync(vote(35, false))),
+            (vote(19, false), Saving::Sync(own(35))),
             (vote(19, true), Saving::Order(vote(19, true))),
             (vote(20, false), Saving::Sync(vote(20, false))),
         ];
-        let (mut votes, mut last) = (Votes::default(), None);
+        let (mut votes, mut last) = (Votes::of(1), None);
         for (vote, saving) in steps {
             assert_eq!(votes.save(last.replace(vote), vote), saving, "{vote:?}");
         }
@@ -98,7 +109,7 @@ mod tests {
         fn no_crash_leaves_less_than_the_last_vote(
             steps in prop::collection::vec((0..12u64, 0..3u64, any::<bool>()), 1..40),
         ) {
-            let (mut votes, mut last, mut term) = (Votes::default(), None, 1);
+            let (mut votes, mut last, mut term) = (Votes::of(1), None, 1);
             // The synced vote, and the queued ones after it.
             let mut may_survive = Vec::new();
             for (later, voted_for, committed) in steps {

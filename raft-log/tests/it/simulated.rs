@@ -182,11 +182,14 @@ fn elections_end_though_a_sync_takes_longer_than_one() {
 #[test]
 fn a_power_cut_amid_slow_elections_takes_no_vote_back() {
     let mut found_ahead = 0;
-    for seed in 0..60 {
+    for seed in 0..180 {
         SimRuntime::with_seed(seed).block_on(async {
             let (mut cluster, dead) = leaderless_with_slow_disks(2).await;
-            Rt::sleep(Duration::from_millis(500 + 50 * seed)).await; // virtual: the moment of the cut
-            for node in cluster.others(dead) {
+            Rt::sleep(Duration::from_millis(500 + 15 * seed)).await; // virtual: the moment of the cut
+            let mut cut = cluster.others(dead);
+            // One may go on, and lead already.
+            cut.retain(|node| *node != seed % 4);
+            for node in cut {
                 let given = cluster.group(node).allegiance().unwrap();
                 cluster.power_cut(node, 0).await;
                 cluster.start(node).await;
