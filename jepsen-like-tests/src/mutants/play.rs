@@ -102,7 +102,9 @@ async fn power_cuts(stage: &Stage) -> Result<()> {
         for id in &ids {
             stage.bed.disk_fault(*id, DiskFault::None)?;
         }
-        stage.start(&ids).await?;
+        // A node whose committed entries were cut off never gets ready, and the verdict has to be in time.
+        let started = tokio::time::timeout(super::verdict::SETTLE, stage.start(&ids)).await;
+        started.map_err(|_| anyhow::anyhow!("a node did not come back after the power cut"))??;
     }
     Ok(())
 }

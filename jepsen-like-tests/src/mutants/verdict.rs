@@ -22,7 +22,7 @@ use crate::wait;
 /// How long replicas may take to apply the same entries.
 const CONVERGE: Duration = Duration::from_secs(10);
 /// How long the nodes may take to come back and to elect leaders.
-const SETTLE: Duration = Duration::from_secs(25);
+pub(super) const SETTLE: Duration = Duration::from_secs(25);
 /// How long it may take to read a node.
 const READ: Duration = Duration::from_secs(12);
 
