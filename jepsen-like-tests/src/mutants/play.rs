@@ -8,6 +8,7 @@ use quorate_client::{QueryOptions, RangeWindow, Series, StatusResponse};
 
 use super::stage::{READY, Stage, between};
 use super::table::Scenario;
+use super::verdict::SETTLE;
 use crate::bed::{Clock, DiskFault, Rot, Wal};
 use crate::cluster::{client_of, client_of_all};
 use crate::history::{Action, Level, Stage as Outcome};
@@ -103,8 +104,8 @@ async fn power_cuts(stage: &Stage) -> Result<()> {
             stage.bed.disk_fault(*id, DiskFault::None)?;
         }
         // A node whose committed entries were cut off never gets ready, and the verdict has to be in time.
-        let started = tokio::time::timeout(super::verdict::SETTLE, stage.start(&ids)).await;
-        started.map_err(|_| anyhow::anyhow!("a node did not come back after the power cut"))??;
+        let started = tokio::time::timeout(SETTLE, stage.start(&ids)).await;
+        started.context("a node did not come back after the power cut")??;
     }
     Ok(())
 }
