@@ -15,3 +15,6 @@ mod text;
 pub use quorate_yaml::Mistake;
 pub use rows::Rows;
 pub use text::chart_link;
+
+/// The texts of an alert for people, by name. A rule and the notifications of its alerts share them.
+pub type Annotations = std::sync::Arc<std::collections::BTreeMap<String, String>>;

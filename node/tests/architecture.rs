@@ -26,6 +26,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("relabel", &["yaml", "series", "query"]),
     ("alerting", &["yaml", "series", "query"]),
     ("outgoing", &[]),
+    ("notifier", &["alerting", "outgoing"]),
     ("client", &["proto", "ring", "outgoing"]),
     ("api", &["series", "proto", "ingest", "query", "alerting"]),
     ("replica", &["fault", "raft-log", "storage"]),
@@ -76,7 +77,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     (
         "watch",
         &[
-            "fault", "series", "proto", "ring", "raft-log", "ingest", "query", "alerting", "outgoing", "api",
+            "fault", "series", "proto", "ring", "raft-log", "ingest", "query", "alerting", "notifier", "api",
             "replica", "cluster",
         ],
     ),
@@ -168,6 +169,7 @@ const NESTED: &[(&str, &str)] = &[
     ("pushgateway", "node/pushgateway"),
     ("kafka", "node/kafka"),
     ("watch", "node/watch"),
+    ("notifier", "node/notifier"),
     ("write", "node/write"),
     ("read", "node/read"),
     ("sim", "jepsen-like-tests/sim"),
@@ -191,6 +193,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "raft-log",
             "client",
             "outgoing",
+            "notifier",
             "api",
             "replica",
             "cluster",

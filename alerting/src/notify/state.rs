@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_series::{Labels, Matcher};
 use serde::{Deserialize, Serialize};
 
-use super::alert::{Alert, Message, fingerprint};
+use super::alert::{Alert, fingerprint};
 use super::config::NotifyConfig;
 use super::group::{Group, GroupId, Told};
 use super::matchers::all_match;
-use super::receivers::{Integration, TextWriter};
+use super::notification::{Notification, Reason};
 use super::route::Route;
 use super::silence::{Silence, SilenceState};
 use crate::rows::Rows;
@@ -421,25 +421,18 @@ impl Notifications {
                 self.groups.change(id, |group| group.told.insert(at, told));
                 continue;
             }
-            let message = Message {
-                receiver: &id.receiver,
-                group_key: &id.key,
-                group_labels: &group.labels,
-                alerts: said,
-                external_url: context.external_url,
-                now_ms,
-            };
-            let (texts, broken) = TextWriter::new(&message, &context.config.templates).write(integration);
-            if let Some(error) = broken {
-                let what = format!("a plain text is sent instead of a broken template: {error}");
-                self.note(
-                    EventKind::Failed,
-                    id.key.clone(),
-                    id.receiver.clone(),
-                    what,
-                    context,
-                );
-            }
+            let texts = serde_json::to_string(&Notification {
+                id: String::new(),
+                receiver: id.receiver.clone(),
+                route: self.members.get(id).map_or(0, |(route, _)| *route),
+                group_key: id.key.clone(),
+                group_labels: group.labels.clone(),
+                alerts: said.into_iter().cloned().map(Into::into).collect(),
+                reason: Reason::First,
+                external_url: context.external_url.into(),
+                decided_at_ms: now_ms,
+                receipt: None,
+            });
             let same =
                 last.filter(|(_, last)| last.firing == firing_prints && last.resolved == resolved_prints);
             self.intents.put(
@@ -447,7 +440,7 @@ impl Notifications {
                 Intent {
                     group: id.clone(),
                     integration: at,
-                    texts: texts.to_string(),
+                    texts: texts.unwrap_or_default(),
                     firing: firing_prints.clone(),
                     resolved: resolved_prints.clone(),
                     created_at_ms: now_ms,
@@ -603,19 +596,21 @@ impl Notifications {
         }
     }
 
-    /// The texts that tell a receiver of one alert.
-    pub fn texts(receiver: &str, alert: &Alert, integration: &Integration, context: Context<'_>) -> String {
-        let message = Message {
-            receiver,
+    /// A notification of one alert that is in no group.
+    pub fn single(id: String, receiver: &str, alert: Alert, context: Context<'_>) -> Notification {
+        Notification {
+            id,
+            receiver: receiver.to_owned(),
+            route: 0,
             // Receivers that keep incidents tell them apart by it.
-            group_key: &format!("{{}}:{}", show_labels(&alert.labels)),
-            group_labels: &alert.labels,
-            alerts: vec![alert],
-            external_url: context.external_url,
-            now_ms: context.now_ms,
-        };
-        let (texts, _) = TextWriter::new(&message, &context.config.templates).write(integration);
-        texts.to_string()
+            group_key: format!("{{}}:{}", show_labels(&alert.labels)),
+            group_labels: alert.labels.clone(),
+            alerts: vec![alert.into()],
+            reason: Reason::First,
+            external_url: context.external_url.into(),
+            decided_at_ms: context.now_ms,
+            receipt: None,
+        }
     }
 
     /// The receivers that an alert goes to, each with the labels of its group there.

@@ -43,11 +43,11 @@ fn labels(pairs: &[(&str, &str)]) -> Labels {
 fn alert(pairs: &[(&str, &str)], starts_at_ms: i64, ends_at_ms: i64) -> Alert {
     Alert {
         labels: labels(pairs),
-        annotations: BTreeMap::from([("text".to_owned(), "disk full".to_owned())]),
+        annotations: BTreeMap::from([("text".to_owned(), "disk full".to_owned())]).into(),
         starts_at_ms,
         ends_at_ms,
         updated_at_ms: starts_at_ms,
-        generator_url: String::new(),
+        generator_url: "".into(),
     }
 }
 
@@ -256,98 +256,4 @@ fn another_configuration_tells_nobody_twice() {
     bench.config = NotifyConfig::read(&CONFIG.replace("receiver: all", "receiver: pager"), &[]).unwrap();
     bench.with(|state, context| state.regroup(context));
     assert_eq!(bench.after(0), told("pager", 1, 0));
-}
-
-#[test]
-fn a_broken_template_still_wakes_somebody() {
-    let config = CONFIG.replace("{{ .CommonAnnotations.text }}", "{{ template \"none\" . }}");
-    let mut bench = Bench::new(&config);
-    bench.put(&[("alertname", "Disk"), ("severity", "page")], false);
-    assert_eq!(bench.decided(0), told("pager", 1, 0));
-    let texts = &bench.state.intents.iter().next().unwrap().1.texts;
-    assert!(
-        texts.contains("[FIRING:1] alertname=Disk severity=page (the template"),
-        "{texts}"
-    );
-}
-
-#[test]
-fn requests_hold_what_receivers_expect() {
-    let config = "route: {receiver: r}\nreceivers:\n- name: r\n  \
-                  pagerduty_configs: [{routing_key: KEY}]\n  \
-                  telegram_configs: [{bot_token: TOKEN, chat_id: -5}]\n  \
-                  opsgenie_configs: [{api_key: KEY, tags: 'a, b'}]\n  \
-                  dingtalk_configs: [{webhook_url: 'http://h/send?access_token=T', secret: SEC}]\n  \
-                  email_configs: [{to: a@b, from: q@c, smarthost: 'm:25', headers: {subject: S}}]\n";
-    let mut bench = Bench::new(config);
-    bench.put(&[("alertname", "Disk"), ("host", "<b>")], false);
-    bench.decided(30);
-    let mut seen = Vec::new();
-    for (id, intent) in bench.state.intents.iter() {
-        let integration = &bench.config.receivers["r"][intent.integration as usize];
-        assert!(
-            !["KEY", "TOKEN", "SEC"]
-                .iter()
-                .any(|secret| intent.texts.contains(secret))
-        );
-        let texts = serde_json::from_str(&intent.texts).unwrap();
-        let request = integration
-            .request(&texts, id, START, &|_| Err("no files".to_owned()))
-            .unwrap();
-        seen.push(match request {
-            Request::Http { url, body, .. } => format!("{url} {}", String::from_utf8(body).unwrap()),
-            Request::Mail(mail) => format!("{} {:?} {}", mail.smarthost, mail.headers, mail.html),
-        });
-    }
-    let all = seen.join("\n");
-    for part in [
-        "https://events.pagerduty.com/v2/enqueue",
-        "\"event_action\":\"trigger\"",
-        "https://api.telegram.org/botTOKEN/sendMessage",
-        "\"chat_id\":-5",
-        "https://api.opsgenie.com/v2/alerts",
-        "\"tags\":[\"a\",\"b\"]",
-        "[FIRING:1]  (Disk <b>)",
-        "http://h/send?access_token=T&timestamp=1700000000000&sign=",
-        "m:25 {\"Subject\": \"S\"}",
-        "host=&lt;b&gt;",
-    ] {
-        assert!(all.contains(part), "{part}\n{all}");
-    }
-}
-
-#[test]
-fn all_mistakes_of_a_configuration_are_told() {
-    let text = "global: {slack_api_url: ftp://x, nonsense: 1}\nroute: {receiver: a, routes: [{receiver: b, \
-                match_re: {x: }}]}\nreceivers:\n- name: a\n  slack_configs: [{text: '{{ .x'}]\n  \
-                wechat_configs: [{}]\n- name: a\n";
-    let mistakes = NotifyConfig::read(text, &[]).unwrap_err();
-    let told: Vec<String> = mistakes.iter().map(ToString::to_string).collect();
-    let told = told.join("\n");
-    for part in [
-        "`slack_api_url` takes an address",
-        "unknown key `nonsense`",
-        "undefined receiver \"b\"",
-        "`x` needs a regular expression",
-        "unclosed action",
-        "missing api_secret, and no wechat_api_secret in `global`",
-        "\"a\" is not unique",
-    ] {
-        assert!(told.contains(part), "{part}\n{told}");
-    }
-}
-
-#[test]
-fn retry_after_is_seconds_or_a_date() {
-    let later = || Verdict::Later("busy".into());
-    let after = |seconds| Verdict::RetryAfter("busy".into(), std::time::Duration::from_secs(seconds));
-    assert_eq!(later().retry_after("7", START), after(7));
-    assert_eq!(
-        later().retry_after("Tue, 14 Nov 2023 22:14:00 GMT", START),
-        after(40)
-    );
-    for useless in ["", "-1", "NaN", "1e99", "soon", "Tue, 14 Nov 2023 22:00:00 GMT"] {
-        assert_eq!(later().retry_after(useless, START), later(), "{useless}");
-    }
-    assert_eq!(Verdict::Delivered.retry_after("7", START), Verdict::Delivered);
 }

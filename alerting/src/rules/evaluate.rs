@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::file::{Rule, RuleGroup, RuleKind, VARIABLES, template};
 use super::functions::{Ask, RuleFunctions, value_of};
+use crate::Annotations;
 use crate::template::{Bounds, MapKind, Template, Templates, Value};
 
 /// The value that ends a series.
@@ -43,7 +44,7 @@ pub struct ActiveAlert {
     #[serde(with = "crate::labels_bytes")]
     pub labels: Labels,
     /// Texts for people.
-    pub annotations: BTreeMap<String, String>,
+    pub annotations: Annotations,
     /// The value that the expression had last.
     pub value: f64,
     /// Pending or firing.
@@ -221,7 +222,7 @@ impl Compiled {
         ask: Ask<'_>,
         context: GroupContext<'_>,
     ) -> Result<Evaluation, RuleError> {
-        let mut holding: BTreeMap<Labels, (f64, BTreeMap<String, String>)> = BTreeMap::new();
+        let mut holding: BTreeMap<Labels, (f64, Annotations)> = BTreeMap::new();
         for sample in result {
             let (labels, annotations) = self.fill_in(time_ms, sample, ask, context);
             if holding.insert(labels, (sample.value, annotations)).is_some() {
@@ -288,7 +289,7 @@ impl Compiled {
         sample: &VectorSample,
         ask: Ask<'_>,
         context: GroupContext<'_>,
-    ) -> (Labels, BTreeMap<String, String>) {
+    ) -> (Labels, Annotations) {
         let functions = RuleFunctions {
             ask,
             time_ms,
@@ -322,7 +323,7 @@ impl Compiled {
             .annotations
             .iter()
             .map(|(name, text)| (name.clone(), filled(text)));
-        (labels.build(), annotations.collect())
+        (labels.build(), Arc::new(annotations.collect()))
     }
 }
 

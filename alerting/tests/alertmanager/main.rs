@@ -8,10 +8,11 @@
 
 mod real;
 mod scenario;
+mod webhook;
 
 use std::collections::BTreeMap;
 
-use quorate_alerting::notify::{Context, Notifications, NotifyConfig, fingerprint};
+use quorate_alerting::notify::{Context, Notification, Notifications, NotifyConfig, fingerprint};
 use quorate_series::Labels;
 use scenario::{SECONDS, Scenario};
 use serde_json::Value;
@@ -69,8 +70,9 @@ fn told(seed: u64) -> String {
         }
         state.flush(context, &mut new_id);
         for (id, intent) in state.intents.clone().iter() {
-            let texts: Value = serde_json::from_str(&intent.texts).unwrap();
-            told += &line(second, &texts["message"]);
+            let notification: Notification = serde_json::from_str(&intent.texts).unwrap();
+            let integration = &config.receivers[&notification.receiver][intent.integration as usize];
+            told += &line(second, &webhook::body(&config, integration, &notification));
             state.delivered(id, 1, context);
         }
     }

@@ -92,11 +92,13 @@ impl Scenario {
     fn fire(&mut self, labels: &Labels, starts_at_ms: i64, ends_at_ms: i64) {
         let mut alert = Alert {
             labels: labels.clone(),
-            annotations: [("summary".into(), self.pick(&["bad", "worse"]).into())].into(),
+            annotations: std::sync::Arc::new(
+                [("summary".into(), self.pick(&["bad", "worse"]).into())].into(),
+            ),
             starts_at_ms,
             ends_at_ms,
             updated_at_ms: starts_at_ms,
-            generator_url: String::new(),
+            generator_url: "".into(),
         };
         if self.below(3) > 0 {
             self.news.push(Alert {

@@ -11,6 +11,7 @@ mod cleaning;
 mod clock;
 mod cluster;
 mod error;
+mod external_alerting;
 pub mod histogram_message;
 mod inflight;
 mod limits;
@@ -45,6 +46,7 @@ pub use cluster::{
     NodeStatus, Overview, ReplicaStatus,
 };
 pub use error::ApiError;
+pub use external_alerting::{AlertLabeling, ExternalAlerting, NoExternalAlerting, RuleAlerts};
 pub use inflight::{BytesInFlight, Charge};
 pub use limits::{LIMITS, Limit};
 pub use matcher::{matcher_from_proto, matcher_to_proto};

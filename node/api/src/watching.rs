@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use quorate_alerting::notify::{Alert, Event, Silence, TemplateFile};
+use quorate_alerting::notify::{Alert, Delivery, Event, Silence, TemplateFile};
 use quorate_alerting::rules::{ActiveAlert, RuleGroup};
 use serde::{Deserialize, Serialize};
 
@@ -54,6 +54,13 @@ pub enum WatchRequest {
     Test {
         /// Its name.
         receiver: String,
+    },
+    /// Gives each of these namespaces its groups and no others: all of them, or none.
+    ApplyRules {
+        /// The groups of each namespace. A namespace without groups is deleted.
+        namespaces: BTreeMap<String, Vec<RuleGroup>>,
+        /// Whether all other namespaces are deleted.
+        prune: bool,
     },
 }
 
@@ -124,6 +131,9 @@ pub struct ToldAlert {
     pub silenced_by: Vec<String>,
     /// The alert that keeps it quiet.
     pub inhibited_by: Option<u64>,
+    /// How far the notification of each integration is. Nodes send it behind the answer, where older ones ignore it.
+    #[serde(skip)]
+    pub deliveries: Vec<Delivery>,
 }
 
 /// What came of a test.

@@ -106,7 +106,7 @@ impl Alerts for AlertsService {
                     .map(|(name, value)| (name.to_owned(), value.to_owned()))
                     .collect()
             },
-            annotations: told.alert.annotations.into_iter().collect(),
+            annotations: (*told.alert.annotations).clone().into_iter().collect(),
             starts_at_ms: told.alert.starts_at_ms,
             receivers: told.receivers.into_iter().map(|(name, _)| name).collect(),
             silenced_by: told.silenced_by,

@@ -373,9 +373,11 @@ impl Node {
             let (watch, meta) = (watch.clone(), meta.clone());
             move |stop| until(stop, watch.found(meta))
         });
-        let rules = watch
-            .clone()
-            .run(Arc::new(self.queries.clone()), self.write.clone());
+        let rules = watch.clone().run(
+            Arc::new(self.queries.clone()),
+            self.write.clone(),
+            Arc::new(quorate_api::NoExternalAlerting),
+        );
         essential(tasks, "rules", rules);
         essential(tasks, "aggregation", self.cleaner.clone().run());
         essential(tasks, "rule flushes", watch.run_flushes());

@@ -1,10 +1,11 @@
 //! What may still be said without a majority: that there is none. Nothing is evaluated, recorded or resolved.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_alerting::notify::{Alert, Integration, Notifications, Verdict};
+use quorate_alerting::notify::{Alert, Integration, Notification, Notifications, NotifyConfig, Verdict};
 use quorate_series::{Labels, LabelsBuilder};
 use tokio::time::{Instant, sleep};
 
@@ -20,8 +21,8 @@ const MAX_NAMES: usize = 20;
 
 struct Notice {
     integration: Integration,
-    texts: String,
-    id: String,
+    config: Arc<NotifyConfig>,
+    notification: Notification,
 }
 
 /// Sends `QuorateNoMajority` once whenever this node has reached no majority for `after`.
@@ -50,10 +51,7 @@ pub(crate) async fn tell_of_lost_majorities(watch: &Watch, (table, log): &Replic
 
 /// Gives the notice back if another attempt is worth it.
 async fn attempt(watch: &Watch, notice: Notice) -> Option<Notice> {
-    let verdict = watch
-        .post
-        .attempt(&notice.integration, &notice.texts, &notice.id)
-        .await;
+    let verdict = send::once(watch, &notice.config, &notice.integration, &notice.notification).await;
     let kind = notice.integration.kind();
     watch.metrics.attempt(kind, verdict == Verdict::Delivered);
     tracing::warn!(kind, ?verdict, "tried to tell people that there is no majority");
@@ -81,11 +79,11 @@ fn notices(watch: &Watch, tenant: &Tenant) -> Vec<Notice> {
         format!("Unless other nodes have one, no rule is evaluated. Alerts that fired last: {names}.");
     let alert = Alert {
         labels: labels.build(),
-        annotations: [("summary".into(), summary), ("description".into(), description)].into(),
+        annotations: Arc::new([("summary".into(), summary), ("description".into(), description)].into()),
         starts_at_ms: now_ms,
         ends_at_ms: 0,
         updated_at_ms: now_ms,
-        generator_url: watch.options.external_url.to_string(),
+        generator_url: watch.options.external_url.clone(),
     };
     let context = watch.context(&tenant.config, now_ms);
     let mut notices = Vec::new();
@@ -93,8 +91,8 @@ fn notices(watch: &Watch, tenant: &Tenant) -> Vec<Notice> {
         let integrations = tenant.config.receivers.get(&receiver).into_iter().flatten();
         notices.extend(integrations.map(|integration| Notice {
             integration: integration.clone(),
-            texts: Notifications::texts(&receiver, &alert, integration, context),
-            id: send::new_id(),
+            config: tenant.config.clone(),
+            notification: Notifications::single(send::new_id(), &receiver, alert.clone(), context),
         }));
     }
     notices

@@ -7,11 +7,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_alerting::notify::{Integration, Verdict};
 use quorate_alerting::rules::RuleResult;
 use quorate_api::ApiError;
 use quorate_cluster::meta::WATCH_GROUP;
 use quorate_cluster::{CurrentView, Peers, Purpose, propose_error};
+use quorate_notifier::{Attempt, Notifier, Outcome};
 use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
 use quorate_proto::{ErrorCode, code_of};
 use quorate_raft_log::{GroupStatus, Role};
@@ -164,13 +164,14 @@ pub(crate) trait Recorder: Send + Sync {
     -> BoxFuture<'_, Result<(), ApiError>>;
 }
 
-/// Delivers texts to receivers.
+/// Delivers notifications to receivers.
 pub(crate) trait Post: Send + Sync {
-    /// One attempt. `id` names the notification: it is the same in every attempt.
-    fn attempt<'a>(
-        &'a self,
-        integration: &'a Integration,
-        texts: &'a str,
-        id: &'a str,
-    ) -> BoxFuture<'a, Verdict>;
+    /// Makes one attempt.
+    fn attempt<'a>(&'a self, attempt: Attempt<'a>) -> BoxFuture<'a, Outcome>;
+}
+
+impl Post for Notifier {
+    fn attempt<'a>(&'a self, attempt: Attempt<'a>) -> BoxFuture<'a, Outcome> {
+        Notifier::attempt(self, attempt).boxed()
+    }
 }

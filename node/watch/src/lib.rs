@@ -7,7 +7,6 @@ mod door;
 mod evaluate;
 mod ground;
 mod leader;
-mod mail;
 mod metrics;
 mod plan;
 mod record;
@@ -41,7 +40,6 @@ use ask::Call;
 use evaluate::Evaluator;
 use ground::{Log, Neighbours, Network, Post, RaftLog, Recorder};
 pub use metrics::WatchMetrics;
-use send::Internet;
 pub use table::Table;
 
 /// Changes that wait for the leader's loop.
@@ -135,7 +133,7 @@ impl Watch {
     ) -> Watch {
         let (calls, inbox) = mpsc::channel(MAX_CALLS);
         Watch {
-            post: Arc::new(Internet::new(options.folder.clone(), clock.clone())),
+            post: Arc::new(quorate_notifier::Notifier::new(options.folder.clone())),
             neighbours: Arc::new(Network {
                 peers: peers.clone(),
                 view: view.clone(),
@@ -217,6 +215,7 @@ impl Watch {
         self: Arc<Self>,
         queries: Arc<dyn RuleQueries>,
         write: Arc<dyn WriteApi>,
+        _external: Arc<dyn quorate_api::ExternalAlerting>,
     ) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             self.run_over(queries, Arc::new(record::Shards(write))).await;

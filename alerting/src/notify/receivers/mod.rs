@@ -17,4 +17,7 @@ pub use request::{Request, Secrets, TokenFrom};
 pub(super) use settings::Globals;
 pub use settings::Integration;
 pub(super) use spec::is_secret;
-pub(super) use texts::TextWriter;
+pub use texts::TextWriter;
+
+#[cfg(test)]
+mod tests;

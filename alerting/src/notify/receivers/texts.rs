@@ -7,7 +7,7 @@ use serde_json::{Map, Value as Json, json};
 use super::Integration;
 use super::mail::SUBJECT;
 use super::spec::Form;
-use crate::notify::alert::Message;
+use crate::notify::Message;
 use crate::notify::functions::NotifyFunctions;
 use crate::template::{Bounds, Template, Templates, Value};
 use crate::text::cut;
@@ -16,7 +16,7 @@ use crate::text::cut;
 const MAX_TEXT_BYTES: usize = 64 << 10;
 
 /// Writes texts for one message.
-pub(in crate::notify) struct TextWriter<'a> {
+pub struct TextWriter<'a> {
     message: &'a Message<'a>,
     templates: &'a Templates,
     data: Value,
@@ -26,7 +26,8 @@ pub(in crate::notify) struct TextWriter<'a> {
 }
 
 impl<'a> TextWriter<'a> {
-    pub(in crate::notify) fn new(message: &'a Message<'a>, templates: &'a Templates) -> TextWriter<'a> {
+    /// Prepares what templates see.
+    pub fn new(message: &'a Message<'a>, templates: &'a Templates) -> TextWriter<'a> {
         TextWriter {
             data: message.data(),
             functions: NotifyFunctions {
@@ -39,7 +40,7 @@ impl<'a> TextWriter<'a> {
     }
 
     /// The texts for an integration, by key, and what is wrong with its templates. They hold no secret.
-    pub(in crate::notify) fn write(mut self, integration: &Integration) -> (Json, Option<String>) {
+    pub fn write(mut self, integration: &Integration) -> (Json, Option<String>) {
         let mut texts = Map::new();
         for key in integration.spec.keys {
             match key.form {

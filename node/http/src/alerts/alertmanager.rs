@@ -224,11 +224,11 @@ pub(in crate::alerts) async fn put_alerts(State(app): State<App>, request: Reque
             }
             alerts.push(Alert {
                 labels,
-                annotations: alert.annotations,
+                annotations: alert.annotations.into(),
                 starts_at_ms: millis("startsAt", &alert.starts_at)?,
                 ends_at_ms: millis("endsAt", &alert.ends_at)?,
                 updated_at_ms: 0,
-                generator_url: alert.generator_url,
+                generator_url: alert.generator_url.into(),
             });
         }
         asked.ask(&app, WatchRequest::PutAlerts(alerts)).await?;

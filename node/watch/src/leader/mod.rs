@@ -343,6 +343,7 @@ impl Leader<'_> {
                     log: self.log.clone(),
                     term: self.term,
                     intent: intent.clone(),
+                    config: tenant.config.clone(),
                     integration: integration.cloned(),
                 };
                 tokio::spawn(sending.run());
@@ -425,7 +426,7 @@ fn changes(
         starts_at_ms: alert.fired_at_ms,
         ends_at_ms,
         updated_at_ms: tick_ms,
-        generator_url: quorate_alerting::chart_link(external_url, expr),
+        generator_url: quorate_alerting::chart_link(external_url, expr).into(),
     };
     let known: HashMap<&Labels, &ActiveAlert> = before
         .iter()

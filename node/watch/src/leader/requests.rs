@@ -103,6 +103,7 @@ fn told(watch: &Watch, tenant: Tenant) -> Vec<ToldAlert> {
     alerts
         .map(|(labels, alert)| ToldAlert {
             alert: alert.clone(),
+            deliveries: Vec::new(),
             receivers: Notifications::receivers_of(labels, context),
             silenced_by: active
                 .iter()

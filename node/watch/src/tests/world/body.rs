@@ -200,7 +200,8 @@ impl Recorder for Body {
 }
 
 impl Post for Body {
-    fn attempt<'a>(&'a self, _: &'a Integration, texts: &'a str, id: &'a str) -> BoxFuture<'a, Verdict> {
+    fn attempt<'a>(&'a self, attempt: Attempt<'a>) -> BoxFuture<'a, Outcome> {
+        let notification = attempt.notification;
         async move {
             self.step().await;
             let has_troubles = self.world.trouble == Trouble::Any;
@@ -216,20 +217,14 @@ impl Post for Body {
             };
             sleep(Duration::from_millis(takes_ms)).await;
             self.alive().await;
-            let message: serde_json::Value = serde_json::from_str(texts).unwrap();
-            let alerts = message["message"]["alerts"]
-                .as_array()
-                .unwrap()
-                .iter()
-                .map(|alert| {
-                    let text = |value: &serde_json::Value| value.as_str().unwrap().to_owned();
-                    let is_over = alert["status"] == "resolved";
-                    (
-                        text(&alert["labels"]["instance"]),
-                        text(&alert["startsAt"]),
-                        is_over,
-                    )
-                });
+            let alerts = notification.alerts.iter().map(|alert| {
+                let instance = alert.labels.get("instance").unwrap().to_owned();
+                (
+                    instance,
+                    show_time(alert.starts_at_ms),
+                    alert.is_resolved(notification.decided_at_ms),
+                )
+            });
             let is_unanswered = {
                 let mut state = self.world.state.lock();
                 // The receiver has its own troubles.
@@ -238,7 +233,7 @@ impl Post for Body {
                 }
                 let is_unanswered = has_troubles && state.dice.random_ratio(1, 20);
                 state.deliveries.push(Delivery {
-                    id: id.to_owned(),
+                    id: notification.id.clone(),
                     node: self.node,
                     at_ms: self.world.clock.now_ms(),
                     is_unanswered,
@@ -252,6 +247,11 @@ impl Post for Body {
                 false => Verdict::Delivered,
             }
         }
+        .map(|verdict| Outcome {
+            verdict,
+            receipt: None,
+            warning: None,
+        })
         .boxed()
     }
 }

@@ -1,0 +1,45 @@
+//! Whether a receiver has been notified of an alert.
+
+use serde::{Deserialize, Serialize};
+
+/// How far the notification of one alert to one integration of a receiver is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Delivery {
+    /// The name of the receiver.
+    pub receiver: String,
+    /// The kind of the integration, such as `slack`; empty if the receiver has none.
+    pub integration: String,
+    /// How far it is.
+    pub state: DeliveryState,
+    /// The last error, or why the alert is muted; else empty.
+    pub detail: String,
+    /// When it was delivered, or when the first notification is due, Unix milliseconds; else 0.
+    pub at_ms: i64,
+    /// The time intervals that mute the route.
+    pub muted_by: Vec<String>,
+}
+
+/// The states of a [`Delivery`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DeliveryState {
+    /// It waits for `group_wait`, `group_interval` or its first attempt.
+    Pending,
+    /// The receiver has confirmed a notification that names the alert.
+    Delivered,
+    /// An attempt has failed, and another one follows.
+    Retrying,
+    /// Nothing is sent: the alert is silenced or inhibited, its route is muted, or the receiver has no integration.
+    Muted,
+}
+
+impl DeliveryState {
+    /// The name in APIs.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            DeliveryState::Pending => "pending",
+            DeliveryState::Delivered => "delivered",
+            DeliveryState::Retrying => "retrying",
+            DeliveryState::Muted => "muted",
+        }
+    }
+}

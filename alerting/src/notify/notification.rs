@@ -1,0 +1,63 @@
+//! A notification: what one integration of a receiver is sent about one group of alerts.
+
+use std::sync::Arc;
+
+use quorate_series::Labels;
+use serde::{Deserialize, Serialize};
+
+use super::alert::Alert;
+
+/// Why a notification is sent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Reason {
+    /// The receiver knows of no firing alert of the group.
+    #[default]
+    First,
+    /// More alerts fire.
+    NewAlerts,
+    /// Some alerts are resolved.
+    SomeResolved,
+    /// All alerts are resolved.
+    AllResolved,
+    /// Nothing has changed for `repeat_interval`.
+    Repeat,
+}
+
+impl Reason {
+    /// The value of Alertmanager's `notification_reason`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Reason::First => "first notification",
+            Reason::NewAlerts => "new alerts added",
+            Reason::SomeResolved => "some alerts resolved",
+            Reason::AllResolved => "all alerts resolved",
+            Reason::Repeat => "repeat interval elapsed",
+        }
+    }
+}
+
+/// What is sent. Its texts are rendered for each attempt, and are never stored.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Notification {
+    /// It is the same in every attempt, on every node.
+    pub id: String,
+    /// The name of the receiver.
+    pub receiver: String,
+    /// The number of the route in the configuration.
+    pub route: usize,
+    /// Alertmanager's key of the group.
+    pub group_key: String,
+    /// The labels by which the alerts are grouped.
+    #[serde(with = "crate::labels_bytes")]
+    pub group_labels: Labels,
+    /// The alerts in Alertmanager's order; there is at least one.
+    pub alerts: Vec<Arc<Alert>>,
+    /// Why it is sent.
+    pub reason: Reason,
+    /// Where people reach this tenant's page.
+    pub external_url: Arc<str>,
+    /// When it was decided, Unix milliseconds. An alert is resolved if it was so at this time.
+    pub decided_at_ms: i64,
+    /// What the integration asked to keep when it last delivered for this group, such as the id of a chat message.
+    pub receipt: Option<String>,
+}

@@ -1,0 +1,61 @@
+//! What a tenant's `prometheus.yml` says about alerts: their external labels, their relabelling, and the Alertmanagers
+//! that get them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_alerting::rules::ActiveAlert;
+use quorate_series::Labels;
+
+/// `external_labels` and `alert_relabel_configs` of a tenant.
+pub trait AlertLabeling: Send + Sync {
+    /// The labels that templates see as `$externalLabels`.
+    fn external_labels(&self) -> &BTreeMap<String, String>;
+
+    /// The labels with which an alert of a rule is routed; `None` if it is dropped.
+    fn apply(&self, labels: &Labels) -> Option<Labels>;
+}
+
+/// The alerts of one alerting rule after an evaluation that is committed.
+#[derive(Clone, Debug)]
+pub struct RuleAlerts {
+    /// Whose rule it is.
+    pub tenant: Arc<str>,
+    /// It tells the rule from all others of the tenant, and stays when the rule is edited or moves in its group.
+    pub rule: Arc<str>,
+    /// The time of the evaluation, Unix milliseconds. A new leader evaluates missed ticks, so it can lie in the past.
+    pub tick_ms: i64,
+    /// How often the rule is evaluated, milliseconds.
+    pub interval_ms: i64,
+    /// The link to a chart of its expression.
+    pub generator_url: Arc<str>,
+    /// Its pending and firing alerts, without external labels. An alert that fired and is absent now is resolved.
+    pub alerts: Arc<[ActiveAlert]>,
+    /// Whether the rule was deleted: it has no alerts then, and is not evaluated again.
+    pub is_deleted: bool,
+}
+
+/// Knows the alerting settings of all tenants, and sends alerts to their own Alertmanagers.
+pub trait ExternalAlerting: Send + Sync {
+    /// It is asked often, and gives the same `Arc` until the settings change. `None`: alerts keep their labels.
+    fn labeling(&self, tenant: &str) -> Option<Arc<dyn AlertLabeling>>;
+
+    /// Takes each evaluation of each alerting rule, also one without alerts. It must not block.
+    fn evaluated(&self, alerts: RuleAlerts);
+
+    /// This node evaluates rules no more.
+    fn lead_ended(&self);
+}
+
+/// No tenant has such settings.
+pub struct NoExternalAlerting;
+
+impl ExternalAlerting for NoExternalAlerting {
+    fn labeling(&self, _: &str) -> Option<Arc<dyn AlertLabeling>> {
+        None
+    }
+
+    fn evaluated(&self, _: RuleAlerts) {}
+
+    fn lead_ended(&self) {}
+}
