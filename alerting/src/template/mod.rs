@@ -31,6 +31,7 @@ pub struct TemplateError {
     name: String,
     line: u32,
     what: String,
+    over_budget: bool,
 }
 
 impl TemplateError {
@@ -39,7 +40,13 @@ impl TemplateError {
             name: name.to_owned(),
             line,
             what: what.to_string(),
+            over_budget: false,
         }
+    }
+
+    /// Whether steps, bytes or output ran out. The template may be right, and fit with less data or wider [`Bounds`].
+    pub fn is_over_budget(&self) -> bool {
+        self.over_budget
     }
 }
 

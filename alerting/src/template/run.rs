@@ -97,13 +97,20 @@ impl<'a> Run<'a> {
         TemplateError::at(self.name, self.line, format!("executing {:?}: {what}", self.name))
     }
 
+    fn over_budget(&self, what: String) -> TemplateError {
+        TemplateError {
+            over_budget: true,
+            ..self.error(what)
+        }
+    }
+
     fn step(&mut self) -> Result<(), TemplateError> {
         self.steps += 1;
         if self.steps > self.bounds.steps {
-            return Err(self.error(format!("it takes more than {} steps", self.bounds.steps)));
+            return Err(self.over_budget(format!("it takes more than {} steps", self.bounds.steps)));
         }
         if self.out.len() > self.bounds.output_bytes {
-            return Err(self.error(format!("it writes more than {} bytes", self.bounds.output_bytes)));
+            return Err(self.over_budget(format!("it writes more than {} bytes", self.bounds.output_bytes)));
         }
         Ok(())
     }
