@@ -1,7 +1,7 @@
 //! Reads a mapping key by key. What nobody asked for is a mistake.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 
 use crate::{Key, Node, Value};
@@ -74,11 +74,12 @@ impl<'a> Fields<'a> {
         match &node.value {
             Value::Null => {}
             Value::Mapping(all) => {
+                let mut seen = HashSet::with_capacity(all.len());
                 for (key, value) in all {
-                    if entries.iter().any(|(known, _)| known.name == key.name) {
-                        mistakes.at_key(key, format!("key `{}` stands here twice", key.name));
-                    } else {
+                    if seen.insert(key.name.as_str()) {
                         entries.push((key, value));
+                    } else {
+                        mistakes.at_key(key, format!("key `{}` stands here twice", key.name));
                     }
                 }
             }

@@ -1,10 +1,12 @@
 //! YAML documents whose nodes know where they stand, so that each mistake in a file is reported with its line, and all
 //! of them at once.
 
+mod budget;
 mod fields;
 mod node;
 mod write;
 
+pub use budget::deserialize;
 pub use fields::{Fields, Mistake, Mistakes};
 pub use node::{Key, MAX_FILE_BYTES, Node, SyntaxError, Value};
 pub use write::{scalar, write};

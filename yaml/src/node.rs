@@ -6,6 +6,8 @@ use std::ops::Range;
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
 
+use crate::budget;
+
 /// Largest configuration file, in bytes.
 pub const MAX_FILE_BYTES: usize = 1 << 20;
 
@@ -59,9 +61,67 @@ pub struct SyntaxError {
     pub message: String,
 }
 
+impl SyntaxError {
+    /// `message` at the place of the parser's error.
+    pub(crate) fn of(error: &serde_saphyr::Error, message: String) -> SyntaxError {
+        let (line, column) = error
+            .location()
+            .map_or((1, 1), |location| (location.line(), location.column()));
+        SyntaxError {
+            line: line.max(1),
+            column: column.max(1),
+            message,
+        }
+    }
+
+    pub(crate) fn second_document(line: u64) -> SyntaxError {
+        SyntaxError {
+            line,
+            column: 1,
+            message:
+                "a second YAML document begins here, but the file may have only one; remove the `---` above, \
+                      or move the rest to another file"
+                    .to_owned(),
+        }
+    }
+
+    fn explain(error: &serde_saphyr::Error, text: &str) -> SyntaxError {
+        if let Some(message) = budget::exceeded(error, text) {
+            return SyntaxError::of(error, message);
+        }
+        let message = error.without_snippet().to_string();
+        let message = message.lines().next().unwrap_or_default();
+        // The place stands in front of the message already.
+        let message = message.split(" at line ").next().unwrap_or(message);
+        let mut explained = SyntaxError::of(error, message.to_owned());
+        let before = usize::try_from(explained.line.saturating_sub(2)).unwrap_or(usize::MAX);
+        let mut near = text.lines().skip(before).take(2);
+        if near.any(|line| line.contains('\u{a0}')) {
+            explained.message += "; perhaps for a no-break space, as in text copied from a web page";
+        }
+        explained
+    }
+}
+
 impl Node {
-    /// Reads a document. An empty one is [`Value::Null`].
+    /// Reads a file of one document. An empty file is [`Value::Null`], and empty documents don't count.
     pub fn parse(text: &str) -> Result<Node, SyntaxError> {
+        let mut documents = Node::parse_all(text)?.into_iter();
+        match (documents.next(), documents.next()) {
+            (_, Some(second)) => Err(SyntaxError::second_document(second.line)),
+            (Some(root), None) => Ok(root),
+            (None, None) => Ok(Node {
+                line: 1,
+                column: 1,
+                value: Value::Null,
+                written: None,
+                bytes: 0..0,
+            }),
+        }
+    }
+
+    /// Reads all documents of a file that aren't empty. Lines count from the beginning of the file.
+    pub fn parse_all(text: &str) -> Result<Vec<Node>, SyntaxError> {
         if text.len() > MAX_FILE_BYTES {
             return Err(SyntaxError {
                 line: 1,
@@ -69,52 +129,18 @@ impl Node {
                 message: format!("the file has {} bytes, more than {MAX_FILE_BYTES}", text.len()),
             });
         }
-        let options = serde_saphyr::options! {
-            duplicate_keys: serde_saphyr::DuplicateKeyPolicy::PassThrough,
-            with_snippet: false,
-            // Scalars stay as close to what was written as possible; each key reads its own text.
-            non_finite_float_policy: serde_saphyr::NonFiniteFloatPolicy::AsString,
-            leading_zero_numbers_as_strings: true,
-            underscored_numbers_as_strings: true,
-        };
-        let parsed: Result<Option<Spanned<Value>>, _> = serde_saphyr::from_str_with_options(text, options);
-        match parsed {
-            Ok(Some(root)) => {
-                let mut root = Node::from(root);
-                root.find_written(text);
-                Ok(root)
-            }
-            Ok(None) => Ok(Node {
-                line: 1,
-                column: 1,
-                value: Value::Null,
-                written: None,
-                bytes: 0..0,
-            }),
-            Err(error) => {
-                let (line, column) = error
-                    .location()
-                    .map_or((1, 1), |location| (location.line(), location.column()));
-                let message = error.without_snippet().to_string();
-                let message = message.lines().next().unwrap_or_default();
-                // The place stands in front of the message already.
-                let mut message = message.split(" at line ").next().unwrap_or(message).to_string();
-                let before = usize::try_from(line.saturating_sub(2)).unwrap_or(usize::MAX);
-                if text
-                    .lines()
-                    .skip(before)
-                    .take(2)
-                    .any(|line| line.contains('\u{a0}'))
-                {
-                    message.push_str("; perhaps for a no-break space, as in text copied from a web page");
-                }
-                Err(SyntaxError {
-                    line: line.max(1),
-                    column: column.max(1),
-                    message,
-                })
-            }
-        }
+        let mut options = budget::options(text);
+        options.duplicate_keys = serde_saphyr::DuplicateKeyPolicy::PassThrough;
+        // Scalars stay as close to what was written as possible; each key reads its own text.
+        options.non_finite_float_policy = serde_saphyr::NonFiniteFloatPolicy::AsString;
+        options.leading_zero_numbers_as_strings = true;
+        options.underscored_numbers_as_strings = true;
+        let documents: Vec<Spanned<Value>> = serde_saphyr::from_str_multiple_with_options(text, options)
+            .map_err(|error| SyntaxError::explain(&error, text))?;
+        let mut roots: Vec<Node> = documents.into_iter().map(Node::from).collect();
+        roots.retain(|root| !matches!(root.value, Value::Null));
+        roots.iter_mut().for_each(|root| root.find_written(text));
+        Ok(roots)
     }
 
     /// Finds numbers and booleans as they were written.
@@ -341,6 +367,20 @@ mod tests {
                 "{text:?}"
             );
         }
+    }
+
+    #[test]
+    fn documents_keep_their_lines() {
+        let text = "---\na: 1\n---\n# empty\n---\n\nb: 1.10\n---\n";
+        let roots = Node::parse_all(text).unwrap();
+        assert_eq!(roots.iter().map(|root| root.line).collect::<Vec<_>>(), [2, 7]);
+        let Value::Mapping(entries) = &roots[1].value else {
+            panic!("{roots:?}")
+        };
+        assert_eq!(entries[0].1.text(), Some("1.10"));
+        let error = Node::parse(text).unwrap_err();
+        assert_eq!(error.line, 7);
+        assert!(error.message.starts_with("a second YAML document"), "{error:?}");
     }
 
     #[test]

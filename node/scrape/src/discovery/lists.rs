@@ -214,10 +214,8 @@ fn read_file(path: &Path, content: &mut (u64, Vec<Labels>), max_bytes: usize) ->
     }
     let groups: Option<Vec<Group>> = match ends_in(path, "json") {
         true => serde_json::from_str(text).map_err(|error| unexpected_json(&error))?,
-        false => serde_saphyr::from_str(text).map_err(|error| {
-            let line = error.location().map_or(1, |location| location.line());
-            format!("line {line}: expected a list of `targets` and `labels` in YAML")
-        })?,
+        false => quorate_yaml::deserialize(text, "a list of `targets` and `labels` in YAML")
+            .map_err(|error| format!("line {}: {}", error.line, error.message))?,
     };
     *content = (
         hash,

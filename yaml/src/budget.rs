@@ -1,0 +1,151 @@
+//! How much a text may make the parser do, and the words for a text that asks for more.
+//!
+//! The parser's own defaults refuse good files: many comments in a row, one anchor that is used often, a long list.
+//! What does harm is a small text that aliases multiply, so the limits here grow with the size of the text.
+
+use serde::de::DeserializeOwned;
+use serde_saphyr::budget::BudgetBreach;
+use serde_saphyr::{Error, Options, Spanned};
+
+use crate::SyntaxError;
+
+/// Values that any text may have once its aliases are replaced, however short it is.
+const BASE_VALUES: usize = 250_000;
+/// A text may have one more value for this many of its bytes. `- a` and a line break are as many.
+const BYTES_PER_VALUE: usize = 4;
+/// Bytes by which aliases may make the scalars of a text longer.
+const ALIASED_BYTES: usize = 64 << 20;
+/// How deep lists and mappings may nest.
+const MAX_DEPTH: usize = 64;
+
+fn max_values(text: &str) -> usize {
+    BASE_VALUES + text.len() / BYTES_PER_VALUE
+}
+
+/// The parser's options for `text`.
+pub(crate) fn options(text: &str) -> Options {
+    let values = max_values(text);
+    // A list or a mapping is two events, and so is a document.
+    let events = 4 * values;
+    let mut options = serde_saphyr::options! {
+        with_snippet: false,
+        emit_comments: false,
+        budget: serde_saphyr::budget! {
+            max_nodes: values,
+            max_aliases: values,
+            max_anchors: values,
+            max_merge_keys: values,
+            max_documents: values,
+            max_events: events,
+            max_recorded_anchor_events: events,
+            max_total_scalar_bytes: ALIASED_BYTES + text.len(),
+            max_recorded_anchor_bytes: ALIASED_BYTES + text.len(),
+            max_depth: MAX_DEPTH,
+            enforce_alias_anchor_ratio: false,
+        },
+    };
+    options.alias_limits.max_total_replayed_events = events;
+    options
+}
+
+/// Names the limit that `text` is beyond; `None` if the error is of another kind.
+pub(crate) fn exceeded(error: &Error, text: &str) -> Option<String> {
+    let too_deep = || format!("lists and mappings nest more than {MAX_DEPTH} deep");
+    let too_many = || {
+        format!(
+            "the file has more than {} values once its aliases are replaced; use fewer aliases, or split it",
+            max_values(text)
+        )
+    };
+    match error.without_snippet() {
+        Error::AliasError { error, .. } => exceeded(error, text),
+        Error::Budget { breach, .. } => match breach {
+            BudgetBreach::SequenceUnbalanced => None,
+            BudgetBreach::Depth { .. } => Some(too_deep()),
+            BudgetBreach::ScalarBytes { .. } | BudgetBreach::RecordedAnchorBytes { .. } => Some(format!(
+                "aliases add more than {} MiB of text to the file; use fewer aliases",
+                ALIASED_BYTES >> 20
+            )),
+            _ => Some(too_many()),
+        },
+        Error::AliasReplayLimitExceeded { .. } | Error::AliasReplayCounterOverflow { .. } => Some(too_many()),
+        Error::AliasReplayStackDepthExceeded { .. } => Some(too_deep()),
+        // The scanner looks ahead, and meets a limit of its own before the parser meets ours.
+        Error::ExternalMessage { msg, .. } if msg.contains("recursion limit") => Some(too_deep()),
+        _ => None,
+    }
+}
+
+/// Reads a text of any size straight into a `T`; `None` if it is empty.
+///
+/// The error never quotes the text: it names a limit, or says that `expected` was expected.
+pub fn deserialize<T: DeserializeOwned>(text: &str, expected: &str) -> Result<Option<T>, SyntaxError> {
+    let documents: Vec<Spanned<T>> = serde_saphyr::from_str_multiple_with_options(text, options(text))
+        .map_err(|error| {
+            let message = exceeded(&error, text).unwrap_or_else(|| format!("expected {expected}"));
+            SyntaxError::of(&error, message)
+        })?;
+    let mut documents = documents.into_iter();
+    match (documents.next(), documents.next()) {
+        (_, Some(second)) => Err(SyntaxError::second_document(second.referenced.line())),
+        (first, None) => Ok(first.map(|first| first.value)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Node, Value};
+
+    #[test]
+    fn good_files_are_within_the_limits() {
+        let comments = "  # - old\n".repeat(5_000);
+        for text in [
+            format!("targets:\n{comments}  - new\n"),
+            format!("targets:\n-\n{comments}  a: [\n{comments}  b]\n"),
+            format!("- &login {{user: a}}\n{}", "- *login\n".repeat(2_000)),
+            format!("- &base {{a: 1}}\n{}", "- {<<: *base}\n".repeat(10_001)),
+            "---\na: 1\n---\n".to_owned(),
+            "---\n# nothing\n---\na: 1\n...\n---\n# nothing\n".to_owned(),
+        ] {
+            let root = Node::parse(&text).unwrap();
+            assert!(matches!(root.value, Value::Mapping(_) | Value::Sequence(_)));
+        }
+    }
+
+    #[test]
+    fn a_longer_text_may_have_more_values() {
+        let text = "- a\n".repeat(BASE_VALUES + 1);
+        let items: Vec<String> = deserialize(&text, "a list").unwrap().unwrap();
+        assert_eq!(items.len(), BASE_VALUES + 1);
+    }
+
+    #[test]
+    fn bombs_are_refused_in_plain_words() {
+        let mut laughs = "a0: &a0 [x, x, x, x, x, x, x, x, x]\n".to_owned();
+        for level in 1..12 {
+            let aliases = format!("*a{}, ", level - 1).repeat(9);
+            laughs += &format!("a{level}: &a{level} [{aliases}]\n");
+        }
+        let long = format!("- &a {}\n{}", "x".repeat(100_000), "- *a\n".repeat(1_000));
+        for (text, words) in [
+            (laughs, "values once its aliases are replaced"),
+            (long, "aliases add more than 64 MiB"),
+            ("[".repeat(50_000), "nest more than 64 deep"),
+            ("- ".repeat(50_000), "nest more than 64 deep"),
+        ] {
+            let message = Node::parse(&text).unwrap_err().message;
+            assert!(message.contains(words), "{message}");
+        }
+    }
+
+    #[test]
+    fn typed_reading_quotes_nothing() {
+        let read =
+            |text| deserialize::<Vec<u8>>(text, "numbers").map_err(|error| (error.line, error.message));
+        assert_eq!(read("# nothing\n"), Ok(None));
+        assert_eq!(read("- 1\n---\n"), Ok(Some(vec![1])));
+        assert_eq!(read("- 1\n- secret\n"), Err((2, "expected numbers".to_owned())));
+        assert_eq!(read("- 1\n---\n- 2\n").unwrap_err().0, 3);
+    }
+}
