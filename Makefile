@@ -187,6 +187,18 @@ bench-rules: ## Measure the CPU time of 10,000 rules over 100,000 series, beside
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))rules" $(ARGS)
 
+.PHONY: bench-storm
+bench-storm: ## Measure 100,000 alerts that begin in one tick, while the leader of the rules is killed
+	@scripts/setup.sh build
+	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
+	@exec "$(dir $(QUORATE))storm" $(ARGS)
+
+.PHONY: bench-notify
+bench-notify: ## Measure the CPU time of 10,000 alerts with inhibition and 1,000 silences, beside Alertmanager
+	@scripts/setup.sh bench
+	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
+	@exec "$(dir $(QUORATE))notify" $(ARGS)
+
 .PHONY: bench-disk
 bench-disk: ## Measure flushed samples: their bytes, and how fast they are merged and scanned
 	@scripts/setup.sh build

@@ -10,4 +10,6 @@ pub mod pushes;
 mod random;
 pub mod servers;
 pub mod table;
+pub mod tenant;
+pub mod webhook;
 mod wire;

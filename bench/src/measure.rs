@@ -2,8 +2,15 @@
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
+
+/// Milliseconds since the Unix epoch.
+pub fn now_ms() -> i64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
+}
 
 /// CPU time that a process has used so far, user and system, in seconds.
 pub fn cpu_seconds(pid: u32) -> Result<f64> {
@@ -20,6 +27,12 @@ pub fn cpu_seconds(pid: u32) -> Result<f64> {
 /// The most resident memory that a process has had, in bytes.
 pub fn peak_memory_bytes(pid: u32) -> Result<u64> {
     Ok(field(&format!("/proc/{pid}/status"), "VmHWM:")? * 1_024)
+}
+
+/// Makes [`peak_memory_bytes`] count from now on.
+pub fn reset_peak_memory(pid: u32) -> Result<()> {
+    let path = format!("/proc/{pid}/clear_refs");
+    std::fs::write(&path, "5").context(path)
 }
 
 /// Resident memory of a process now, in bytes.

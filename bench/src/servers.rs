@@ -38,6 +38,12 @@ pub enum Product {
     Prometheus,
     /// Debian's VictoriaMetrics, single node.
     VictoriaMetrics,
+    /// One node.
+    #[value(skip)]
+    QuorateAlone,
+    /// Debian's Alertmanager, with the `alertmanager.yml` of the directory that it is started below.
+    #[value(skip)]
+    Alertmanager,
 }
 
 /// Where servers keep their data while they are measured.
@@ -108,6 +114,8 @@ impl Product {
             Product::QuorateOfFive => "quorate-5",
             Product::Prometheus => "prometheus",
             Product::VictoriaMetrics => "victoria-metrics",
+            Product::QuorateAlone => "quorate-1",
+            Product::Alertmanager => "alertmanager",
         }
     }
 
@@ -115,17 +123,24 @@ impl Product {
     pub fn copies(self) -> u32 {
         match self {
             Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive => 3,
-            Product::Prometheus | Product::VictoriaMetrics => 1,
+            Product::Prometheus
+            | Product::VictoriaMetrics
+            | Product::QuorateAlone
+            | Product::Alertmanager => 1,
         }
     }
 
     /// Where its program is, or what to do about that it isn't.
     pub fn program(self) -> Result<PathBuf> {
         let (path, hint) = match self {
-            Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive => {
+            Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive | Product::QuorateAlone => {
                 (quorate_path()?, "cargo build -p quorate-node")
             }
             Product::Prometheus => ("/usr/bin/prometheus".into(), "apt-get install prometheus"),
+            Product::Alertmanager => (
+                "/usr/bin/prometheus-alertmanager".into(),
+                "apt-get install prometheus-alertmanager",
+            ),
             Product::VictoriaMetrics => (
                 "/usr/bin/victoria-metrics".into(),
                 "apt-get install victoria-metrics",
@@ -164,8 +179,12 @@ impl Product {
         command.args(["--pdeathsig", "KILL", "--"]).arg(program);
         let address = free_address()?;
         match self {
-            Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive => {
-                let nodes = if self == Product::QuorateOfFive { "5" } else { "3" };
+            Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive | Product::QuorateAlone => {
+                let nodes = match self {
+                    Product::QuorateAlone => "1",
+                    Product::QuorateOfFive => "5",
+                    _ => "3",
+                };
                 let certificates = data.join("certificates");
                 if self == Product::QuorateEncrypted && !certificates.exists() {
                     let mut make = Command::new(program);
@@ -189,6 +208,15 @@ impl Product {
                 command.arg(format!("--web.listen-address={address}"));
                 command.arg("--web.enable-remote-write-receiver");
                 command.arg(format!("--storage.tsdb.retention.time={RETENTION}"));
+            }
+            Product::Alertmanager => {
+                command.arg(format!(
+                    "--config.file={}",
+                    directory.join("alertmanager.yml").display()
+                ));
+                command.arg(format!("--storage.path={}", data.display()));
+                command.arg(format!("--web.listen-address={address}"));
+                command.arg("--cluster.listen-address=");
             }
             Product::VictoriaMetrics => {
                 command.arg(format!("-storageDataPath={}", data.display()));
@@ -214,10 +242,10 @@ impl Product {
             directory: data,
         };
         let started = match self {
-            Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive => {
+            Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive | Product::QuorateAlone => {
                 running.await_announcement(&out)
             }
-            Product::Prometheus => running.await_ok("/-/ready"),
+            Product::Prometheus | Product::Alertmanager => running.await_ok("/-/ready"),
             Product::VictoriaMetrics => running.await_ok("/health"),
         };
         started.with_context(|| std::fs::read_to_string(&errors).unwrap_or_default())?;
@@ -324,14 +352,19 @@ impl Running {
         self.await_ok("/-/ready")
     }
 
+    /// Kills the node at this index of [`Running::pids`].
+    pub fn kill_node(&self, index: usize) -> Result<()> {
+        signal(*self.pids.get(index).context("no such node")?, Signal::KILL)
+    }
+
     /// Ends all its processes at once, as a crash would.
     pub fn kill(mut self) -> Result<()> {
-        for pid in &self.pids {
+        let gone = |pid: &u32| !Path::new(&format!("/proc/{pid}")).exists();
+        for pid in self.pids.iter().filter(|pid| !gone(pid)) {
             signal(*pid, Signal::KILL)?;
         }
         self.main.kill()?;
         self.main.wait()?;
-        let gone = |pid: &u32| !Path::new(&format!("/proc/{pid}")).exists();
         until(STOP, || {
             ensure!(self.pids.iter().all(gone), "a killed process is still there");
             Ok(())

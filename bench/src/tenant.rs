@@ -1,0 +1,101 @@
+//! One tenant's requests to the HTTP API of a cluster, or to an Alertmanager.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+const MAX_ANSWER_BYTES: u64 = 1 << 30;
+/// Until when silences and posted alerts last.
+pub const FAR_AHEAD: &str = "2100-01-01T00:00:00Z";
+
+/// It asks one of its targets, and the next one once that can't be reached.
+#[derive(Debug)]
+pub struct Tenant {
+    name: &'static str,
+    targets: Vec<String>,
+    failures: AtomicUsize,
+    agent: ureq::Agent,
+}
+
+impl Tenant {
+    /// A target is `host:port`, perhaps with the beginning of all paths.
+    pub fn new(name: &'static str, targets: Vec<String>) -> Tenant {
+        let config = ureq::Agent::config_builder()
+            .http_status_as_error(false)
+            .timeout_global(Some(TIMEOUT));
+        Tenant {
+            name,
+            targets,
+            failures: AtomicUsize::new(0),
+            agent: config.build().into(),
+        }
+    }
+
+    /// The body of the answer. A status other than 2xx is an error.
+    pub fn ask(&self, method: &str, path: &str, body: &str) -> Result<String> {
+        let failures = self.failures.load(Ordering::Relaxed);
+        let target = self.targets.iter().cycle().nth(failures).context("no target")?;
+        let mut request = ureq::http::Request::builder()
+            .method(method)
+            .uri(format!("http://{target}{path}"))
+            .header("x-scope-orgid", self.name);
+        if body.starts_with(['{', '[']) {
+            request = request.header("content-type", "application/json");
+        }
+        let mut answer = self.agent.run(request.body(body)?).inspect_err(|_| {
+            self.failures.fetch_max(failures + 1, Ordering::Relaxed);
+        })?;
+        let status = answer.status();
+        let text = answer
+            .body_mut()
+            .with_config()
+            .limit(MAX_ANSWER_BYTES)
+            .read_to_string()?;
+        ensure!(status.is_success(), "{method} {path}: {status}: {text}");
+        Ok(text)
+    }
+
+    /// Applies an `alertmanager.yml`.
+    pub fn configure_notifications(&self, config: &Value) -> Result<()> {
+        let body = json!({"alertmanager_config": config.to_string()});
+        self.ask("POST", "/alertmanager/api/v1/alerts", &body.to_string())?;
+        Ok(())
+    }
+
+    /// Adds or replaces a rule group.
+    pub fn put_rules(&self, namespace: &str, group: &Value) -> Result<()> {
+        self.ask(
+            "POST",
+            &format!("/config/v1/rules/{namespace}"),
+            &group.to_string(),
+        )?;
+        Ok(())
+    }
+
+    /// Deletes the rule groups of a namespace. It is no error if an earlier attempt has done so.
+    pub fn delete_rules(&self, namespace: &str) -> Result<()> {
+        match self.ask("DELETE", &format!("/config/v1/rules/{namespace}"), "") {
+            Err(error) if !error.to_string().contains("404 Not Found") => Err(error),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The body that makes a silence. A matcher is a label's name, an operator such as `=~`, and a value.
+pub fn silence(matchers: &[(&str, &str, String)]) -> String {
+    let matchers = matchers.iter().map(|(name, operator, value)| {
+        let (is_regex, is_equal) = (operator.ends_with('~'), operator.starts_with('='));
+        json!({"name": name, "value": value, "isRegex": is_regex, "isEqual": is_equal})
+    });
+    let silence = json!({
+        "matchers": matchers.collect::<Vec<_>>(),
+        "startsAt": "2020-01-01T00:00:00Z",
+        "endsAt": FAR_AHEAD,
+        "createdBy": "bench",
+        "comment": "Maintenance",
+    });
+    silence.to_string()
+}

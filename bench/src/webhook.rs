@@ -1,0 +1,195 @@
+//! A webhook on loopback that answers at once, and notes which alerts it was notified of and when.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+
+use anyhow::{Context as _, Result};
+use serde::Deserialize;
+
+use crate::measure::now_ms;
+
+/// The notifications of one firing alert.
+#[derive(Debug, Clone, Copy)]
+pub struct Notified {
+    /// When the first had arrived in full, Unix milliseconds.
+    pub first_ms: i64,
+    /// How many there were.
+    pub times: u32,
+}
+
+/// By the first number in an alert's label `instance`.
+pub type NotifiedAlerts = HashMap<u64, Notified>;
+
+#[derive(Debug, Default)]
+struct State {
+    by_path: HashMap<String, NotifiedAlerts>,
+    held_path: Option<String>,
+    is_holding: bool,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    state: Mutex<State>,
+    released: Condvar,
+}
+
+/// It listens until the process ends.
+#[derive(Debug)]
+pub struct Webhook {
+    address: SocketAddr,
+    shared: Arc<Shared>,
+}
+
+#[derive(Deserialize)]
+struct Notification<'b> {
+    #[serde(borrow)]
+    alerts: Vec<Alert<'b>>,
+}
+
+#[derive(Deserialize)]
+struct Alert<'b> {
+    status: &'b str,
+    #[serde(borrow)]
+    labels: AlertLabels<'b>,
+}
+
+#[derive(Deserialize)]
+struct AlertLabels<'b> {
+    #[serde(borrow)]
+    instance: Cow<'b, str>,
+}
+
+impl Webhook {
+    /// Listens on a free port.
+    pub fn start() -> Result<Webhook> {
+        let listener = TcpListener::bind("127.0.0.1:0")?;
+        let (address, shared) = (listener.local_addr()?, Arc::<Shared>::default());
+        let for_connections = shared.clone();
+        std::thread::spawn(move || {
+            for stream in listener.incoming().flatten() {
+                let shared = for_connections.clone();
+                std::thread::spawn(move || match shared.serve(&stream) {
+                    // A node that is killed breaks its connections.
+                    Err(error) if !error.is::<std::io::Error>() => eprintln!("the webhook: {error:#}"),
+                    _ => {}
+                });
+            }
+        });
+        Ok(Webhook { address, shared })
+    }
+
+    /// The URL of a path, which begins with `/`.
+    pub fn url(&self, path: &str) -> String {
+        format!("http://{}{path}", self.address)
+    }
+
+    /// Looks at what has arrived at a path. No request is answered meanwhile.
+    pub fn notified<T>(&self, path: &str, look: impl FnOnce(&NotifiedAlerts) -> T) -> T {
+        look(self.shared.lock().by_path.entry(path.to_owned()).or_default())
+    }
+
+    /// Leaves the bodies of requests to this path unread, until [`Webhook::release`].
+    pub fn hold(&self, path: &str) {
+        self.shared.lock().held_path = Some(path.to_owned());
+    }
+
+    /// Whether a request has been held.
+    pub fn is_holding(&self) -> bool {
+        self.shared.lock().is_holding
+    }
+
+    /// Reads and answers all requests again.
+    pub fn release(&self) {
+        self.shared.lock().held_path = None;
+        self.shared.released.notify_all();
+    }
+}
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn serve(&self, mut stream: &TcpStream) -> Result<()> {
+        let mut reader = BufReader::new(stream);
+        while let Some((path, length)) = read_head(&mut reader)? {
+            let held = self.released.wait_while(self.lock(), |state| {
+                let is_held = state.held_path.as_ref() == Some(&path);
+                state.is_holding |= is_held;
+                is_held
+            });
+            drop(held);
+            let mut body = vec![0; length];
+            reader.read_exact(&mut body)?;
+            let first_ms = now_ms();
+            stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")?;
+            let notification: Notification<'_> = serde_json::from_slice(&body)?;
+            let mut state = self.lock();
+            let notified = state.by_path.entry(path).or_default();
+            for alert in notification
+                .alerts
+                .iter()
+                .filter(|alert| alert.status == "firing")
+            {
+                let number = instance_number(&alert.labels.instance)?;
+                notified
+                    .entry(number)
+                    .or_insert(Notified { first_ms, times: 0 })
+                    .times += 1;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The path of the next request and the length of its body. `None` at the end of the connection.
+fn read_head(reader: &mut BufReader<&TcpStream>) -> Result<Option<(String, usize)>> {
+    let (mut path, mut length) = (None, None);
+    for line in reader.lines() {
+        let line = line?;
+        if line.is_empty() {
+            let head = path.zip(length).context("a request has no Content-Length")?;
+            return Ok(Some(head));
+        }
+        if path.is_none() {
+            path = line.split(' ').nth(1).map(str::to_owned);
+        } else if let Some(value) = line.to_ascii_lowercase().strip_prefix("content-length:") {
+            length = Some(value.trim().parse()?);
+        }
+    }
+    Ok(None)
+}
+
+/// The number by which the benchmarks know an alert: 17 for `host-17.example.net:9100`.
+pub fn instance_number(instance: &str) -> Result<u64> {
+    let mut parts = instance.split(|letter: char| !letter.is_ascii_digit());
+    let number = parts.find_map(|digits| digits.parse().ok());
+    number.with_context(|| format!("the instance {instance:?} has no number"))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::servers::until;
+
+    #[test]
+    fn firing_alerts_are_counted_by_path() {
+        let webhook = Webhook::start().unwrap();
+        let alert = |status, instance| json!({"status": status, "labels": {"instance": instance}});
+        let body = json!({"alerts": [alert("firing", "host-07:9100"), alert("resolved", "host-08:9100")]});
+        for path in ["/a", "/b", "/a"] {
+            ureq::post(webhook.url(path)).send(body.to_string()).unwrap();
+        }
+        until(std::time::Duration::from_secs(10), || {
+            let times = |path| webhook.notified(path, |all| (all.len(), all.get(&7).map(|one| one.times)));
+            anyhow::ensure!([times("/a"), times("/b")] == [(1, Some(2)), (1, Some(1))]);
+            Ok(())
+        })
+        .unwrap();
+    }
+}
