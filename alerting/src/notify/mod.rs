@@ -10,6 +10,7 @@ mod intervals;
 mod matchers;
 mod message;
 mod notification;
+pub mod posted;
 mod receivers;
 mod route;
 mod silence;
