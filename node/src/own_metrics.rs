@@ -6,16 +6,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use prometheus_client::metrics::counter::Counter;
-use quorate_api::{ApiError, Caller, Clock, WriteApi};
+use quorate_api::{ApiError, Caller, Clock, WriteApi as _};
 use quorate_ingest::{Batch, DecodeError, DecodeLimits, MetadataRef, Says, TextEntries, TextEntry};
 use quorate_metrics::Metrics;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
+use quorate_write::WriteFrontend;
 use tokio::time::MissedTickBehavior;
 
 /// The label `job` of the series.
 const JOB: &str = "quorate";
-/// Under which writes are counted.
-const PROTOCOL: &str = "own_metrics";
 /// Types and help are sent again after so many rounds, as they don't change while the program runs.
 const ROUNDS_PER_DESCRIPTION: u32 = 240;
 /// When a node has just started, its shards elect leaders first.
@@ -26,7 +25,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// What is stored, where, and how often.
 pub(crate) struct OwnMetrics {
     pub metrics: Arc<Metrics>,
-    pub write: Arc<dyn WriteApi>,
+    pub write: Arc<WriteFrontend>,
     pub clock: Arc<dyn Clock>,
     /// Where this node serves HTTP: the label `instance`, as if it were scraped there.
     pub instance: String,
@@ -70,7 +69,7 @@ impl OwnMetrics {
             .metrics
             .render_text()
             .map_err(|e| unreadable(e.to_string()))?;
-        let mut batch = self.write.batch().map_err(|error| (samples_in(&text), error))?;
+        let mut batch = Batch::new();
         let limits = self.write.decode_limits(DEFAULT_TENANT);
         fill(
             &mut batch,
@@ -85,7 +84,7 @@ impl OwnMetrics {
             tenant: DEFAULT_TENANT.into(),
             deadline: Instant::now() + self.every.min(WRITE_TIMEOUT),
         };
-        let outcome = self.write.store(PROTOCOL, &caller, &batch).await;
+        let outcome = self.write.store_own_metrics(&caller, &batch).await;
         let stored = outcome.report.stored.saturating_add(outcome.report.duplicates);
         let rest = (batch.samples() as u64).saturating_sub(stored);
         match outcome.failure {

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use quorate_api::{ApiError, Clock, next_round};
 use quorate_proto::ErrorCode;
 use tokio::sync::watch;
@@ -28,6 +29,8 @@ pub struct Gate {
     clock: Arc<dyn Clock>,
     anchor: ClockAnchor,
     disk_low: AtomicBool,
+    /// Free disk space beyond the reserve, in bytes; `None` until it is read.
+    disk_headroom_bytes: Mutex<Option<u64>>,
     /// Bytes of commands taken since `disk_low` is set.
     drained: AtomicU64,
     skew_ms: AtomicI64,
@@ -43,6 +46,7 @@ impl Gate {
             clock,
             anchor: ClockAnchor::default(),
             disk_low: AtomicBool::new(false),
+            disk_headroom_bytes: Mutex::new(None),
             drained: AtomicU64::new(0),
             skew_ms: AtomicI64::new(0),
             stopping: AtomicBool::new(false),
@@ -121,6 +125,11 @@ impl Gate {
         self.disk_low.load(Ordering::Relaxed)
     }
 
+    /// How many bytes can be written before the reserve is reached; `None` while that is unknown.
+    pub fn disk_headroom_bytes(&self) -> Option<u64> {
+        *self.disk_headroom_bytes.lock()
+    }
+
     /// Whether this node may write commands of this size that another node proposed. Below the reserve this soon
     /// ends.
     pub fn room_for(&self, bytes: usize) -> bool {
@@ -159,6 +168,7 @@ pub async fn watch_disk(gate: Arc<Gate>, dir: PathBuf, reserve_bytes: u64, stop:
         match rustix::fs::statvfs(&dir) {
             Ok(stat) => {
                 let free = stat.f_bavail.saturating_mul(stat.f_frsize);
+                *gate.disk_headroom_bytes.lock() = Some(free.saturating_sub(reserve_bytes));
                 let low = free < reserve_bytes;
                 if gate.set_disk_low(low) {
                     tracing::warn!(free, reserve_bytes, low, "free disk space crossed the reserve");

@@ -99,7 +99,7 @@ impl MetricSource for NodeMetrics {
     }
 }
 
-fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64); 10] {
+fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64); 11] {
     [
         (
             "quorate_log_journal_bytes",
@@ -145,6 +145,14 @@ fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64);
             "quorate_disk_stalled",
             "1 while the disk of the log does not answer",
             f64::from(u8::from(log.stalled)),
+        ),
+        (
+            "quorate_disk_headroom_bytes",
+            "Free disk space beyond the reserve; at 0 the node takes no writes",
+            node.groups
+                .gate
+                .disk_headroom_bytes()
+                .map_or(f64::NAN, |bytes| bytes as f64),
         ),
         (
             "quorate_disk_reserve_reached",

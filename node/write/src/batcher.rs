@@ -29,6 +29,24 @@ const LARGE_ENTRY_BYTES: usize = 1 << 10;
 /// From one tick to the next.
 const STEPS: u32 = 5;
 
+/// A node's own metrics take some ten KiB. A larger part than this is admitted as any other.
+const MAX_OWN_PART_BYTES: usize = 1 << 20;
+
+/// Whose samples a write holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// Anybody's: they are refused while a node is short of memory.
+    Outside,
+    /// A node's own metrics, which have to tell of that shortage. Each node sends one round of them at a time.
+    OwnMetrics,
+}
+
+impl Origin {
+    fn ignores_memory(self, part_bytes: usize) -> bool {
+        self == Origin::OwnMetrics && part_bytes <= MAX_OWN_PART_BYTES
+    }
+}
+
 /// When an entry is closed.
 #[derive(Debug, Clone, Copy)]
 pub struct BatchLimits {
@@ -137,8 +155,12 @@ impl Batcher {
     }
 
     /// Commits a part. It was checked to be well-formed before.
-    pub async fn submit(&self, part: Bytes) -> Result<Committed, ApiError> {
-        self.gate.admit()?;
+    pub async fn submit(&self, part: Bytes, origin: Origin) -> Result<Committed, ApiError> {
+        if origin.ignores_memory(part.len()) {
+            self.gate.check()?;
+        } else {
+            self.gate.admit()?;
+        }
         let (reply, outcome) = oneshot::channel();
         self.queue
             .try_send(Submitted { part, reply })
@@ -340,6 +362,13 @@ async fn answer_early(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_own_metrics_of_a_bounded_size_pass_the_memory_gate() {
+        assert!(Origin::OwnMetrics.ignores_memory(MAX_OWN_PART_BYTES));
+        assert!(!Origin::OwnMetrics.ignores_memory(MAX_OWN_PART_BYTES + 1));
+        assert!(!Origin::Outside.ignores_memory(1));
+    }
 
     #[test]
     fn a_large_entry_closes_at_a_step_and_a_small_one_at_the_tick() {

@@ -14,7 +14,7 @@ use quorate_storage::PartOutcome;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 
-use super::Committed;
+use super::{Committed, Origin};
 
 /// Messages queued for one peer's stream.
 const STREAM_QUEUE: usize = 256;
@@ -44,10 +44,11 @@ impl Forwarder {
         shard: u32,
         ring_epoch: u64,
         part: Bytes,
+        origin: Origin,
         deadline: Instant,
     ) -> Result<Committed, Refused> {
         let remaining = deadline.saturating_duration_since(Instant::now());
-        let exchange = self.exchange(node, shard, ring_epoch, part, remaining);
+        let exchange = self.exchange(node, shard, ring_epoch, part, origin, remaining);
         match tokio::time::timeout(remaining, exchange).await {
             Ok(result) => result,
             Err(_) => Err(unavailable(
@@ -63,6 +64,7 @@ impl Forwarder {
         shard: u32,
         ring_epoch: u64,
         part: Bytes,
+        origin: Origin,
         remaining: Duration,
     ) -> Result<Committed, Refused> {
         let open = |peers: &Peers, channel: Channel, parts: ReceiverStream<ForwardRequest>| {
@@ -82,6 +84,7 @@ impl Forwarder {
             ring_epoch,
             part,
             timeout_ms: u32::try_from(remaining.as_millis()).unwrap_or(u32::MAX),
+            own_metrics: origin == Origin::OwnMetrics,
         };
         let reply = exchange.ask(request).await.map_err(|e| {
             let what = format!("the stream to node {node} broke: {e}");

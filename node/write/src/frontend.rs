@@ -10,7 +10,7 @@ use quorate_cluster::memory::MemoryBudget;
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
 
-use crate::{InvalidExtras, RateLimits, WritePath};
+use crate::{InvalidExtras, Origin, RateLimits, WritePath};
 
 /// Takes writes from every protocol.
 pub struct WriteFrontend {
@@ -50,6 +50,28 @@ impl WriteFrontend {
     /// Series whose ids are remembered.
     pub fn cached_series(&self) -> usize {
         self.path.cached_series()
+    }
+
+    /// Stores this node's own metrics, whatever the memory budget and the tenant's rate say: alerts about overload
+    /// read them. It is no part of [`WriteApi`], so no frontend can reach it.
+    pub async fn store_own_metrics(&self, caller: &Caller, batch: &Batch) -> WriteOutcome {
+        self.write("own_metrics", caller, batch, Origin::OwnMetrics).await
+    }
+
+    async fn write(
+        &self,
+        protocol: &'static str,
+        caller: &Caller,
+        batch: &Batch,
+        origin: Origin,
+    ) -> WriteOutcome {
+        let mut outcome = self
+            .path
+            .write(&caller.tenant, batch, origin, caller.deadline)
+            .await;
+        outcome.failure = outcome.failure.map(still_storable);
+        self.observer.count_write(protocol, &outcome.report);
+        outcome
     }
 
     /// Refuses what a tenant's rate does not allow.
@@ -101,10 +123,7 @@ impl WriteApi for WriteFrontend {
                     ..WriteOutcome::default()
                 };
             }
-            let mut outcome = self.path.write(&caller.tenant, batch, caller.deadline).await;
-            outcome.failure = outcome.failure.map(still_storable);
-            self.observer.count_write(protocol, &outcome.report);
-            outcome
+            self.write(protocol, caller, batch, Origin::Outside).await
         }
         .boxed()
     }

@@ -14,7 +14,7 @@ mod series_cache;
 mod serve;
 
 pub use admin::Admin;
-pub use batcher::{BatchLimits, Batchers, Committed};
+pub use batcher::{BatchLimits, Batchers, Committed, Origin};
 pub use command::ShardCommands;
 pub use described::DescribedFamilies;
 pub use forward::Forwarder;

@@ -18,7 +18,7 @@ use super::forward::Forwarder;
 use super::place::{InvalidExtras, Name, Placed, Placer, ShardPart, deltas, refuse};
 use super::series_cache::{KnownSeries, SeriesCache};
 use super::serve::commit_here;
-use super::{Batchers, Committed, ShardCommands};
+use super::{Batchers, Committed, Origin, ShardCommands};
 
 /// Tries of a part whose shard has lost its quorum, as far as this node knows: the others may be better off.
 const LOST_TRIES: u32 = 2;
@@ -126,7 +126,13 @@ impl WritePath {
     }
 
     /// Stores a decoded request. Returns once every part is resolved or its time is up.
-    pub async fn write(&self, tenant: &str, batch: &Batch, deadline: Instant) -> WriteOutcome {
+    pub async fn write(
+        &self,
+        tenant: &str,
+        batch: &Batch,
+        origin: Origin,
+        deadline: Instant,
+    ) -> WriteOutcome {
         let ready = |view: Arc<View>| deltas::check_level(batch, view.level).map(|()| view);
         let view = match self.view.known().and_then(ready) {
             Ok(view) => view,
@@ -166,7 +172,7 @@ impl WritePath {
         let parts = placed
             .parts
             .into_iter()
-            .map(|part| self.resolve(&view, &placer, batch, part, deadline));
+            .map(|part| self.resolve(&view, &placer, batch, part, origin, deadline));
         let (mut learnt, mut companions) = (Learnt::new(), Learnt::new());
         let resolved = futures_util::future::join_all(parts).await;
         for ((part, given), of_starts) in resolved.into_iter().zip(starts) {
@@ -202,12 +208,16 @@ impl WritePath {
         placer: &Placer<'_>,
         batch: &Batch,
         mut part: ShardPart,
+        origin: Origin,
         deadline: Instant,
     ) -> (WriteOutcome, Learnt) {
         let (mut outcome, mut learnt) = (WriteOutcome::default(), Learnt::new());
         for _ in 0..LABEL_ROUNDS {
             let (shard, samples) = (part.shard, part.builder.samples());
-            let committed = match self.commit(view, shard, part.builder.finish(), deadline).await {
+            let committed = match self
+                .commit(view, shard, part.builder.finish(), origin, deadline)
+                .await
+            {
                 Ok(committed) => committed,
                 Err(e) => {
                     outcome.failure = Some(e);
@@ -303,6 +313,7 @@ impl WritePath {
         view: &View,
         shard: u32,
         part: Bytes,
+        origin: Origin,
         deadline: Instant,
     ) -> Result<Committed, ApiError> {
         let try_at = |leader| {
@@ -311,9 +322,9 @@ impl WritePath {
                 match leader {
                     Leader::Here(replica) => {
                         let wait = deadline.saturating_duration_since(Instant::now());
-                        commit_here(&self.batchers, &replica, part, wait).await
+                        commit_here(&self.batchers, &replica, part, origin, wait).await
                     }
-                    Leader::Remote(node) => self.forward(view, node, shard, part, deadline).await,
+                    Leader::Remote(node) => self.forward(view, node, shard, part, origin, deadline).await,
                 }
             }
         };
@@ -329,11 +340,12 @@ impl WritePath {
         node: u64,
         shard: u32,
         part: Bytes,
+        origin: Origin,
         deadline: Instant,
     ) -> Result<Committed, ApiError> {
         let epoch = view.ring.epoch();
         tokio::select! {
-            sent = self.forwarder.send(node, shard, epoch, part, deadline) => sent.map_err(|refused| {
+            sent = self.forwarder.send(node, shard, epoch, part, origin, deadline) => sent.map_err(|refused| {
                 self.leaders.hint(shard, refused.leader);
                 refused.error
             }),

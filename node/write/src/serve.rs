@@ -15,7 +15,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-use super::{Batchers, Committed};
+use super::{Batchers, Committed, Origin};
 
 /// Forwarded parts of one peer that are worked on at a time; more wait in its stream.
 const FORWARDS_IN_FLIGHT: usize = 512;
@@ -103,7 +103,12 @@ async fn commit(
         ApiError::new(ErrorCode::NotLeader, what)
     })?;
     let wait = Duration::from_millis(request.timeout_ms.into());
-    commit_here(batchers, &replica, request.part, wait).await
+    let origin = if request.own_metrics {
+        Origin::OwnMetrics
+    } else {
+        Origin::Outside
+    };
+    commit_here(batchers, &replica, request.part, origin, wait).await
 }
 
 /// Commits a part at this node's replica, which leads.
@@ -111,9 +116,10 @@ pub(super) async fn commit_here(
     batchers: &Batchers,
     replica: &Arc<ShardReplica>,
     part: Bytes,
+    origin: Origin,
     wait: Duration,
 ) -> Result<Committed, ApiError> {
-    let committed = tokio::time::timeout(wait, batchers.of(replica).submit(part)).await;
+    let committed = tokio::time::timeout(wait, batchers.of(replica).submit(part, origin)).await;
     committed.unwrap_or_else(|_| {
         let what = format!("shard {} did not commit in time", replica.id());
         Err(ApiError::new(ErrorCode::NoQuorum, what))
