@@ -22,7 +22,10 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
         need = Need::Nothing;
     }
     // As in Prometheus, only that probes can neither log in nor wait.
-    let is_free = need == Need::Nothing && (is_question || request.uri().path().starts_with("/-/"));
+    let is_probe = ["/-/", "/alertmanager/-/"]
+        .iter()
+        .any(|probes| request.uri().path().starts_with(probes));
+    let is_free = need == Need::Nothing && (is_question || is_probe);
     let mut has_web_users = false;
     if let Some(web) = app.web.as_ref().filter(|_| !is_free) {
         web.take()?;

@@ -31,6 +31,7 @@ mod remote_write;
 mod server;
 mod status;
 mod targets;
+mod tenant_links;
 mod write;
 
 #[cfg(test)]
@@ -278,7 +279,7 @@ impl App {
 
     /// What pages and clients ask about a Prometheus before they trust it.
     fn about_the_node(&self) -> Routes {
-        let free = page::routes(admin::FRONT_PAGE);
+        let free = page::routes(admin::FRONT_PAGE).merge(tenant_links::routes());
         let about_the_program = Router::new()
             .route("/api/v1/status/buildinfo", get(admin::build_info))
             .route("/api/v1/features", get(features::features));

@@ -123,6 +123,13 @@ impl Params {
         }
     }
 
+    /// A number that is 0 or more, if given.
+    pub(super) fn count(&self, name: &str) -> Result<Option<usize>, ApiError> {
+        let wrong = |text| invalid(name, &format!("expected a whole number from 0, found {text:?}"));
+        let count = self.get(name).map(|text| text.parse().map_err(|_| wrong(text)));
+        count.transpose()
+    }
+
     /// How long the query may take: what is asked for, at most `most`.
     pub(super) fn timeout(&self, most: Duration) -> Result<Duration, ApiError> {
         let Some(asked_ms) = self.duration_ms("timeout")? else {
@@ -174,7 +181,7 @@ impl Params {
     }
 
     /// A parameter that is true or false, in any of Go's ways to write it.
-    fn flag(&self, name: &str) -> Result<Option<bool>, ApiError> {
+    pub(super) fn flag(&self, name: &str) -> Result<Option<bool>, ApiError> {
         match self.get(name) {
             None | Some("") => Ok(None),
             Some("1" | "t" | "T" | "true" | "TRUE" | "True") => Ok(Some(true)),

@@ -9,6 +9,10 @@ use http::{StatusCode, Uri};
 /// What proxies keep away from most people, by its path.
 const GUARDED: &str = "/api/v1/admin/";
 
+/// The path as the client sent it, on a request whose path was tidied.
+#[derive(Clone)]
+pub(super) struct SentPath(pub(super) String);
+
 /// Leaves out slashes that come twice or at the end. They come from clients that append `/api/v1/…` to
 /// `http://host:port/`. Prometheus redirects such requests; then senders of samples give up, and forms get lost.
 /// Here both paths mean the same.
@@ -25,6 +29,8 @@ pub(super) async fn tidy(mut request: Request) -> Result<Request, Response> {
     if target.starts_with(GUARDED) {
         return Err((StatusCode::PERMANENT_REDIRECT, [(LOCATION, target)]).into_response());
     }
+    let sent = SentPath(request.uri().path().to_owned());
+    request.extensions_mut().insert(sent);
     let mut parts = request.uri().clone().into_parts();
     parts.path_and_query = PathAndQuery::try_from(target).ok();
     if let Ok(uri) = Uri::from_parts(parts) {

@@ -1,6 +1,7 @@
 //! The frontend as clients see it, over real sockets.
 
 mod access;
+mod alerts;
 mod connections;
 mod endpoints;
 #[path = "../../api/tests/support/fake.rs"]

@@ -32,6 +32,8 @@ pub(super) struct Fake {
     pub(super) query_outcome: Mutex<Option<Result<Value, ApiError>>>,
     /// Queries and writes wait for it when it is set.
     pub(super) hold: Mutex<Option<CancellationToken>>,
+    /// Answers to questions about alerts, in place of empty ones.
+    pub(super) watch_answers: Mutex<Vec<WatchAnswer>>,
     pub(super) pending: Mutex<Vec<String>>,
     /// What all questions fail with, if it is set.
     pub(super) failure: Mutex<Option<ApiError>>,
@@ -389,6 +391,10 @@ impl WatchApi for Fake {
             Config => WatchAnswer::Config(None),
             _ => WatchAnswer::Done,
         };
+        let given = self.watch_answers.lock();
+        let same_kind =
+            |given: &&WatchAnswer| std::mem::discriminant(*given) == std::mem::discriminant(&answer);
+        let answer = given.iter().find(same_kind).cloned().unwrap_or(answer);
         self.asked.lock().push(format!("{tenant}: {request:?}"));
         Box::pin(std::future::ready(Ok(answer)))
     }

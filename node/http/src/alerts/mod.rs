@@ -1,8 +1,12 @@
 //! Rules, alerts and notifications: Prometheus's pages about them, the ruler's API, and Alertmanager's.
 
 mod alertmanager;
+mod events;
+mod filters;
+mod json;
 mod prometheus;
 mod ruler;
+mod summary;
 
 use std::sync::Arc;
 
@@ -10,11 +14,15 @@ use axum::extract::Request;
 use axum::response::Response;
 use axum::routing::{get, post};
 use bytes::Bytes;
-use quorate_api::{ApiError, Grant, Need, Role, WatchAnswer, WatchRequest};
+use quorate_api::{
+    ApiError, Grant, Need, NotifySource, Role, ToldAlert, WatchAnswer, WatchRequest, WatchedGroup,
+};
 use quorate_proto::ErrorCode;
 
 use super::guarded::Routes;
-use super::{App, READ, WRITE, body, grant};
+use super::params::Params;
+use super::{App, READ, WRITE, admin, body, grant, heads, query};
+use alertmanager::{alerts, config, silences, status};
 
 const RULES: Need = Need::Tenant(Role::Rules);
 
@@ -47,6 +55,31 @@ impl Asked {
         app.backend.apis()?.watch.ask(tenant, request).await
     }
 
+    fn params(&self) -> Result<Params, ApiError> {
+        Params::new(&[], heads::query(&self.head))
+    }
+
+    async fn rules(&self, app: &App) -> Result<Vec<WatchedGroup>, ApiError> {
+        match self.ask(app, WatchRequest::Rules).await? {
+            WatchAnswer::Rules(groups) => Ok(groups),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    async fn alerts(&self, app: &App) -> Result<Vec<ToldAlert>, ApiError> {
+        match self.ask(app, WatchRequest::Alerts).await? {
+            WatchAnswer::Alerts(alerts) => Ok(alerts),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    async fn config(&self, app: &App) -> Result<Option<NotifySource>, ApiError> {
+        match self.ask(app, WatchRequest::Config).await? {
+            WatchAnswer::Config(source) => Ok(source),
+            other => Err(unexpected(&other)),
+        }
+    }
+
     /// A change is noted before it is made.
     async fn change(&self, app: &App, what: String, request: WatchRequest) -> Result<WatchAnswer, ApiError> {
         let what = format!("{what} of tenant {}", self.grant.tenant);
@@ -67,6 +100,11 @@ fn not_found(what: impl Into<String>) -> ApiError {
 }
 
 type Answered = Result<Response, ApiError>;
+
+/// Answers with JSON as `data` of Prometheus's API.
+fn success(result: Result<String, ApiError>) -> Response {
+    result.map_or_else(|error| query::failure(&error), query::constant)
+}
 
 impl App {
     /// The routes of rules, alerts and notifications.
@@ -108,20 +146,35 @@ impl App {
         for prefix in ["/alertmanager", "/alertmanager/alertmanager"] {
             router = router.merge(self.alertmanager(prefix));
         }
-        let config = get(alertmanager::config);
-        let change_config = post(alertmanager::put_config).delete(alertmanager::delete_config);
+        let config = get(config::show).post(config::put).delete(config::delete);
         router
             .route(
                 "/alertmanager/api/v1/alerts",
-                self.observed("alertmanager_config", RULES, config.merge(change_config)),
+                self.observed("alertmanager_config", RULES, config),
             )
             .route(
                 "/api/v1/alert_events",
-                self.observed("alert_events", READ, get(prometheus::events)),
+                self.observed("alert_events", READ, get(events::events)),
+            )
+            .route(
+                "/api/v1/alert_summary",
+                self.observed("alerts", READ, get(summary::summary)),
+            )
+            .route(
+                "/alertmanager/api/v1/status/buildinfo",
+                self.observed("status", Need::Login, get(status::build_info)),
+            )
+            .route(
+                "/alertmanager/-/healthy",
+                self.observed("healthy", Need::Nothing, get(admin::healthy)),
+            )
+            .route(
+                "/alertmanager/-/ready",
+                self.observed("ready", Need::Nothing, get(admin::ready)),
             )
             .route(
                 "/api/v1/alert_receivers/{receiver}/test",
-                self.observed("alert_test", RULES, post(alertmanager::test)),
+                self.observed("alert_test", RULES, post(config::test)),
             )
     }
 
@@ -130,33 +183,33 @@ impl App {
         Routes::new()
             .route(
                 &path("/status"),
-                self.observed("alertmanager", READ, get(alertmanager::status)),
+                self.observed("alertmanager", READ, get(status::status)),
             )
             .route(
                 &path("/receivers"),
-                self.observed("alertmanager", READ, get(alertmanager::receivers)),
+                self.observed("alertmanager", READ, get(status::receivers)),
             )
             .route(
                 &path("/alerts"),
-                self.observed("alertmanager", READ, get(alertmanager::alerts))
-                    .merge(self.observed("alertmanager_alerts", WRITE, post(alertmanager::put_alerts))),
+                self.observed("alertmanager", READ, get(alerts::alerts))
+                    .merge(self.observed("alertmanager_alerts", WRITE, post(alerts::put))),
             )
             .route(
                 &path("/alerts/groups"),
-                self.observed("alertmanager", READ, get(alertmanager::groups)),
+                self.observed("alertmanager", READ, get(alerts::groups)),
             )
             .route(
                 &path("/silences"),
-                self.observed("alertmanager", READ, get(alertmanager::silences))
-                    .merge(self.observed("alertmanager_change", RULES, post(alertmanager::put_silence))),
+                self.observed("alertmanager", READ, get(silences::all))
+                    .merge(self.observed("alertmanager_change", RULES, post(silences::put))),
             )
             .route(
                 &path("/silence/{id}"),
-                self.observed("alertmanager", READ, get(alertmanager::silence))
+                self.observed("alertmanager", READ, get(silences::one))
                     .merge(self.observed(
                         "alertmanager_change",
                         RULES,
-                        axum::routing::delete(alertmanager::expire_silence),
+                        axum::routing::delete(silences::expire),
                     )),
             )
     }

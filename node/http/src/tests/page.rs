@@ -94,3 +94,33 @@ fn a_node_that_starts_says_what_it_waits_for() {
         serde_json::json!(["starting", "cluster: node 2"])
     );
 }
+
+#[test]
+fn the_links_of_a_tenant_lead_to_the_page_with_that_tenant() {
+    let server = server();
+    let answer = |path: &str| {
+        read_all(server.raw(&format!(
+            "GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n"
+        )))
+    };
+    for (path, location) in [
+        ("/tenants/a", "../?tenant=a"),
+        ("/tenants/a/", "../../?tenant=a"),
+        ("/tenants/a%28b%29//alerts/", "../../../../alerts?tenant=a%28b%29"),
+        (
+            "/tenants/a/graph?g0.expr=up+%3E+0&tenant=b",
+            "../../graph?g0.expr=up+%3E+0&tenant=a",
+        ),
+    ] {
+        let answer = answer(path);
+        assert!(answer.starts_with("HTTP/1.1 302"), "{answer}");
+        assert!(answer.contains(&format!("location: {location}\r\n")), "{answer}");
+    }
+    for (path, status) in [
+        ("/tenants/a/api/v1/query", 404),
+        ("/tenants/a/%2F%2Fexample.org", 404),
+        ("/tenants/a%0D%0Ab", 400),
+    ] {
+        assert!(answer(path).starts_with(&format!("HTTP/1.1 {status}")), "{path}");
+    }
+}

@@ -1,0 +1,209 @@
+//! `/api/v2/alerts` and `/api/v2/alerts/groups`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use quorate_alerting::notify::all_match;
+use quorate_alerting::notify::posted::read_alerts;
+use quorate_api::{ApiError, ToldAlert, WatchRequest, off_worker};
+use quorate_series::Matcher;
+use serde::Serialize;
+
+use super::status::wanted_receivers;
+use super::{LARGE_BODY_BYTES, answer, bad, done};
+use crate::App;
+use crate::alerts::Asked;
+use crate::alerts::filters::{ReceiverPattern, includes, matchers};
+use crate::alerts::json::{self, DeliveryJson, LabelSet, List, Time};
+
+/// An alert of a rule ends when the rule says so, but clients want a time: it is this far ahead.
+const UNTIL_FURTHER_NOTICE_MS: i64 = 300_000;
+
+/// Which alerts are wanted.
+struct Filter {
+    matchers: Vec<Matcher>,
+    receiver: Option<ReceiverPattern>,
+    /// The receivers that have the wanted labels.
+    labelled: Option<BTreeSet<String>>,
+    active: bool,
+    silenced: bool,
+    inhibited: bool,
+    /// Whether groups that a time interval mutes are wanted.
+    muted: bool,
+}
+
+impl Filter {
+    async fn of(app: &App, asked: &Asked) -> Result<Filter, ApiError> {
+        let params = asked.params()?;
+        // An alert is routed in the step that takes it, so none is ever unprocessed.
+        includes(&params, "unprocessed")?;
+        Ok(Filter {
+            matchers: matchers(&params, "filter")?,
+            receiver: ReceiverPattern::of(&params)?,
+            active: includes(&params, "active")?,
+            silenced: includes(&params, "silenced")?,
+            inhibited: includes(&params, "inhibited")?,
+            muted: includes(&params, "muted")?,
+            labelled: wanted_receivers(app, asked, &params).await?,
+        })
+    }
+
+    fn wants_receiver(&self, name: &str) -> bool {
+        self.receiver.as_ref().is_none_or(|pattern| pattern.matches(name))
+            && self.labelled.as_ref().is_none_or(|names| names.contains(name))
+    }
+
+    fn wants(&self, told: &ToldAlert) -> bool {
+        let (silenced, inhibited) = (!told.silenced_by.is_empty(), told.inhibited_by.is_some());
+        let any_receiver = self.receiver.is_none() && self.labelled.is_none();
+        (self.active || silenced || inhibited)
+            && (self.silenced || !silenced)
+            && (self.inhibited || !inhibited)
+            && all_match(&self.matchers, &told.alert.labels)
+            && (any_receiver || told.receivers.iter().any(|(name, _)| self.wants_receiver(name)))
+    }
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct AlertJson<'a> {
+    labels: LabelSet<'a>,
+    annotations: &'a BTreeMap<String, String>,
+    starts_at: Time,
+    ends_at: Time,
+    updated_at: Time,
+    #[serde(rename = "generatorURL")]
+    generator_url: &'a str,
+    fingerprint: String,
+    receivers: Vec<ReceiverJson<'a>>,
+    status: StatusJson<'a>,
+    /// Alertmanager has no such field.
+    deliveries: Vec<DeliveryJson<'a>>,
+}
+
+#[derive(Serialize)]
+struct ReceiverJson<'a> {
+    name: &'a str,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct StatusJson<'a> {
+    state: &'static str,
+    silenced_by: &'a [String],
+    inhibited_by: Vec<String>,
+    muted_by: &'a [String],
+}
+
+#[derive(Serialize)]
+struct GroupJson<'a, Alerts> {
+    labels: &'a BTreeMap<String, String>,
+    receiver: ReceiverJson<'a>,
+    alerts: Alerts,
+}
+
+/// Time intervals mute groups, not alerts, so `muted_by` is empty outside of a group, as in Alertmanager.
+fn show_alert<'a>(told: &'a ToldAlert, muted_by: &'a [String], now_ms: i64) -> AlertJson<'a> {
+    let alert = &told.alert;
+    let is_active = told.silenced_by.is_empty() && told.inhibited_by.is_none() && muted_by.is_empty();
+    let hex = |fingerprint: u64| format!("{fingerprint:016x}");
+    AlertJson {
+        labels: LabelSet(&alert.labels),
+        annotations: &alert.annotations,
+        starts_at: Time(alert.starts_at_ms),
+        ends_at: Time::given(alert.ends_at_ms)
+            .unwrap_or(Time(now_ms.saturating_add(UNTIL_FURTHER_NOTICE_MS))),
+        updated_at: Time(alert.updated_at_ms),
+        generator_url: &alert.generator_url,
+        fingerprint: hex(alert.fingerprint()),
+        receivers: told
+            .receivers
+            .iter()
+            .map(|(name, _)| ReceiverJson { name })
+            .collect(),
+        status: StatusJson {
+            state: if is_active { "active" } else { "suppressed" },
+            silenced_by: &told.silenced_by,
+            inhibited_by: told.inhibited_by.into_iter().map(hex).collect(),
+            muted_by,
+        },
+        deliveries: told.deliveries.iter().map(DeliveryJson::from).collect(),
+    }
+}
+
+/// Answers with what `show` makes of the wanted alerts.
+async fn list(
+    app: &App,
+    request: Request,
+    show: fn(&Filter, Vec<ToldAlert>, i64) -> Result<String, ApiError>,
+) -> Result<String, ApiError> {
+    let asked = Asked::read(app, request).await?;
+    let filter = Filter::of(app, &asked).await?;
+    let mut alerts = asked.alerts(app).await?;
+    off_worker(true, move || {
+        alerts.retain(|told| filter.wants(told));
+        show(&filter, alerts, app.clock.now_ms())
+    })
+}
+
+pub(in crate::alerts) async fn alerts(State(app): State<App>, request: Request) -> Response {
+    let show = |_: &Filter, mut alerts: Vec<ToldAlert>, now_ms| {
+        alerts.sort_by_cached_key(|told| told.alert.fingerprint());
+        json::text(&List(alerts.iter().map(|told| show_alert(told, &[], now_ms))))
+    };
+    answer(list(&app, request, show).await)
+}
+
+pub(in crate::alerts) async fn groups(State(app): State<App>, request: Request) -> Response {
+    let show = |filter: &Filter, alerts: Vec<ToldAlert>, now_ms| show_groups(filter, &alerts, now_ms);
+    answer(list(&app, request, show).await)
+}
+
+/// The time intervals that keep an alert from a receiver: none if one of its routes there is open.
+fn muted_by<'a>(told: &'a ToldAlert, receiver: &str) -> &'a [String] {
+    let deliveries = told
+        .deliveries
+        .iter()
+        .filter(|delivery| delivery.receiver == receiver);
+    let intervals = deliveries.map(|delivery| delivery.muted_by.as_slice());
+    intervals.min_by_key(|names| names.len()).unwrap_or_default()
+}
+
+fn show_groups(filter: &Filter, alerts: &[ToldAlert], now_ms: i64) -> Result<String, ApiError> {
+    let mut groups: BTreeMap<_, Vec<&ToldAlert>> = BTreeMap::new();
+    for told in alerts {
+        for (receiver, labels) in &told.receivers {
+            let muted_by = muted_by(told, receiver);
+            if !filter.wants_receiver(receiver) || !(filter.muted || muted_by.is_empty()) {
+                continue;
+            }
+            let members = groups.entry((labels, receiver.as_str(), muted_by)).or_default();
+            // Two routes can lead an alert to the same receiver with the same labels.
+            if members.last().is_none_or(|last| !std::ptr::eq(*last, told)) {
+                members.push(told);
+            }
+        }
+    }
+    json::text(&List(groups.iter().map(
+        |(&(labels, name, muted_by), members)| GroupJson {
+            labels,
+            receiver: ReceiverJson { name },
+            alerts: List(members.iter().map(move |told| show_alert(told, muted_by, now_ms))),
+        },
+    )))
+}
+
+pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> Response {
+    let put = async {
+        let asked = Asked::read(&app, request).await?;
+        let is_large = asked.body.len() > LARGE_BODY_BYTES;
+        let posted = off_worker(is_large, || read_alerts(&asked.body, app.clock.now_ms()));
+        let posted = posted.map_err(|error| bad(error.to_string()))?;
+        if !posted.alerts.is_empty() {
+            asked.ask(&app, WatchRequest::PutAlerts(posted.alerts)).await?;
+        }
+        posted.refusal.map_or(Ok(()), |refusal| Err(bad(refusal)))
+    };
+    done(put.await)
+}

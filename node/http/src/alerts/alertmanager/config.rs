@@ -1,0 +1,107 @@
+//! A tenant's configuration of notifications, and the test of a receiver.
+
+use std::collections::BTreeMap;
+
+use axum::extract::{Path, Request, State};
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use http::header::CONTENT_TYPE;
+use quorate_alerting::notify::{TemplateFile, file_key, mask_secrets};
+use quorate_api::{NotifySource, WatchAnswer, WatchRequest};
+use quorate_yaml::{Fields, Mistakes};
+use serde_json::{Value, json};
+
+use super::bad;
+use crate::alerts::{Answered, Asked, not_found, unexpected};
+use crate::{App, query};
+
+/// Grafana takes a 404 for an empty configuration only if it has the words in brackets, which are Mimir's.
+const NO_CONFIG: &str = "there is no notification configuration (alertmanager storage object not found)";
+
+/// The configuration and its templates, as Grafana and mimirtool exchange them.
+pub(in crate::alerts) async fn show(State(app): State<App>, request: Request) -> Response {
+    let shown = async {
+        let asked = Asked::read(&app, request).await?;
+        let source = asked.config(&app).await?;
+        let source = source.ok_or_else(|| not_found(NO_CONFIG))?;
+        let files = source.templates.iter().map(|file| (&file.name, &file.text));
+        let files: BTreeMap<_, _> = files.collect();
+        // JSON is YAML too.
+        let text = json!({"template_files": files, "alertmanager_config": mask_secrets(&source.text)});
+        Ok(([(CONTENT_TYPE, "application/yaml")], format!("{text}\n")).into_response())
+    };
+    answer_yaml(shown.await)
+}
+
+fn answer_yaml(result: Answered) -> Response {
+    result.unwrap_or_else(|error| query::failure(&error))
+}
+
+pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> Response {
+    let put = async {
+        let asked = Asked::read(&app, request).await?;
+        let read = Mistakes::gather(asked.text()?, |root, mistakes| {
+            let mut fields = Fields::of(root, mistakes);
+            let files = fields.map("template_files").into_iter();
+            let source = NotifySource {
+                text: fields.text("alertmanager_config"),
+                templates: files.map(|(name, text)| TemplateFile { name, text }).collect(),
+            };
+            fields.finish();
+            source
+        });
+        let source = read.map_err(|mistakes| {
+            let first = mistakes.first().map(ToString::to_string).unwrap_or_default();
+            bad(format!(
+                "expected alertmanager_config and template_files: {first}"
+            ))
+        })?;
+        if source.text.trim().is_empty() {
+            return Err(bad(
+                "alertmanager_config is empty; delete the configuration instead",
+            ));
+        }
+        if source.text.contains("<secret>") {
+            return Err(bad(
+                "a secret reads <secret>: put the real one in its place, or its file",
+            ));
+        }
+        asked.grant.check_file_key(file_key(&source.text))?;
+        let what = "change the notification configuration".to_owned();
+        asked.change(&app, what, WatchRequest::PutConfig(source)).await?;
+        Ok((StatusCode::CREATED, query::constant("null")).into_response())
+    };
+    answer_yaml(put.await)
+}
+
+pub(in crate::alerts) async fn delete(State(app): State<App>, request: Request) -> Response {
+    let deleted = async {
+        let asked = Asked::read(&app, request).await?;
+        let what = "delete the notification configuration".to_owned();
+        let change = WatchRequest::PutConfig(NotifySource::default());
+        asked.change(&app, what, change).await?;
+        Ok(query::constant("null"))
+    };
+    answer_yaml(deleted.await)
+}
+
+pub(in crate::alerts) async fn test(
+    State(app): State<App>,
+    Path(receiver): Path<String>,
+    request: Request,
+) -> Response {
+    let tested = async {
+        let asked = Asked::read(&app, request).await?;
+        let what = format!("send a test to receiver {receiver:?}");
+        match asked.change(&app, what, WatchRequest::Test { receiver }).await? {
+            WatchAnswer::Tested(tested) => {
+                let tested = tested.iter().map(|tested| {
+                    json!({"integration": tested.integration, "delivered": tested.error.is_none(), "error": tested.error})
+                });
+                Ok(query::constant(tested.collect::<Value>().to_string()))
+            }
+            other => Err(unexpected(&other)),
+        }
+    };
+    answer_yaml(tested.await)
+}

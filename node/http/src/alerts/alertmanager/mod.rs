@@ -1,0 +1,43 @@
+//! Alertmanager's API, version 2, and its configuration as Mimir's API has it.
+
+pub(super) mod alerts;
+pub(super) mod config;
+pub(super) mod silences;
+pub(super) mod status;
+
+use axum::response::{IntoResponse as _, Response};
+use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
+use http::{HeaderValue, StatusCode};
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+
+/// A body of this size takes a millisecond or more to read.
+const LARGE_BODY_BYTES: usize = 64 << 10;
+
+/// Answers with JSON as Alertmanager does.
+fn answer(result: Result<String, ApiError>) -> Response {
+    let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-store")];
+    result.map_or_else(|error| failure(&error), |json| (headers, json).into_response())
+}
+
+/// Answers a change that has no result.
+fn done(result: Result<(), ApiError>) -> Response {
+    result.map_or_else(|error| failure(&error), |()| StatusCode::OK.into_response())
+}
+
+/// Alertmanager's errors are a text in JSON.
+fn failure(error: &ApiError) -> Response {
+    let status = StatusCode::from_u16(error.code.http()).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
+    let text = serde_json::Value::from(error.message.as_str()).to_string();
+    let mut response = (status, [(CONTENT_TYPE, "application/json")], text).into_response();
+    if error.code.retryable() {
+        response
+            .headers_mut()
+            .insert(RETRY_AFTER, HeaderValue::from_static("1"));
+    }
+    response
+}
+
+fn bad(what: impl Into<String>) -> ApiError {
+    ApiError::new(ErrorCode::BadData, what)
+}

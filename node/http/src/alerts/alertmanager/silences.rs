@@ -1,0 +1,166 @@
+//! `/api/v2/silences` and `/api/v2/silence/ID`.
+
+use std::collections::BTreeMap;
+
+use axum::extract::{Path, Request, State};
+use axum::response::Response;
+use quorate_alerting::notify::posted::{PostedSilence, read_silence};
+use quorate_alerting::notify::{Silence, SilenceMatcher, SilenceState, show_time};
+use quorate_api::{ApiError, WatchAnswer, WatchRequest, off_worker};
+use serde::Serialize;
+use serde_json::json;
+
+use super::{LARGE_BODY_BYTES, answer, bad, done};
+use crate::App;
+use crate::alerts::filters::{includes, matchers};
+use crate::alerts::json::{self, List, Time};
+use crate::alerts::{Asked, not_found, unexpected};
+use crate::params::Params;
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct SilenceJson<'a> {
+    id: &'a str,
+    status: StatusJson,
+    matchers: &'a [SilenceMatcher],
+    starts_at: Time,
+    ends_at: Time,
+    updated_at: Time,
+    created_by: &'a str,
+    comment: &'a str,
+    /// Always empty, but newer clients require it.
+    annotations: BTreeMap<&'a str, &'a str>,
+}
+
+#[derive(Serialize)]
+struct StatusJson {
+    state: &'static str,
+}
+
+fn show_silence<'a>(id: &'a str, silence: &'a Silence, now_ms: i64) -> SilenceJson<'a> {
+    SilenceJson {
+        id,
+        status: StatusJson {
+            state: silence.state(now_ms).as_str(),
+        },
+        matchers: &silence.matchers,
+        starts_at: Time(silence.starts_at_ms),
+        ends_at: Time(silence.ends_at_ms),
+        updated_at: Time(silence.updated_at_ms),
+        created_by: &silence.created_by,
+        comment: &silence.comment,
+        annotations: BTreeMap::new(),
+    }
+}
+
+async fn stored(app: &App, asked: &Asked) -> Result<BTreeMap<String, Silence>, ApiError> {
+    match asked.ask(app, WatchRequest::Silences).await? {
+        WatchAnswer::Silences(silences) => Ok(silences),
+        other => Err(unexpected(&other)),
+    }
+}
+
+pub(in crate::alerts) async fn all(State(app): State<App>, request: Request) -> Response {
+    let all = async {
+        let asked = Asked::read(&app, request).await?;
+        let (params, now_ms) = (asked.params()?, app.clock.now_ms());
+        let silences = stored(&app, &asked).await?;
+        off_worker(true, move || show_all(&params, &silences, now_ms))
+    };
+    answer(all.await)
+}
+
+fn show_all(params: &Params, silences: &BTreeMap<String, Silence>, now_ms: i64) -> Result<String, ApiError> {
+    // A silence passes a filter if it has that very matcher: the same name, operator and value.
+    let filter: Vec<SilenceMatcher> = matchers(params, "filter")?
+        .iter()
+        .map(SilenceMatcher::from)
+        .collect();
+    let mut states = Vec::new();
+    for state in [SilenceState::Active, SilenceState::Pending, SilenceState::Expired] {
+        states.extend(includes(params, state.as_str())?.then_some(state));
+    }
+    let wanted = silences.iter().filter(|(_, silence)| {
+        states.contains(&silence.state(now_ms))
+            && filter.iter().all(|wanted| silence.matchers.contains(wanted))
+    });
+    let mut wanted: Vec<_> = wanted.collect();
+    // As in Alertmanager: what ends next, then what begins next, then what has ended last.
+    wanted.sort_by_key(|(_, silence)| match silence.state(now_ms) {
+        SilenceState::Active => (0, silence.ends_at_ms),
+        SilenceState::Pending => (1, silence.starts_at_ms),
+        SilenceState::Expired => (2, silence.ends_at_ms.saturating_neg()),
+    });
+    json::text(&List(
+        wanted
+            .iter()
+            .map(|(id, silence)| show_silence(id, silence, now_ms)),
+    ))
+}
+
+pub(in crate::alerts) async fn one(
+    State(app): State<App>,
+    Path(id): Path<String>,
+    request: Request,
+) -> Response {
+    let one = async {
+        let asked = Asked::read(&app, request).await?;
+        let all = stored(&app, &asked).await?;
+        let silence = all
+            .get(&id)
+            .ok_or_else(|| not_found(format!("silence {id} not found")))?;
+        json::text(&show_silence(&id, silence, app.clock.now_ms()))
+    };
+    answer(one.await)
+}
+
+pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> Response {
+    let put = async {
+        let asked = Asked::read(&app, request).await?;
+        let posted = off_worker(asked.body.len() > LARGE_BODY_BYTES, || read_silence(&asked.body));
+        let PostedSilence { id, silence } = posted.map_err(|error| bad(error.to_string()))?;
+        let what = match &id {
+            Some(id) => format!("change silence {id}"),
+            None => format!("silence {}", words(&silence)),
+        };
+        match asked
+            .change(&app, what, WatchRequest::PutSilence { id, silence })
+            .await?
+        {
+            WatchAnswer::Silence(id) => json::text(&json!({"silenceID": id})),
+            other => Err(unexpected(&other)),
+        }
+    };
+    answer(put.await)
+}
+
+/// A silence for the audit.
+fn words(silence: &Silence) -> String {
+    let matchers = silence.matchers.iter().map(|matcher| {
+        let operator = match (matcher.is_equal, matcher.is_regex) {
+            (true, false) => "=",
+            (false, false) => "!=",
+            (true, true) => "=~",
+            (false, true) => "!~",
+        };
+        format!("{}{operator}{:?}", matcher.name, matcher.value)
+    });
+    let matchers: Vec<String> = matchers.collect();
+    format!("{} until {}", matchers.join(","), show_time(silence.ends_at_ms))
+}
+
+pub(in crate::alerts) async fn expire(
+    State(app): State<App>,
+    Path(id): Path<String>,
+    request: Request,
+) -> Response {
+    let expired = async {
+        let asked = Asked::read(&app, request).await?;
+        let what = format!("end silence {id}");
+        asked
+            .change(&app, what, WatchRequest::ExpireSilence(id))
+            .await
+            .map(drop)
+    };
+    done(expired.await)
+}

@@ -1,0 +1,80 @@
+//! `/api/v1/alert_events`: what happened to alerts and notifications.
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+use quorate_alerting::notify::{Event, EventKind};
+use quorate_api::{ApiError, WatchAnswer, WatchRequest, off_worker};
+use serde::Serialize;
+
+use super::filters::{ReceiverPattern, Search};
+use super::json::{self, List, Time};
+use super::{Asked, success, unexpected};
+use crate::App;
+use crate::params::{Params, invalid};
+
+const KINDS: [EventKind; 5] = [
+    EventKind::Fired,
+    EventKind::Resolved,
+    EventKind::Notified,
+    EventKind::Failed,
+    EventKind::Quiet,
+];
+
+#[derive(Serialize)]
+struct EventJson<'a> {
+    time: Time,
+    kind: &'static str,
+    subject: &'a str,
+    receiver: &'a str,
+    detail: &'a str,
+}
+
+/// The newest first.
+pub(super) async fn events(State(app): State<App>, request: Request) -> Response {
+    let events = async {
+        let asked = Asked::read(&app, request).await?;
+        let params = asked.params()?;
+        match asked.ask(&app, WatchRequest::Events).await? {
+            WatchAnswer::Events(events) => off_worker(true, move || show(&params, &events)),
+            other => Err(unexpected(&other)),
+        }
+    };
+    success(events.await)
+}
+
+fn show(params: &Params, events: &[Event]) -> Result<String, ApiError> {
+    let times = params.time_or("start", i64::MIN)?..=params.time_or("end", i64::MAX)?;
+    let kinds = kinds(params)?;
+    let (receiver, search) = (ReceiverPattern::of(params)?, Search::of(params));
+    let wanted = events.iter().rev().filter(|event| {
+        times.contains(&event.at_ms)
+            && (kinds.is_empty() || kinds.contains(&event.kind))
+            && receiver
+                .as_ref()
+                .is_none_or(|wanted| wanted.matches(&event.receiver))
+            && search
+                .as_ref()
+                .is_none_or(|text| text.is_in(&event.subject) || text.is_in(&event.detail))
+    });
+    let shown = wanted.take(params.limit()?.unwrap_or(usize::MAX));
+    json::text(&List(shown.map(|event| EventJson {
+        time: Time(event.at_ms),
+        kind: event.kind.as_str(),
+        subject: &event.subject,
+        receiver: &event.receiver,
+        detail: &event.detail,
+    })))
+}
+
+fn kinds(params: &Params) -> Result<Vec<EventKind>, ApiError> {
+    let kind = |name: &String| {
+        KINDS
+            .into_iter()
+            .find(|kind| kind.as_str() == name)
+            .ok_or_else(|| {
+                let known = KINDS.map(EventKind::as_str).join(", ");
+                invalid("kind", &format!("expected one of {known}, found {name:?}"))
+            })
+    };
+    params.all("kind").iter().map(kind).collect()
+}

@@ -1,0 +1,56 @@
+//! `/tenants/NAME/…`, where the links in a tenant's notifications begin. It redirects to the page with that tenant.
+
+use axum::Router;
+use axum::extract::{Path, Request};
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::get;
+use http::StatusCode;
+use http::header::LOCATION;
+use quorate_api::{ApiError, check_tenant};
+use quorate_proto::ErrorCode;
+use serde::Deserialize;
+
+use super::page::VIEWS;
+use super::paths::SentPath;
+use super::{App, heads, query};
+
+#[derive(Deserialize)]
+struct Link {
+    tenant: String,
+    #[serde(default)]
+    view: String,
+}
+
+pub(super) fn routes() -> Router<App> {
+    Router::new()
+        .route("/tenants/{tenant}", get(redirect))
+        .route("/tenants/{tenant}/{*view}", get(redirect))
+}
+
+async fn redirect(Path(link): Path<Link>, request: Request) -> Response {
+    let (head, _) = request.into_parts();
+    let sent = head.extensions.get::<SentPath>();
+    let path = sent.map_or(head.uri.path(), |sent| sent.0.as_str());
+    match location(&link, path, heads::query(&head)) {
+        Ok(location) => (StatusCode::FOUND, [(LOCATION, location)]).into_response(),
+        Err(error) => query::failure(&error),
+    }
+}
+
+/// The address is relative, so it holds behind a proxy that strips a prefix, and can't name another host. It has no
+/// fragment, so the browser keeps the one of the link.
+fn location(Link { tenant, view }: &Link, sent_path: &str, query: &[u8]) -> Result<String, ApiError> {
+    check_tenant(tenant)?;
+    if !view.is_empty() && !VIEWS.iter().any(|known| known.strip_prefix('/') == Some(view)) {
+        let what =
+            "only views of the page are below /tenants; APIs take the tenant from the header X-Scope-OrgID";
+        return Err(ApiError::new(ErrorCode::NotFound, what));
+    }
+    let up = "../".repeat(sent_path.matches('/').count().saturating_sub(1));
+    let others = form_urlencoded::parse(query).filter(|(name, _)| name != "tenant");
+    let query = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(others)
+        .append_pair("tenant", tenant)
+        .finish();
+    Ok(format!("{up}{view}?{query}"))
+}

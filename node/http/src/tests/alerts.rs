@@ -1,0 +1,360 @@
+//! The routes about alerts, in front of a backend that answers what the test has given it.
+
+use std::collections::BTreeMap;
+
+use quorate_alerting::notify::{Alert, Delivery, DeliveryState, Event, EventKind, Silence, SilenceMatcher};
+use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleGroup, RuleKind};
+use quorate_series::Labels;
+use serde_json::{Value, json};
+
+use super::*;
+
+const V2: &str = "/alertmanager/api/v2";
+
+fn answering(answers: impl IntoIterator<Item = WatchAnswer>) -> Server {
+    let server = server();
+    server.fake.watch_answers.lock().extend(answers);
+    server
+}
+
+impl Server {
+    fn json(&self, path: &str) -> Value {
+        let reply = self.get(path);
+        assert_eq!(reply.status, 200, "{path}: {}", reply.text());
+        serde_json::from_slice(&reply.body).unwrap()
+    }
+}
+
+/// The texts at `pointer` in the items of a list.
+fn each<'a>(list: &'a Value, pointer: &str) -> Vec<&'a str> {
+    let items = list.as_array().unwrap().iter();
+    items
+        .map(|item| item.pointer(pointer).unwrap().as_str().unwrap())
+        .collect()
+}
+
+fn routed(labels: &[(&str, &str)], deliveries: &[(&str, DeliveryState)]) -> ToldAlert {
+    let delivery = |&(receiver, state): &(&str, DeliveryState)| Delivery {
+        receiver: receiver.into(),
+        integration: "webhook".into(),
+        state,
+        detail: if state == DeliveryState::Retrying {
+            "503"
+        } else {
+            ""
+        }
+        .into(),
+        at_ms: 0,
+        muted_by: (state == DeliveryState::Muted)
+            .then(|| "nights".into())
+            .into_iter()
+            .collect(),
+    };
+    ToldAlert {
+        alert: Alert {
+            labels: Labels::from_pairs(labels.iter().copied()).unwrap(),
+            annotations: Arc::default(),
+            starts_at_ms: NOW_MS,
+            ends_at_ms: 0,
+            updated_at_ms: NOW_MS,
+            generator_url: "".into(),
+        },
+        receivers: deliveries
+            .iter()
+            .map(|(name, _)| ((*name).into(), BTreeMap::new()))
+            .collect(),
+        silenced_by: Vec::new(),
+        inhibited_by: None,
+        deliveries: deliveries.iter().map(delivery).collect(),
+    }
+}
+
+fn two_teams() -> Server {
+    use DeliveryState::{Delivered, Muted, Retrying};
+    let text = "route: {receiver: team-a}\nreceivers:\n- {name: team-b, labels: {owner: b}}\n\
+                - {name: team-a, webhook_configs: [{url: 'http://127.0.0.1/key'}]}\n";
+    answering([
+        WatchAnswer::Alerts(vec![
+            routed(
+                &[("alertname", "Both")],
+                &[("team-a", Retrying), ("team-b", Muted)],
+            ),
+            routed(&[("alertname", "Other")], &[("my-team-a", Delivered)]),
+        ]),
+        WatchAnswer::Config(Some(NotifySource {
+            text: text.into(),
+            templates: Vec::new(),
+        })),
+    ])
+}
+
+#[test]
+fn alerts_are_filtered_by_receiver_and_say_how_their_delivery_stands() {
+    let server = two_teams();
+    for query in [
+        "receiver=team-.*",
+        "receiver_matchers=owner%3Db",
+        "filter=alertname!%3DOther",
+    ] {
+        let alerts = server.json(&format!("{V2}/alerts?{query}"));
+        assert_eq!(each(&alerts, "/labels/alertname"), ["Both"], "{query}");
+        assert_eq!(each(&alerts[0]["deliveries"], "/state"), ["retrying", "muted"]);
+        assert_eq!(alerts[0]["deliveries"][0]["detail"], "503");
+    }
+    assert_eq!(server.json(&format!("{V2}/alerts?active=0")), json!([]));
+    for query in [
+        "receiver=(",
+        "silenced=perhaps",
+        "filter=a",
+        "receiver_matchers=a",
+    ] {
+        let reply = server.get(&format!("{V2}/alerts?{query}"));
+        let (name, _) = query.split_once('=').unwrap();
+        assert!(
+            reply.status == 400 && reply.text().contains(name),
+            "{}",
+            reply.text()
+        );
+    }
+}
+
+#[test]
+fn groups_are_those_of_the_wanted_receivers_and_name_what_mutes_them() {
+    let server = two_teams();
+    let groups = server.json(&format!("{V2}/alerts/groups?receiver=team-b"));
+    assert_eq!(each(&groups, "/receiver/name"), ["team-b"]);
+    assert_eq!(
+        groups[0]["alerts"][0]["status"],
+        json!({"state": "suppressed", "silencedBy": [], "inhibitedBy": [], "mutedBy": ["nights"]})
+    );
+    let open = server.json(&format!("{V2}/alerts/groups?muted=false"));
+    assert_eq!(each(&open, "/receiver/name"), ["my-team-a", "team-a"]);
+}
+
+#[test]
+fn receivers_have_their_labels_and_the_status_no_secret() {
+    let server = two_teams();
+    assert_eq!(
+        each(&server.json(&format!("{V2}/receivers")), "/name"),
+        ["team-b", "team-a"]
+    );
+    assert_eq!(
+        server.json(&format!("{V2}/receivers?receiver_matchers=owner%3Db")),
+        json!([{"name": "team-b", "labels": {"name": "team-b", "owner": "b"}}])
+    );
+    let status = server.json(&format!("{V2}/status"));
+    let config = status["config"]["original"].as_str().unwrap();
+    assert!(
+        config.contains("url: \"https://<secret>\"") && !config.contains("/key"),
+        "{config}"
+    );
+}
+
+#[test]
+fn the_valid_alerts_of_a_refused_batch_are_taken() {
+    let server = server();
+    let body = br#"[{"labels": {}}, {"labels": {"alertname": "Good"}, "endsAt": null}]"#;
+    let reply = server.post(&format!("{V2}/alerts"), &[], body);
+    assert_eq!(
+        (reply.status, reply.text()),
+        (
+            400,
+            "\"1 of 2 alerts were taken; alert 1: at least one label pair required\""
+        )
+    );
+    let asked = server.fake.asked.lock().join("\n");
+    assert!(asked.contains("PutAlerts") && asked.contains("Good"), "{asked}");
+}
+
+#[test]
+fn silences_are_filtered_by_their_very_matchers_and_by_state() {
+    let silence = |id: &str, is_equal, starts_in_ms: i64, ends_in_ms: i64| {
+        let matcher = SilenceMatcher {
+            name: "team".into(),
+            value: "a".into(),
+            is_regex: false,
+            is_equal,
+        };
+        let silence = Silence {
+            matchers: vec![matcher],
+            starts_at_ms: NOW_MS + starts_in_ms,
+            ends_at_ms: NOW_MS + ends_in_ms,
+            updated_at_ms: NOW_MS,
+            created_by: String::new(),
+            comment: String::new(),
+        };
+        (id.to_owned(), silence)
+    };
+    let server = answering([WatchAnswer::Silences(BTreeMap::from([
+        silence("long over", true, -9, -8),
+        silence("over", true, -9, -1),
+        silence("later", true, 1, 2),
+        silence("now", false, -1, 9),
+    ]))]);
+    for (query, expected) in [
+        ("", &["now", "later", "over", "long over"][..]),
+        ("filter=team!%3Da", &["now"]),
+        ("filter=team%3Da&expired=false", &["later"]),
+        ("filter=team%3D~a", &[]),
+        ("active=false&pending=false", &["over", "long over"]),
+    ] {
+        assert_eq!(
+            each(&server.json(&format!("{V2}/silences?{query}")), "/id"),
+            expected,
+            "{query}"
+        );
+    }
+}
+
+#[test]
+fn grafana_learns_that_it_may_write_the_first_configuration() {
+    let server = server();
+    let info = server.json("/alertmanager/api/v1/status/buildinfo");
+    assert_eq!(info["data"]["application"], "Grafana Mimir");
+    let reply = server.get("/alertmanager/api/v1/alerts");
+    assert_eq!(reply.status, 404);
+    assert!(reply.text().contains("alertmanager storage object not found"));
+}
+
+#[test]
+fn events_are_filtered() {
+    let event = |at_ms, kind, subject: &str, receiver: &str| Event {
+        at_ms,
+        kind,
+        subject: subject.into(),
+        receiver: receiver.into(),
+        detail: String::new(),
+    };
+    let server = answering([WatchAnswer::Events(vec![
+        event(1_000, EventKind::Fired, "DiskFull{host=\"a\"}", ""),
+        event(2_000, EventKind::Failed, "{}:{}", "ops"),
+        event(3_000, EventKind::Notified, "{}:{}", "ops"),
+    ])]);
+    for (query, expected) in [
+        ("limit=2", &["notified", "failed"][..]),
+        ("start=2&end=2", &["failed"]),
+        ("kind=fired&kind=failed", &["failed", "fired"]),
+        ("receiver=o.*&limit=1", &["notified"]),
+        ("search=HOST%3Da", &["fired"]),
+    ] {
+        let events = server.json(&format!("/api/v1/alert_events?{query}"));
+        assert_eq!(each(&events["data"], "/kind"), expected, "{query}");
+    }
+    assert_eq!(server.get("/api/v1/alert_events?kind=fried").status, 400);
+}
+
+/// A rule with one pending alert and 2,000 critical ones, which are routed with an external label; a suspended rule;
+/// and three younger alerts that others have posted.
+fn storm() -> Server {
+    let (mut active, mut all) = (Vec::new(), Vec::new());
+    for number in 0..=2_000 {
+        let pod = number.to_string();
+        let labels = [
+            ("alertname", "Storm"),
+            ("severity", "critical"),
+            ("pod", &pod),
+            ("site", "a"),
+        ];
+        active.push(ActiveAlert {
+            labels: Labels::from_pairs(labels[..3].iter().copied()).unwrap(),
+            annotations: Arc::default(),
+            value: 1.0,
+            state: if number == 0 {
+                AlertState::Pending
+            } else {
+                AlertState::Firing
+            },
+            active_at_ms: 1,
+            fired_at_ms: 1,
+            keep_firing_since_ms: 0,
+        });
+        all.extend((number > 0).then(|| routed(&labels, &[("ops", DeliveryState::Delivered)])));
+    }
+    for (name, severity) in [
+        ("Note", "info"),
+        ("Watchdog", "none"),
+        ("DatabaseDown", "critical"),
+    ] {
+        let labels = [("alertname", name), ("severity", severity)];
+        all.push(routed(&labels, &[("db", DeliveryState::Retrying)]));
+    }
+    let rule = |name: &str| Rule {
+        name: name.into(),
+        kind: RuleKind::Alerting,
+        expr: "up".into(),
+        ..Rule::default()
+    };
+    let group = WatchedGroup {
+        namespace: "file".into(),
+        group: RuleGroup {
+            rules: vec![rule("Storm"), rule("Broken")],
+            ..RuleGroup::default()
+        },
+        interval_ms: 1_000,
+        last_tick_ms: 0,
+        rules: vec![
+            WatchedRule {
+                alerts: active,
+                ..WatchedRule::default()
+            },
+            WatchedRule {
+                last_error: "suspended".into(),
+                ..WatchedRule::default()
+            },
+        ],
+    };
+    answering([WatchAnswer::Rules(vec![group]), WatchAnswer::Alerts(all)])
+}
+
+#[test]
+fn the_summary_counts_each_alert_once_and_a_storm_hides_no_other() {
+    let server = storm();
+    let summary = &server.json("/api/v1/alert_summary?limit_alerts=3")["data"];
+    assert_eq!(
+        summary["counts"],
+        json!({"firing": 2_002, "critical": 2_001, "pending": 1, "retrying": 3, "rules": 2, "failingRules": 1})
+    );
+    assert_eq!(
+        each(&summary["alerts"], "/labels/alertname"),
+        ["Storm", "DatabaseDown", "Storm"]
+    );
+    let first = &summary["alerts"][0];
+    assert_eq!(
+        (&first["rule"]["query"], &first["labels"]["site"]),
+        (&json!("up"), &json!("a"))
+    );
+    assert_eq!(each(&summary["failingRules"], "/lastError"), ["suspended"]);
+    for (query, expected) in [
+        ("receiver=db", &["critical", "firing", "expected"][..]),
+        ("filter=pod%3D0", &["pending"]),
+        ("search=alertname%3D%22note", &["firing"]),
+    ] {
+        let found = server.json(&format!("/api/v1/alert_summary?{query}"));
+        assert_eq!(each(&found["data"]["alerts"], "/urgency"), expected, "{query}");
+    }
+    let status = |limit: usize| {
+        server
+            .get(&format!("/api/v1/alert_summary?limit_alerts={limit}"))
+            .status
+    };
+    assert_eq!([1_000, 1_001].map(status), [200, 400]);
+}
+
+#[test]
+fn lists_of_rules_and_alerts_can_be_cut_and_then_have_totals() {
+    let server = storm();
+    let totals = json!({"firing": 2_000, "pending": 1});
+    let alerts = &server.json("/api/v1/alerts?limit_alerts=2")["data"];
+    assert_eq!(
+        (each(&alerts["alerts"], "/state"), &alerts["totals"]),
+        (vec!["firing"; 2], &totals)
+    );
+    let rules = &server.json("/api/v1/rules?limit_alerts=0")["data"]["groups"][0]["rules"];
+    assert_eq!((&rules[0]["alerts"], &rules[0]["totals"]), (&json!([]), &totals));
+    assert_eq!(each(rules, "/health"), ["unknown", "err"]);
+    let all = &server.json("/api/v1/alerts")["data"];
+    assert_eq!(
+        (all["alerts"].as_array().unwrap().len(), all.get("totals")),
+        (2_001, None)
+    );
+}
