@@ -34,6 +34,16 @@ groups:
           summary: The disk of {{ $labels.instance }} is nearly full
           description: The node takes no samples. Give it more space, or shorten the retention.
 
+      # Disks of equal size reach their reserve together. Then nothing is stored and no alert is sent, so this one comes
+      # before that.
+      - alert: QuorateDiskReserveNear
+        expr: quorate_disk_headroom_bytes < 1024 * 1024 * 1024
+        labels:
+          severity: critical
+        annotations:
+          summary: The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left before its reserve
+          description: At the reserve the node takes no samples, and if most nodes reach it, alerts stop too. Give it more space.
+
       - alert: QuorateDiskStalls
         expr: increase(quorate_disk_stalls_total[10m]) > 0
         labels:
@@ -89,11 +99,36 @@ groups:
           summary: Notifications by {{ $labels.integration }} don't arrive
           description: "`quorate alerts history` says why."
 
+      - alert: QuorateRuleGroupSuspended
+        expr: max by (tenant) (quorate_rule_groups_suspended) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: Rule groups of tenant {{ $labels.tenant }} are suspended
+          description: Nodes died while they evaluated them. `quorate rules list` says which ones.
+
+      - alert: QuorateAlertsNotRouted
+        expr: sum(increase(quorate_alerts_not_routed_total[10m])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: Some alerts reach no receiver
+          description: They were left out of routing. See the log, and `quorate rules list`.
+
+      - alert: QuorateRuleSamplesNotStored
+        expr: sum(increase(quorate_rule_samples_not_stored_total[5m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Samples of rules are not stored
+          description: Recorded series or ALERTS have gaps. `quorate rules list` says why for recording rules.
+
       - alert: QuorateRulesFail
-        expr: sum(increase(quorate_rule_evaluation_failures_total[5m])) > 0
+        expr: max by (tenant) (quorate_rules_failing) > 0
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: Rules can't be evaluated
+          summary: Rules of tenant {{ $labels.tenant }} fail
           description: "`quorate rules list` says which ones and why."

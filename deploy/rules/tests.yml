@@ -1,6 +1,6 @@
 # quorate rules test tests.yml
 
-rule_files: [quorate.yml, hosts.yml]
+rule_files: [quorate.yml, hosts.yml, watchdog.yml]
 evaluation_interval: 15s
 
 tests:
@@ -56,6 +56,90 @@ tests:
             exp_annotations:
               summary: Notifications by email don't arrive
               description: "`quorate alerts history` says why."
+
+  - name: the watchdog fires without any data
+    interval: 1m
+    alert_rule_test:
+      - eval_time: 0m
+        alertname: Watchdog
+        exp_alerts:
+          - exp_labels: {severity: none}
+            exp_annotations:
+              summary: Alerting works
+              description: This alert always fires. If it stops arriving, other alerts don't arrive either.
+
+  - name: the rules of one tenant fail and are suspended, while another node takes over
+    interval: 1m
+    input_series:
+      - series: quorate_rules_failing{instance="a:7400", tenant="shop"}
+        values: 2x3 stale
+      - series: quorate_rules_failing{instance="b:7400", tenant="shop"}
+        values: _x4 2x5 0x5
+      - series: quorate_rules_failing{instance="b:7400", tenant="lab"}
+        values: 0x15
+      - series: quorate_rule_groups_suspended{instance="b:7400", tenant="shop"}
+        values: 0x3 1x5 0x5
+    alert_rule_test:
+      - {eval_time: 4m, alertname: QuorateRulesFail}
+      - eval_time: 6m
+        alertname: QuorateRulesFail
+        exp_alerts:
+          - exp_labels: {severity: warning, tenant: shop}
+            exp_annotations:
+              summary: Rules of tenant shop fail
+              description: "`quorate rules list` says which ones and why."
+      - {eval_time: 11m, alertname: QuorateRulesFail}
+      - {eval_time: 3m, alertname: QuorateRuleGroupSuspended}
+      - eval_time: 4m
+        alertname: QuorateRuleGroupSuspended
+        exp_alerts:
+          - exp_labels: {severity: critical, tenant: shop}
+            exp_annotations:
+              summary: Rule groups of tenant shop are suspended
+              description: Nodes died while they evaluated them. `quorate rules list` says which ones.
+      - {eval_time: 11m, alertname: QuorateRuleGroupSuspended}
+
+  - name: alerts are left out once, and samples of rules for a long time
+    interval: 1m
+    input_series:
+      - series: quorate_alerts_not_routed_total{instance="a:7400"}
+        values: 0x2 7x20
+      - series: quorate_rule_samples_not_stored_total{instance="a:7400"}
+        values: 0+4x20
+    alert_rule_test:
+      - {eval_time: 2m, alertname: QuorateAlertsNotRouted}
+      - eval_time: 3m
+        alertname: QuorateAlertsNotRouted
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Some alerts reach no receiver
+              description: They were left out of routing. See the log, and `quorate rules list`.
+      - {eval_time: 14m, alertname: QuorateAlertsNotRouted}
+      - {eval_time: 9m, alertname: QuorateRuleSamplesNotStored}
+      - eval_time: 12m
+        alertname: QuorateRuleSamplesNotStored
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: Samples of rules are not stored
+              description: Recorded series or ALERTS have gaps. `quorate rules list` says why for recording rules.
+
+  - name: a disk comes near its reserve
+    interval: 1m
+    input_series:
+      - series: quorate_disk_headroom_bytes{instance="a:7400"}
+        values: NaN 1073741824 536870912
+    alert_rule_test:
+      - {eval_time: 0m, alertname: QuorateDiskReserveNear}
+      - {eval_time: 1m, alertname: QuorateDiskReserveNear}
+      - eval_time: 2m
+        alertname: QuorateDiskReserveNear
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: "a:7400"}
+            exp_annotations:
+              summary: The disk of a:7400 has 512MiB left before its reserve
+              description: At the reserve the node takes no samples, and if most nodes reach it, alerts stop too. Give it more space.
 
   - name: a replica doesn't follow
     interval: 1m

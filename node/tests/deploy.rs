@@ -251,10 +251,37 @@ fn prometheus_takes_the_example() {
 #[test]
 fn the_rules_pass_their_tests() {
     let path = |name: &str| deploy(&format!("rules/{name}")).display().to_string();
-    let checked = quorate(&["rules", "check", &path("hosts.yml"), &path("quorate.yml")]);
+    let checked = quorate(&[
+        "rules",
+        "check",
+        &path("hosts.yml"),
+        &path("quorate.yml"),
+        &path("watchdog.yml"),
+    ]);
     assert!(checked.status.success(), "{}", said(&checked));
     let tested = quorate(&["rules", "test", &path("tests.yml")]);
     assert!(tested.status.success(), "{}", said(&tested));
+}
+
+#[test]
+fn the_example_of_notifications_is_good_for_amtool_too_and_routes_the_watchdog() {
+    let path = deploy("alertmanager.yml").display().to_string();
+    let checked = quorate(&["alerts", "config", "check", &path]);
+    assert!(checked.status.success(), "{}", said(&checked));
+    for (label, receiver) in [
+        ("alertname=Watchdog", "watchdog"),
+        ("severity=critical", "on-call"),
+        ("severity=info", "team"),
+    ] {
+        let Some(routed) = tool(
+            "amtool",
+            &["config", "routes", "test", "--config.file", &path, label],
+        ) else {
+            return;
+        };
+        let printed = String::from_utf8_lossy(&routed.stdout);
+        assert_eq!(printed.trim(), receiver, "{}", said(&routed));
+    }
 }
 
 #[test]
