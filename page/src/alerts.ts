@@ -1,35 +1,58 @@
-// Rules and alerts as Prometheus tells them, silences as Alertmanager does.
+// Alerts and rules as the node sums them up, silences as Alertmanager tells them.
 
-import { ask, get, type Labels } from './api';
+import { ask, get, type Labels, type Params } from './api';
+
+/** How far the notification of an alert to one integration of a receiver is. */
+export interface Delivery {
+  receiver: string;
+  integration: string;
+  state: 'pending' | 'delivered' | 'retrying' | 'muted';
+  /** The last error, or why it is muted. */
+  detail: string;
+  /** When it was delivered, or when it is due. */
+  time?: string;
+}
+
+export interface Routing {
+  silenced: boolean;
+  inhibited: boolean;
+  receivers: string[];
+  deliveries: Delivery[];
+}
 
 export interface Alert {
   labels: Labels;
   annotations: Labels;
-  state: 'firing' | 'pending' | 'inactive';
+  urgency: 'critical' | 'firing' | 'suppressed' | 'pending' | 'expected';
   activeAt: string;
-  /** Alerts that others send have none. */
-  value?: string;
+  /** Alerts that others send have none. Its labels are those that it sets. */
+  rule?: { query: string; labels: Labels; value: string };
+  /** Pending alerts have none. */
+  routing?: Routing;
 }
 
-export interface Rule {
-  type: 'alerting' | 'recording';
-  name: string;
-  query: string;
-  /** What it sets, in place of what the series have. */
-  labels?: Labels;
-  health: string;
-  lastError?: string;
-  /** Seconds. */
-  duration?: number;
-  state?: Alert['state'];
-  alerts?: Alert[];
+export interface Counts {
+  firing: number;
+  critical: number;
+  pending: number;
+  retrying: number;
+  rules: number;
+  failingRules: number;
+}
+
+export interface Summary {
+  counts: Counts;
+  /** How many alerts pass the filters; only the most urgent are listed. */
+  matched: number;
+  alerts: Alert[];
+  failingRules: { name: string; group: string; file: string; lastError: string }[];
 }
 
 export interface RuleGroup {
   name: string;
   file: string;
   interval: number;
-  rules: Rule[];
+  rules: { name: string; query: string; health: string; lastError?: string }[];
 }
 
 export interface Matcher {
@@ -49,69 +72,67 @@ export interface Silence {
   status: { state: 'active' | 'pending' | 'expired' };
 }
 
-/** What Alertmanager knows of an alert: who is to be told, and what silences it. */
-export interface Told {
-  labels: Labels;
-  annotations: Labels;
-  startsAt: string;
-  receivers: { name: string }[];
-  status: { state: string; silencedBy: string[]; inhibitedBy: string[] };
-}
-
 const MANAGER = './alertmanager/api/v2';
 
-/** What happened to an alert or to a group of them. */
-export interface AlertEvent {
-  time: string;
-  kind: string;
-  /** Of a notification: the route, a colon, and the labels of the group. */
-  subject: string;
-  receiver: string;
-  detail: string;
-}
-
-/** Rules, alerts, silences, and what happened in the last day, the newest first. */
-export async function everything(signal: AbortSignal) {
-  const managed = async <T>(path: string) =>
-    (await (await ask(`${MANAGER}/${path}`, { signal })).json()) as T;
-  const [{ groups }, silences, told, events] = await Promise.all([
-    get<{ groups: RuleGroup[] }>('rules', {}, { signal }),
-    managed<Silence[]>('silences'),
-    managed<Told[]>('alerts'),
-    get<AlertEvent[]>('alert_events', { start: Math.floor(Date.now() / 1e3) - 86_400 }, { signal }),
+/** The summary of the alerts that pass `filters`, and the silences that haven't ended. */
+export async function everything(filters: Params, signal: AbortSignal) {
+  const [summary, silences] = await Promise.all([
+    get<Summary>('alert_summary', filters, { signal }),
+    ask(`${MANAGER}/silences?expired=false`, { signal }).then(
+      (answer) => answer.json() as Promise<Silence[]>,
+    ),
   ]);
-  return { groups, silences, told, events };
+  return { summary, silences };
 }
 
-/** The last try to tell a receiver of the alert's group since the alert fires. */
-export function deliveryOf(told: Told, receiver: string, events: AlertEvent[]): AlertEvent | undefined {
-  const isItsGroup = (key: string) => {
-    const pairs = key.slice(key.lastIndexOf('}:{')).matchAll(/([\w.]+)=("(?:[^"\\]|\\.)*")/g);
-    return [...pairs].every(([, name = '', value]) => JSON.stringify(told.labels[name]) === value);
-  };
-  return events.find(
-    (event) =>
-      event.receiver === receiver &&
-      (event.kind === 'notified' || event.kind === 'failed') &&
-      Date.parse(event.time) >= Date.parse(told.startsAt) &&
-      isItsGroup(event.subject),
+export const ruleGroups = (signal: AbortSignal) =>
+  get<{ groups: RuleGroup[] }>('rules', { exclude_alerts: 'true' }, { signal });
+
+/** The matchers for alerts with these labels. */
+export const matchersFor = (labels: Labels): Matcher[] =>
+  Object.entries(labels).map(([name, value]) => ({ name, value, isRegex: false, isEqual: true }));
+
+export const matchersText = (matchers: Matcher[]) =>
+  matchers
+    .map(
+      ({ name, value, isRegex, isEqual }) =>
+        `${name}${isEqual === false ? (isRegex ? '!~' : '!=') : isRegex ? '=~' : '='}${JSON.stringify(value)}`,
+    )
+    .join(' ');
+
+/** Reads Alertmanager's `{a="b", c=~d}`. Nothing if any part is no matcher: without it, a silence would hide more. */
+export function parseMatchers(text: string): Matcher[] | undefined {
+  const inner = text.trim().replace(/^\{|\}$/g, '');
+  const quoted = String.raw`"(?:[^"\\]|\\[^])*"`;
+  const one = new RegExp(
+    String.raw`\s*(${quoted}|[^\s"=!,]+)\s*(=~|!~|!=|=)\s*(${quoted}\s*|[^",]*)(?:,\s*|$)`,
+    'y',
   );
+  const unquoted = (part: string) =>
+    part.startsWith('"')
+      ? part.slice(1, -1).replace(/\\(["\\n])/g, (_, sign) => (sign === 'n' ? '\n' : sign))
+      : part;
+  const matchers: Matcher[] = [];
+  while (one.lastIndex < inner.length) {
+    const [, name, operator = '', value = ''] = one.exec(inner) ?? [];
+    if (name === undefined) return undefined;
+    matchers.push({
+      name: unquoted(name),
+      value: unquoted(value.trim()),
+      isRegex: operator.endsWith('~'),
+      isEqual: operator.startsWith('='),
+    });
+  }
+  return matchers.length > 0 ? matchers : undefined;
 }
 
-/** Silences alerts with exactly these labels. */
-export async function silence(labels: Labels, forMs: number) {
-  const matchers: Matcher[] = Object.entries(labels).map(([name, value]) => ({
-    name,
-    value,
-    isRegex: false,
-    isEqual: true,
-  }));
+export async function silence(matchers: Matcher[], forMs: number, comment = 'Silenced on the page') {
   const body = {
     matchers,
     startsAt: new Date().toISOString(),
     endsAt: new Date(Date.now() + forMs).toISOString(),
     createdBy: 'the page',
-    comment: 'Silenced on the page',
+    comment,
   };
   await ask(`${MANAGER}/silences`, { method: 'POST', body });
 }

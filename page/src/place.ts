@@ -29,12 +29,13 @@ function read(): Place {
   const name = location.pathname.slice(location.pathname.lastIndexOf('/') + 1);
   const params = new URLSearchParams(location.search);
   if (name === 'graph') return fromPrometheus(params);
+  if (location.hash.startsWith('#/')) return fromAlertmanager(params);
   return { view: VIEWS.find((view) => view === name) ?? '', params };
 }
 
 /** Links in alerts lead to `/graph?g0.expr=…` with `g0.range_input`, the length, and `g0.end_input`. */
 function fromPrometheus(old: URLSearchParams): Place {
-  const params = new URLSearchParams();
+  const params = new URLSearchParams([...old].filter(([name]) => COMMON.includes(name)));
   for (let panel = 0; old.has(`g${panel}.expr`); panel++) params.append('q', old.get(`g${panel}.expr`) ?? '');
   const length = old.get('g0.range_input');
   const end = old.get('g0.end_input');
@@ -44,6 +45,19 @@ function fromPrometheus(old: URLSearchParams): Place {
     if (!Number.isNaN(endMs)) params.set('to', new Date(endMs).toISOString());
   }
   return { view: 'explore', params };
+}
+
+/** Links in notifications lead to `/#/alerts?receiver=…&filter=…` and `/#/silences/new?filter=…&comment=…`. */
+function fromAlertmanager(params: URLSearchParams): Place {
+  const [path = '', ...query] = location.hash.split('?');
+  const old = new URLSearchParams(query.join('?'));
+  const isNew = path.startsWith('#/silences/new');
+  if (isNew) params.set('silence', old.get('filter') ?? '');
+  for (const name of isNew ? ['comment'] : ['receiver', 'filter']) {
+    const value = old.get(name);
+    if (value) params.set(name, value);
+  }
+  return { view: 'alerts', params };
 }
 
 let current = read();

@@ -36,7 +36,7 @@ receivers:
   - {name: tickets, webhook_configs: [{url: "${url}/refuses"}]}
 `;
 
-/** Returns when one receiver was told and the other has refused. */
+/** Returns when one receiver has its notification and the other has refused. */
 export async function alarm(cluster) {
   const server = createServer((request, response) => {
     request.resume().on('end', () => response.writeHead(request.url === '/takes' ? 200 : 400).end());
@@ -64,7 +64,8 @@ export async function alarm(cluster) {
   });
   assert.ok(sent.ok, await sent.text());
   await until('the notifications', async () => {
-    const kinds = (await cluster.json('/api/v1/alert_events')).data.map(({ kind }) => kind);
-    return kinds.includes('notified') && kinds.includes('failed');
+    const alerts = await cluster.json('/alertmanager/api/v2/alerts');
+    const states = alerts.flatMap(({ deliveries }) => deliveries.map(({ state }) => state));
+    return states.includes('delivered') && states.includes('retrying');
   });
 }

@@ -17,7 +17,9 @@ before(async () => {
   await alarm(cluster);
   ({ page, troubles } = await open(browser));
   await page.goto(`${cluster.url()}/alerts`);
-  await page.getByRole('heading', { name: '2 alerts fire.' }).waitFor();
+  await page
+    .getByRole('heading', { name: '2 alerts fire. Notifications of 1 alert fail. 1 rule fails.' })
+    .waitFor();
   await settled(page);
 });
 
@@ -33,17 +35,20 @@ async function silence(name) {
   await card(name).getByRole('button', { name: '8h' }).click();
 }
 
-test('what fires stands first, the longest on top, with who was told and who could not be', async () => {
+test('what fires stands first, the critical on top, with how each notification stands', async () => {
   assert.deepEqual(await page.locator('.alert > header h3').allInnerTexts(), [
-    'BackupLate',
     'DiskFull',
+    'BackupLate',
     'HighLoad',
   ]);
   assert.match(
     await card('DiskFull').innerText(),
-    /critical\s*firing for[\s\S]*\/data of db-1:9100 is nearly full[\s\S]*on-call was told/,
+    /critical\s*firing for[\s\S]*\/data of db-1:9100 is nearly full[\s\S]*on-call by webhook: delivered/,
   );
-  assert.match(await card('BackupLate').innerText(), /firing for 3 hours[\s\S]*tickets could not be told/);
+  assert.match(
+    await card('BackupLate').innerText(),
+    /firing for 3 hours[\s\S]*tickets by webhook: retrying \(.*400/,
+  );
   assert.match(await card('HighLoad').innerText(), /pending for/);
 });
 
@@ -65,7 +70,11 @@ test('the chart has what is measured, and the threshold as a line across it', as
   assert.ok(redShare > 0.4, `${redShare} of the width is red`);
 });
 
-test('a rule that fails says why', async () => {
+test('a rule that fails says why, at the top and among all rules', async () => {
+  assert.match(
+    await page.getByRole('region', { name: 'Rules that fail' }).innerText(),
+    /job:up:wrong in group hosts[\s\S]*duplicate series/,
+  );
   await page.getByText('All rules (3)').click();
   await page
     .locator('.rules')
@@ -89,6 +98,62 @@ test('two clicks silence an alert, and one ends that', async () => {
   await page.getByText('Nothing is silenced.').waitFor();
 });
 
+test('the overview names what is wrong with alerts', async () => {
+  await page.getByRole('link', { name: 'Overview', exact: true }).click();
+  await page
+    .getByRole('heading', { name: '1 critical alert fires. Notifications of 1 alert fail. 1 rule fails.' })
+    .waitFor();
+  await assertAccessible(page, 'overview with alarms');
+  await page.getByRole('link', { name: 'See the alerts' }).click();
+  await card('DiskFull').waitFor();
+});
+
+async function post(tenant, labelSets) {
+  const sent = await fetch(`${cluster.url()}/alertmanager/api/v2/alerts`, {
+    method: 'POST',
+    headers: { 'x-scope-orgid': tenant },
+    body: JSON.stringify(labelSets.map((labels) => ({ labels }))),
+  });
+  assert.ok(sent.ok, await sent.text());
+}
+
+test('links of notifications keep their tenant, their receiver and their matchers', async () => {
+  await page.goto(`${cluster.url()}/#/alerts?receiver=tickets`);
+  await page.getByText('1 alert for the receiver tickets').waitFor();
+  assert.deepEqual(await page.locator('.alert > header h3').allInnerTexts(), ['BackupLate']);
+
+  await page.goto(`${cluster.url()}/tenants/team-a/graph?g0.expr=up`);
+  await page.getByText('tenant team-a').waitFor();
+
+  await post('team-a', [{ alertname: 'OvenCold', oven: 'a, "b"' }]);
+  const link = (filter) =>
+    `${cluster.url()}/tenants/team-a/#/silences/new?filter=${encodeURIComponent(filter)}`;
+  await page.goto(link('{alertname="OvenCold", oven}'));
+  await page.getByText(/no matchers that can be read/).waitFor();
+  await page.goto(link('{alertname=~Oven.*, oven="a, \\"b\\""}'));
+  await page.getByRole('region', { name: 'New silence' }).getByRole('button', { name: '1h' }).click();
+  await card('OvenCold')
+    .getByText(/silenced · firing/)
+    .waitFor();
+  assert.equal(await page.getByRole('region', { name: 'New silence' }).count(), 0);
+});
+
+test('a storm hides no critical alert, and a Watchdog is no trouble', async () => {
+  await post('storm', [{ alertname: 'Watchdog', severity: 'none' }]);
+  await page.goto(`${cluster.url()}/?tenant=storm`);
+  await page.getByRole('heading', { name: /^All is well/ }).waitFor();
+  await post(
+    'storm',
+    Array.from({ length: 500 }, (_, pod) => ({ alertname: 'PodRestarts', pod: `p${pod}` })),
+  );
+  await post('storm', [{ alertname: 'DatabaseDown', severity: 'critical' }]);
+  await page.goto(`${cluster.url()}/alerts?tenant=storm`);
+  await page.getByText('The 100 most urgent of 502 alerts.').waitFor();
+  assert.equal(await page.locator('.alert > header h3').first().innerText(), 'DatabaseDown');
+  await page.getByRole('searchbox').fill('pod=p499');
+  await until('the search', async () => (await page.locator('.alert').count()) === 1);
+});
+
 test('who may only read is asked for another credential, and the silence is made with it', async () => {
   const admin = cluster.token('admin', 'admin@*');
   const reader = cluster.token('reader', 'read@*', admin);
@@ -102,7 +167,7 @@ test('who may only read is asked for another credential, and the silence is made
     await page.getByRole('textbox', { name: 'Token' }).fill(token);
     await page.keyboard.press('Enter');
   };
-  await page.reload();
+  await page.goto(`${cluster.url()}/alerts`);
   await logIn(reader);
   await silence('DiskFull');
   await logIn(admin);

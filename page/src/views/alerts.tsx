@@ -1,91 +1,97 @@
-// What fires, since when, who was told; and silences.
+// What fires, since when, and how its notifications stand; rules that fail; and silences.
 
 import { useEffect, useState } from 'preact/hooks';
+import { failingText, retryingText } from '../alarms';
 import * as api from '../alerts';
 import { ApiError, loginWanted, round } from '../api';
 import { LabelList } from '../names';
 import { Panel } from '../panel';
-import { Empty, Placeholder, Problem, Search, Sign } from '../parts';
-import { isListed } from '../picked';
-import { addressOf, go, now, usePlace } from '../place';
+import { Empty, Placeholder, Problem, Search, Sign, type State } from '../parts';
+import { addressOf, change, go, now, usePlace } from '../place';
 import { LOCAL } from '../query';
 import { useStore } from '../store';
-import { durationMs, durationText, lengthText, type Span, timeText, useTimeRange } from '../time';
-import { many, show } from '../units';
+import { durationText, lengthText, type Span, timeText, useTimeRange } from '../time';
+import { count, many, show } from '../units';
 import { usePolled } from './overview';
+import { type Act, NewSilence, SilenceButtons, SilenceList } from './silences';
 
 const ASK_MS = 10_000;
-/** In a storm nobody reads more; the search finds the others. */
-const MOST_SHOWN = 100;
-const SILENCES = ['1h', '8h', '3d'];
+/** More would push the alerts off the screen; the list of all rules has the others. */
+const MOST_FAILING_SHOWN = 5;
 
-type Act = (what: () => Promise<void>) => Promise<void>;
+const URGENCY: Record<api.Alert['urgency'], State> = {
+  critical: 'bad',
+  firing: 'warn',
+  suppressed: 'unknown',
+  pending: 'unknown',
+  expected: 'good',
+};
 
-interface Firing {
-  alert: api.Alert;
-  /** Alerts that a Prometheus sends have none here. */
-  rule?: api.Rule;
-  told: api.Told | undefined;
+const DELIVERY: Record<api.Delivery['state'], State> = {
+  delivered: 'good',
+  retrying: 'bad',
+  muted: 'unknown',
+  pending: 'unknown',
+};
+
+function deliveryText({ state, detail, time }: api.Delivery): string {
+  const agoMs = time ? Date.now() - Date.parse(time) : 0;
+  if (state === 'delivered' && agoMs > 0) return `delivered ${lengthText(agoMs)} ago`;
+  if (state === 'pending' && agoMs < 0) return `pending, due in ${lengthText(-agoMs)}`;
+  return detail ? `${state} (${detail})` : state;
 }
 
-const SEVERITY: Record<string, 'bad' | 'warn'> = { critical: 'bad', page: 'bad', error: 'bad' };
-
-function SilenceButtons({ alert, act }: { alert: api.Alert; act: Act }) {
-  const [open, setOpen] = useState(false);
-  if (!open) {
-    return (
-      <button type="button" onClick={() => setOpen(true)}>
-        Silence
-      </button>
-    );
-  }
-  return (
-    <span class="choice" role="group" aria-label="Silence for">
-      {SILENCES.map((time) => (
-        <button
-          key={time}
-          type="button"
-          onClick={() => act(() => api.silence(alert.labels, durationMs(time) ?? 0))}
-        >
-          {time}
-        </button>
-      ))}
-    </span>
-  );
-}
-
-function Deliveries({ told, events }: { told: api.Told; events: api.AlertEvent[] }) {
-  if (told.receivers.length === 0)
+function Deliveries({ routing }: { routing: api.Routing }) {
+  if (routing.receivers.length === 0)
     return (
       <p class="faint">
-        Nobody is told. Name receivers with <code>quorate alerts config apply</code>.
+        Nobody is notified. Name receivers with <code>quorate alerts config apply</code>.
       </p>
     );
+  // A node of an older version names only the receivers.
+  if (routing.deliveries.length === 0) return <p class="faint">Routed to {routing.receivers.join(', ')}</p>;
   return (
     <ul class="faint">
-      {told.receivers.map(({ name }) => {
-        const last = api.deliveryOf(told, name, events);
-        if (!last)
-          return (
-            <li key={name}>
-              <Sign state="unknown" /> {name} was not told
-              {Date.now() - Date.parse(told.startsAt) < 86_400e3 ? ' yet' : ' in the last day'}
-            </li>
-          );
-        const isTold = last.kind === 'notified';
-        return (
-          <li key={name}>
-            <Sign state={isTold ? 'good' : 'bad'} /> {name} {isTold ? 'was told' : 'could not be told'}{' '}
-            {lengthText(Date.now() - Date.parse(last.time))} ago ({last.detail.replace(/:\s*$/, '')})
-          </li>
-        );
-      })}
+      {routing.deliveries.map((delivery, at) => (
+        <li key={at}>
+          <Sign state={DELIVERY[delivery.state]} /> {delivery.receiver}
+          {delivery.integration && ` by ${delivery.integration}`}: <bdi>{deliveryText(delivery)}</bdi>
+        </li>
+      ))}
     </ul>
   );
 }
 
+function Annotations({ annotations }: { annotations: api.Alert['annotations'] }) {
+  const { summary, description, message, ...others } = annotations;
+  return (
+    <>
+      {[summary, description, message].map(
+        (text, at) =>
+          text && (
+            <p key={at}>
+              <bdi>{text}</bdi>
+            </p>
+          ),
+      )}
+      {Object.entries(others).map(([name, text]) => (
+        <p key={name} class="faint">
+          {name}:{' '}
+          {/^https?:\/\/\S+$/.test(text) ? (
+            <a href={text} target="_blank" rel="noreferrer">
+              {text}
+            </a>
+          ) : (
+            <bdi>{text}</bdi>
+          )}
+        </p>
+      ))}
+    </>
+  );
+}
+
 /** The alert's own series, from an hour before it began, but at most for a week. */
-function AlertChart({ alert, rule }: { alert: api.Alert; rule: api.Rule }) {
+function AlertChart({ alert, rule }: { alert: api.Alert; rule: NonNullable<api.Alert['rule']> }) {
   const [markMs, toMs] = [Date.parse(alert.activeAt), useStore(now)];
   const time = {
     ...useTimeRange(),
@@ -93,7 +99,7 @@ function AlertChart({ alert, rule }: { alert: api.Alert; rule: api.Rule }) {
     toMs,
   };
   const drawn = api.thresholdOf(rule.query);
-  const own = Object.entries(alert.labels).filter(([name]) => name !== 'alertname' && !rule.labels?.[name]);
+  const own = Object.entries(alert.labels).filter(([name]) => name !== 'alertname' && !rule.labels[name]);
   const explore = (span: Span) =>
     go(
       addressOf('explore', {
@@ -115,55 +121,44 @@ function AlertChart({ alert, rule }: { alert: api.Alert; rule: api.Rule }) {
 }
 
 interface AlertCardProps {
-  firing: Firing;
-  events: api.AlertEvent[];
+  alert: api.Alert;
   act: Act;
   /** What burns most is seen at once. */
   isFirst: boolean;
 }
 
-function AlertCard({ firing, events, act, isFirst }: AlertCardProps) {
-  const { alert, rule, told } = firing;
+function AlertCard({ alert, act, isFirst }: AlertCardProps) {
+  const { rule, routing, urgency } = alert;
   const time = useTimeRange();
   const [open, setOpen] = useState(isFirst);
   const { alertname, severity, ...labels } = alert.labels;
   const since = Date.parse(alert.activeAt);
-  const isSilent = (told?.status.silencedBy.length ?? 0) > 0;
-  const state = isSilent
-    ? 'unknown'
-    : alert.state === 'firing'
-      ? (SEVERITY[severity ?? ''] ?? 'warn')
-      : 'unknown';
-
-  const text =
-    alert.annotations['summary'] ?? alert.annotations['description'] ?? alert.annotations['message'];
   return (
-    <li class={`alert ${state}`}>
+    <li class={`alert ${URGENCY[urgency]}`}>
       <header>
-        <Sign state={state} />
+        <Sign state={URGENCY[urgency]} />
         <h3>
           <bdi>{alertname ?? 'without a name'}</bdi>
         </h3>
-        {severity && <span class="word">{severity}</span>}
+        {severity && urgency !== 'expected' && <span class="word">{severity}</span>}
         <span class="faint" title={timeText(since, time.utc)}>
-          {isSilent && 'silenced · '}
-          {!!told?.status.inhibitedBy.length && 'inhibited · '}
-          {alert.state === 'pending' ? 'pending' : 'firing'} for {lengthText(Date.now() - since)}
+          {routing?.silenced && 'silenced · '}
+          {routing?.inhibited && 'inhibited · '}
+          {urgency === 'expected' && 'meant to fire · '}
+          {urgency === 'pending' ? 'pending' : 'firing'} for {lengthText(Date.now() - since)}
         </span>
-        {!isSilent && <SilenceButtons alert={alert} act={act} />}
+        {!routing?.silenced && <SilenceButtons alert={alert} act={act} />}
       </header>
-      {text && (
+      <Annotations annotations={alert.annotations} />
+      {(rule || Object.keys(labels).length > 0) && (
         <p>
-          <bdi>{text}</bdi>
+          {Object.keys(labels).length > 0 && <LabelList labels={labels} />}{' '}
+          {rule && (
+            <span class="label faint">value {show(Number(rule.value.replace('Inf', 'Infinity')))}</span>
+          )}
         </p>
       )}
-      <p>
-        {Object.keys(labels).length > 0 && <LabelList labels={labels} />}{' '}
-        {alert.value && (
-          <span class="label faint">value {show(Number(alert.value.replace('Inf', 'Infinity')))}</span>
-        )}
-      </p>
-      {told && <Deliveries told={told} events={events} />}
+      {routing && <Deliveries routing={routing} />}
       {rule && (
         <details open={isFirst} onToggle={(event) => setOpen(event.currentTarget.open)}>
           <summary>Chart</summary>
@@ -174,45 +169,42 @@ function AlertCard({ firing, events, act, isFirst }: AlertCardProps) {
   );
 }
 
-function SilenceList({ list, act }: { list: api.Silence[]; act: Act }) {
-  const shown = list.filter(({ status }) => status.state !== 'expired');
-  if (shown.length === 0) return <p class="faint">Nothing is silenced.</p>;
+function FailingRules({ summary: { counts, failingRules } }: { summary: api.Summary }) {
+  if (counts.failingRules === 0) return null;
   return (
-    <ul class="silences">
-      {shown.map(({ id, matchers, endsAt, createdBy, comment, status }) => (
-        <li key={id}>
-          <div>
-            <code>
-              {matchers
-                .map(
-                  ({ name, value, isRegex, isEqual }) =>
-                    `${name}${isEqual === false ? (isRegex ? '!~' : '!=') : isRegex ? '=~' : '='}${JSON.stringify(value)}`,
-                )
-                .join(' ')}
-            </code>
-            <p class="faint">
-              {status.state === 'pending' ? 'begins later, ' : ''}for{' '}
-              {durationText(Math.max(0, Math.round((Date.parse(endsAt) - Date.now()) / 60e3) * 60e3))} more ·{' '}
-              {createdBy}
-              {comment && `: ${comment}`}
-            </p>
-          </div>
-          <button type="button" onClick={() => act(() => api.endSilence(id))}>
-            End
-          </button>
-        </li>
-      ))}
-    </ul>
+    <section class="troubles failing" aria-label="Rules that fail">
+      <h2>Rules that fail</h2>
+      <ul>
+        {failingRules.slice(0, MOST_FAILING_SHOWN).map(({ name, group, file, lastError }, at) => (
+          <li key={at}>
+            <Sign state="bad" />
+            <div>
+              <b>{name}</b>{' '}
+              <span class="faint">
+                in group {group} of {file}
+              </span>
+              <p>
+                <bdi>{lastError}</bdi>
+              </p>
+            </div>
+          </li>
+        ))}
+        {counts.failingRules > MOST_FAILING_SHOWN && (
+          <li class="faint">
+            And {count(counts.failingRules - MOST_FAILING_SHOWN)} more: see “All rules” below.
+          </li>
+        )}
+      </ul>
+    </section>
   );
 }
 
-function Rules({ groups }: { groups: api.RuleGroup[] }) {
-  const all = groups.reduce((sum, { rules }) => sum + rules.length, 0);
-  if (all === 0) return null;
+function RuleGroups() {
+  const { data, error } = usePolled(ASK_MS, 'rules', api.ruleGroups);
+  if (error) return <Problem error={error} />;
   return (
-    <details>
-      <summary>All rules ({all})</summary>
-      {groups.map(({ name, file, interval, rules }) => (
+    <>
+      {data?.groups.map(({ name, file, interval, rules }) => (
         <section key={`${file} ${name}`} class="rules sheet">
           <h3>
             {name} <span class="faint">every {durationText(interval * 1e3)}</span>
@@ -233,28 +225,26 @@ function Rules({ groups }: { groups: api.RuleGroup[] }) {
           </ul>
         </section>
       ))}
+    </>
+  );
+}
+
+/** There can be thousands, so they are fetched only while the list is open. */
+function Rules({ all }: { all: number }) {
+  const [open, setOpen] = useState(false);
+  if (all === 0) return null;
+  return (
+    <details onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>All rules ({count(all)})</summary>
+      {open && <RuleGroups />}
     </details>
   );
 }
 
-function firingOf(groups: api.RuleGroup[], managed: api.Told[]): Firing[] {
-  const byLabels = new Map(managed.map((told) => [api.keyOf(told.labels), told]));
-  const all: Firing[] = groups.flatMap(({ rules }) =>
-    rules.flatMap((rule) =>
-      (rule.alerts ?? []).map((alert) => ({ rule, alert, told: byLabels.get(api.keyOf(alert.labels)) })),
-    ),
-  );
-  for (const { alert } of all) byLabels.delete(api.keyOf(alert.labels));
-  for (const told of byLabels.values())
-    all.push({ told, alert: { ...told, state: 'firing', activeAt: told.startsAt } });
-  const rank = ({ alert }: Firing) => (alert.state === 'firing' ? 0 : 1);
-  return all.sort((a, b) => rank(a) - rank(b) || Date.parse(a.alert.activeAt) - Date.parse(b.alert.activeAt));
-}
-
-function Verdict({ list, rules }: { list: Firing[]; rules: number }) {
-  const firing = list.filter(({ alert }) => alert.state === 'firing').length;
-  const state = firing > 0 ? 'bad' : 'good';
-  if (rules === 0 && firing === 0) {
+function Verdict({ counts }: { counts: api.Counts }) {
+  const { firing, retrying, failingRules, rules } = counts;
+  const state = firing + retrying + failingRules > 0 ? 'bad' : 'good';
+  if (rules === 0 && state === 'good') {
     return (
       <Empty>
         <h1>No alerts yet</h1>
@@ -268,9 +258,45 @@ function Verdict({ list, rules }: { list: Firing[]; rules: number }) {
     <section class={`verdict ${state}`} role="status">
       <Sign state={state} />
       <h1>
-        {firing > 0 ? `${many(firing, 'alert')} ${firing === 1 ? 'fires' : 'fire'}.` : 'No alert fires.'}
+        {firing > 0 ? `${many(firing, 'alert fires', 'alerts fire')}.` : 'No alert fires.'}
+        {retrying > 0 && ` ${retryingText(counts)}`}
+        {failingRules > 0 && ` ${failingText(counts)}`}
       </h1>
     </section>
+  );
+}
+
+/** What a link from a notification has narrowed the list to. */
+function Narrowed({
+  receiver,
+  filter,
+  matched,
+}: {
+  receiver: string;
+  filter: string;
+  matched: number | undefined;
+}) {
+  if (!receiver && !filter) return null;
+  return (
+    <p class="faint">
+      {matched === undefined ? 'Alerts' : many(matched, 'alert')}
+      {receiver && (
+        <>
+          {' '}
+          for the receiver <b>{receiver}</b>
+        </>
+      )}
+      {filter && (
+        <>
+          {' '}
+          with <code>{filter}</code>
+        </>
+      )}
+      .{' '}
+      <button type="button" class="link" onClick={() => change({ receiver: undefined, filter: undefined })}>
+        Show all
+      </button>
+    </p>
   );
 }
 
@@ -297,42 +323,57 @@ function useAct() {
 }
 
 export function Alerts() {
-  const filter = usePlace().params.get('search') ?? '';
+  const { params } = usePlace();
+  const [search = '', receiver = '', filter = ''] = ['search', 'receiver', 'filter'].map(
+    (name) => params.get(name) ?? '',
+  );
+  const newSilence = params.get('silence');
   const { act, done, refusal } = useAct();
-  const { data, error } = usePolled(ASK_MS, `alerts ${done}`, api.everything);
-  if (!data)
-    return error ? <Problem error={error} /> : <Placeholder height={120}>Asking for alerts…</Placeholder>;
-  const { groups, told, silences, events } = data;
-  const list = firingOf(groups, told);
-  const found = list.filter(({ alert }) => isListed(alert.labels, { filter }));
+  const filters = { search, receiver, filter };
+  const { data, error } = usePolled(ASK_MS, `alerts ${done} ${JSON.stringify(filters)}`, (signal) =>
+    api.everything(filters, signal),
+  );
+  const narrowed = <Narrowed {...{ receiver, filter }} matched={data?.summary.matched} />;
+  if (!data) {
+    if (!error) return <Placeholder height={120}>Asking for alerts…</Placeholder>;
+    return (
+      <>
+        <Problem error={error} />
+        {narrowed}
+      </>
+    );
+  }
+  const { summary, silences } = data;
+  const { counts, alerts, matched } = summary;
   return (
     <>
-      {error ? (
-        <Problem error={error} />
-      ) : (
-        <Verdict list={list} rules={groups.reduce((sum, { rules }) => sum + rules.length, 0)} />
-      )}
+      {error ? <Problem error={error} /> : <Verdict counts={counts} />}
       {refusal && <Problem error={refusal} />}
-      {(list.length > 8 || filter) && <Search param="search" label="Search alerts" />}
+      {newSilence !== null && (
+        <NewSilence filter={newSilence} comment={params.get('comment') ?? ''} act={act} />
+      )}
+      <FailingRules summary={summary} />
+      {narrowed}
+      {(counts.firing + counts.pending > 8 || search) && <Search param="search" label="Search alerts" />}
       <ul class="alerts">
-        {found.slice(0, MOST_SHOWN).map((firing, place) => (
+        {alerts.map((alert, place) => (
           <AlertCard
-            key={api.keyOf(firing.alert.labels)}
-            {...{ firing, events, act }}
-            isFirst={place < 3 && firing.alert.state === 'firing'}
+            key={api.keyOf(alert.labels)}
+            {...{ alert, act }}
+            isFirst={place < 3 && alert.urgency !== 'pending' && alert.urgency !== 'expected'}
           />
         ))}
       </ul>
-      {found.length > MOST_SHOWN && (
+      {matched > alerts.length && (
         <p class="faint">
-          The oldest {MOST_SHOWN} of {many(found.length, 'alert')}. Search for the others.
+          The {alerts.length} most urgent of {many(matched, 'alert')}. Search for the others.
         </p>
       )}
       <section class="sheet">
         <h2>Silences</h2>
         <SilenceList list={silences} act={act} />
       </section>
-      <Rules groups={groups} />
+      <Rules all={counts.rules} />
     </>
   );
 }

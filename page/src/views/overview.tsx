@@ -1,11 +1,23 @@
 // The first look: is all well, and if not, what to do?
 
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { alarmsOf } from '../alarms';
+import type { Summary } from '../alerts';
 import { get } from '../api';
-import { type Group, judge, leaderOf, type Node, type Starting, type Status, type Trouble } from '../cluster';
+import {
+  type Group,
+  judge,
+  leaderOf,
+  type Node,
+  type Starting,
+  type Status,
+  type Trouble,
+  type Verdict,
+} from '../cluster';
 import { styleColourOf } from '../colours';
 import { Panel } from '../panel';
 import { Placeholder, Problem, Sign } from '../parts';
+import { addressOf } from '../place';
 import { LOCAL, useAnswer } from '../query';
 import { useTimeRange } from '../time';
 import { count } from '../units';
@@ -14,6 +26,8 @@ import { Shards } from './shards';
 
 /** How often the cluster is asked while somebody looks. */
 const ASK_MS = 2_500;
+/** Counting alerts costs a node more, since it reads them all. */
+const ASK_ALERTS_MS = 15_000;
 /** A node whose machine is gone refuses nothing: it just never answers. */
 const PATIENCE_MS = 10_000;
 
@@ -198,13 +212,37 @@ function Charts({ nodes }: { nodes: Node[] | undefined }) {
   );
 }
 
+/** Counts of alerts and rules. A node that starts has none. */
+function useCounts(hasStarted: boolean) {
+  return usePolled(ASK_ALERTS_MS, `counts ${hasStarted}`, async () => {
+    if (!hasStarted) return undefined;
+    const signal = AbortSignal.timeout(PATIENCE_MS);
+    return (await get<Summary>('alert_summary', { limit_alerts: 0 }, { signal })).counts;
+  });
+}
+
+/** All is well only if that is known of the alerts too. */
+function withAlerts(verdict: Verdict, { data, error }: ReturnType<typeof useCounts>): Verdict {
+  const isGood = verdict.state === 'good';
+  const cluster = verdict.sentence
+    .replace('All is well:', 'The cluster works:')
+    .replace(' Otherwise all is well.', '');
+  if (error && isGood)
+    return { ...verdict, state: 'warn', sentence: `Alerts can’t be read: ${error.message}` };
+  if (error || !data) return { ...verdict, sentence: cluster };
+  const alarms = alarmsOf(data);
+  if (alarms.length === 0) return verdict;
+  return { ...verdict, state: 'bad', sentence: (isGood ? alarms : [cluster, ...alarms]).join(' ') };
+}
+
 export function Overview() {
   const { answer, seen } = useStatus();
+  const counts = useCounts(seen !== undefined);
   const { data, error } = answer;
   if (error && (!seen || error.status !== 0)) return <Problem error={error} />;
   if (data && !data.nodes) return <Waiting starting={data} />;
   const { state, sentence, troubles } = seen
-    ? judge(seen.status)
+    ? withAlerts(judge(seen.status), counts)
     : { state: 'unknown' as const, sentence: '', troubles: [] };
   const here = seen?.status.node;
   return (
@@ -217,6 +255,9 @@ export function Overview() {
               ? `Node ${here}, which serves this page, doesn’t answer any more. Open the page of another node.`
               : sentence}
           </h1>
+          {!error && counts.data && alarmsOf(counts.data).length > 0 && (
+            <a href={addressOf('alerts')}>See the alerts</a>
+          )}
         </section>
       ) : (
         <Placeholder height={304}>Asking the cluster…</Placeholder>
