@@ -24,8 +24,9 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("ingest", &[]),
     ("query", &["series"]),
     ("relabel", &["yaml", "series", "query"]),
-    ("alerting", &["yaml", "series", "query"]),
-    ("outgoing", &[]),
+    ("http-config", &["yaml"]),
+    ("alerting", &["yaml", "series", "query", "http-config"]),
+    ("outgoing", &["http-config"]),
     ("notifier", &["alerting", "outgoing"]),
     ("client", &["proto", "ring", "outgoing"]),
     ("api", &["series", "proto", "ingest", "query", "alerting"]),
@@ -254,7 +255,16 @@ const ONLY: &[(&str, &[&str])] = &[
 ];
 
 /// Crates that stay free of a runtime and of the network, whatever they depend on.
-const SYNCHRONOUS: &[&str] = &["yaml", "series", "ring", "storage", "ingest", "query", "alerting"];
+const SYNCHRONOUS: &[&str] = &[
+    "yaml",
+    "series",
+    "ring",
+    "storage",
+    "ingest",
+    "query",
+    "http-config",
+    "alerting",
+];
 const RUNTIMES: &[&str] = &["tokio", "mio", "async-std", "smol", "hyper", "tonic"];
 
 /// Names that say nothing about what is inside.

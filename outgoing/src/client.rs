@@ -16,7 +16,7 @@ use hyper::body::Incoming;
 use crate::credentials::{Credentials, basic, secret_value};
 use crate::oauth2::TokenSource;
 use crate::target::Target;
-use crate::transport::{Deadline, Transport, blocking, read};
+use crate::transport::{Deadline, Transport, blocking, read, read_start};
 use crate::{Error, HttpConfig};
 
 /// As many as Go's clients and browsers follow, more or less.
@@ -95,39 +95,75 @@ impl Client {
     ///
     /// # Errors
     /// If there is no answer, or none that may be read to its end.
-    pub fn send(&self, mut request: Request) -> BoxFuture<'_, Result<Response, Error>> {
+    pub fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, Error>> {
         Box::pin(async move {
-            let deadline = Deadline::after(request.timeout);
-            let first = Target::parse(&request.url)?;
-            let (mut to, mut is_trusted) = (first.clone(), true);
-            for _ in 0..=MAX_REDIRECTS {
-                let answer = self.ask(&to, &request, is_trusted, deadline).await?;
-                let Some(location) = self.leads_on(&answer) else {
-                    let (head, body) = answer.into_parts();
-                    return Ok(Response {
-                        status: head.status,
-                        headers: head.headers,
-                        body: read(&to, body, request.max_answer_bytes, deadline).await?,
-                    });
-                };
-                let nowhere = |_| Error::Redirect {
-                    server: to.server(),
-                    why: "to something that is no URL".into(),
-                };
-                let next = to.join(&location).map_err(nowhere)?;
-                // Who was led away once isn't trusted again: the other place chose where to go on.
-                is_trusted = is_trusted && first.trusts(&next);
-                if !is_trusted {
-                    request.headers.remove(AUTHORIZATION);
-                    request.headers.remove(COOKIE);
-                }
-                redirect(&mut request, answer.status());
-                to = next;
-            }
-            Err(Error::Redirect {
-                server: first.server(),
-                why: format!("more than {MAX_REDIRECTS} times"),
+            let (deadline, max_bytes) = (Deadline::after(request.timeout), request.max_answer_bytes);
+            let (from, answer) = self.follow(request, deadline).await?;
+            let (head, body) = answer.into_parts();
+            Ok(Response {
+                status: head.status,
+                headers: head.headers,
+                body: read(&from, body, max_bytes, deadline).await?,
             })
+        })
+    }
+
+    /// Sends a request whose status matters more than its body. A body that is too long, breaks off or takes longer
+    /// than `body_timeout` is returned as far as it came. The second value says whether it is whole.
+    ///
+    /// # Errors
+    /// If there is no status.
+    pub fn send_for_status(
+        &self,
+        request: Request,
+        body_timeout: Duration,
+    ) -> BoxFuture<'_, Result<(Response, bool), Error>> {
+        Box::pin(async move {
+            let (deadline, max_bytes) = (Deadline::after(request.timeout), request.max_answer_bytes);
+            let (head, body) = self.follow(request, deadline).await?.1.into_parts();
+            let (body, is_whole) = read_start(body, max_bytes, deadline.within(body_timeout)).await;
+            let (status, headers) = (head.status, head.headers);
+            Ok((
+                Response {
+                    status,
+                    headers,
+                    body,
+                },
+                is_whole,
+            ))
+        })
+    }
+
+    /// The head of the answer behind all redirects, and who gave it.
+    async fn follow(
+        &self,
+        mut request: Request,
+        deadline: Deadline,
+    ) -> Result<(Target, http::Response<Incoming>), Error> {
+        let first = Target::parse(&request.url)?;
+        let (mut to, mut is_trusted) = (first.clone(), true);
+        for _ in 0..=MAX_REDIRECTS {
+            let answer = self.ask(&to, &request, is_trusted, deadline).await?;
+            let Some(location) = self.leads_on(&answer) else {
+                return Ok((to, answer));
+            };
+            let nowhere = |_| Error::Redirect {
+                server: to.server(),
+                why: "to something that is no URL".into(),
+            };
+            let next = to.join(&location).map_err(nowhere)?;
+            // Who was led away once isn't trusted again: the other place chose where to go on.
+            is_trusted = is_trusted && first.trusts(&next);
+            if !is_trusted {
+                request.headers.remove(AUTHORIZATION);
+                request.headers.remove(COOKIE);
+            }
+            redirect(&mut request, answer.status());
+            to = next;
+        }
+        Err(Error::Redirect {
+            server: first.server(),
+            why: format!("more than {MAX_REDIRECTS} times"),
         })
     }
 

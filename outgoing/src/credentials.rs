@@ -6,31 +6,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue};
+use quorate_http_config::RESERVED_HEADERS;
 
 use crate::secret::Source;
 use crate::{Error, HttpConfig, Secret};
-
-/// Headers that belong to the connection, or that the sender sets itself.
-const RESERVED: [&str; 18] = [
-    "accept-encoding",
-    "authorization",
-    "connection",
-    "content-encoding",
-    "content-length",
-    "content-type",
-    "host",
-    "keep-alive",
-    "proxy-authenticate",
-    "proxy-authorization",
-    "user-agent",
-    "www-authenticate",
-    "x-amz-content-sha256",
-    "x-amz-date",
-    "x-amz-security-token",
-    "x-prometheus-remote-read-version",
-    "x-prometheus-remote-write-version",
-    "x-prometheus-scrape-timeout-seconds",
-];
 
 /// Where login and headers come from.
 pub(crate) struct Credentials {
@@ -154,7 +133,7 @@ fn headers(config: &HttpConfig, folder: &Path) -> Result<Vec<(HeaderName, Source
         let header: HeaderName = name
             .parse()
             .map_err(|_| Error::Config(format!("http_headers: {name:?} is no name of a header")))?;
-        if RESERVED.contains(&header.as_str()) {
+        if RESERVED_HEADERS.contains(&header.as_str()) {
             return Err(Error::Config(format!(
                 "http_headers: {name} has a meaning of its own and can't be set here"
             )));

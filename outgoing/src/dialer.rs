@@ -12,7 +12,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::AsyncReadExt as _;
 use tower::Service;
 
-use crate::config::ProxyKeys;
+use crate::ProxyKeys;
 use crate::connector::Link;
 use crate::error::explain;
 use crate::transport::{Transport, blocking};

@@ -5,7 +5,6 @@
 
 mod assertion;
 mod client;
-mod config;
 mod connector;
 mod credentials;
 mod dialer;
@@ -19,8 +18,11 @@ mod tls;
 mod transport;
 
 pub use client::{Client, Request, Response};
-pub use config::{Authorization, BasicAuth, HeaderValues, HttpConfig, OAuth2, TlsConfig};
 pub use dialer::Dialer;
 pub use encrypt::encrypt;
 pub use error::Error;
-pub use secret::{MaskedUrl, Secret, from_yaml};
+use quorate_http_config::ProxyKeys;
+pub use quorate_http_config::{
+    Authorization, BasicAuth, HeaderValues, HttpConfig, MaskedUrl, OAuth2, Secret, TlsConfig,
+};
+pub use secret::from_yaml;

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use http::{HeaderMap, HeaderName, HeaderValue, Uri};
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 
-use crate::config::ProxyKeys;
+use crate::ProxyKeys;
 use crate::{Error, MaskedUrl, Secret};
 
 const SCHEMES: [&str; 4] = ["http", "https", "socks5", "socks5h"];

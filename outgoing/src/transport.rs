@@ -14,7 +14,7 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
-use crate::config::ProxyKeys;
+use crate::ProxyKeys;
 use crate::connector::Connector;
 use crate::error::explain;
 use crate::proxy::Proxies;
@@ -61,6 +61,11 @@ impl Deadline {
             at: Instant::now() + timeout.min(Duration::from_secs(86_400 * 365)),
             timeout,
         }
+    }
+
+    /// This deadline, or `timeout` from now if that is earlier.
+    pub(crate) fn within(self, timeout: Duration) -> Deadline {
+        std::cmp::min_by_key(self, Deadline::after(timeout), |deadline| deadline.at)
     }
 
     async fn keep<T>(self, to: &Target, work: impl Future<Output = T>) -> Result<T, Error> {
@@ -166,6 +171,23 @@ pub(crate) async fn read(
             server,
         }),
     }
+}
+
+/// As much of a body as comes in time, up to `max_bytes`, and whether that is all of it.
+pub(crate) async fn read_start(mut body: Incoming, max_bytes: usize, deadline: Deadline) -> (Bytes, bool) {
+    let mut start = Vec::new();
+    let is_whole = loop {
+        match timeout_at(deadline.at, body.frame()).await {
+            Ok(None) => break true,
+            Ok(Some(Ok(frame))) => start.extend_from_slice(&frame.into_data().unwrap_or_default()),
+            Ok(Some(Err(_))) | Err(_) => break false,
+        }
+        if start.len() > max_bytes {
+            start.truncate(max_bytes);
+            break false;
+        }
+    };
+    (start.into(), is_whole)
 }
 
 /// Does what waits for a disk, aside.

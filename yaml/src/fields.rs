@@ -38,6 +38,18 @@ impl Mistakes {
         self.note(key.line, key.column, what.into());
     }
 
+    /// Notes mistakes that were found apart.
+    pub fn extend(&self, mistakes: Vec<Mistake>) {
+        self.0.borrow_mut().extend(mistakes);
+    }
+
+    /// All mistakes, in order of their places.
+    pub fn into_sorted(self) -> Vec<Mistake> {
+        let mut all = self.0.into_inner();
+        all.sort();
+        all
+    }
+
     fn note(&self, line: u64, column: u64, what: String) {
         self.0.borrow_mut().push(Mistake { line, column, what });
     }

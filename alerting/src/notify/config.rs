@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_query::parse::parse_duration;
 use quorate_yaml::{Fields, Mistake, Mistakes, Node, Value};
 
-use super::functions::NotifyFunctions;
+use super::Notification;
 use super::inhibit::InhibitRule;
 use super::intervals::Interval;
-use super::receivers::{Globals, Integration, is_secret};
-use super::route::Routes;
-use crate::template::Templates;
+use super::receivers::{Findings, Globals, Integration};
+use super::render::{Failure, Renderer, RouteFunctions, Text};
+use super::route::{Names, Routes};
+use crate::template::{TemplateError, Templates};
 
 /// The templates that every configuration has.
 const DEFAULT_TEMPLATES: &str = include_str!("default.tmpl");
@@ -32,6 +32,8 @@ pub struct NotifyConfig {
     pub template_patterns: Vec<String>,
     /// After how long an alert counts as resolved that nobody repeats, milliseconds.
     pub resolve_timeout_ms: i64,
+    /// Keys that are accepted and have no effect, in the order of the file.
+    pub warnings: Vec<Mistake>,
 }
 
 /// A template file that comes with a configuration.
@@ -44,60 +46,99 @@ pub struct TemplateFile {
 }
 
 impl NotifyConfig {
-    /// Reads a configuration and the template files that it names. The mistakes are all that are in them.
+    /// Reads a configuration that is checked or applied, and the template files that it names. The mistakes are all
+    /// that are in them.
     pub fn read(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Mistake>> {
-        Mistakes::gather(text, |root, mistakes| {
-            let mut fields = Fields::of(root, mistakes);
-            let (globals, resolve_timeout_ms) = read_global(&mut fields);
-            let mut no_route = root.clone();
-            no_route.value = quorate_yaml::Value::Null;
-            let config = NotifyConfig {
-                receivers: read_receivers(&mut fields, &globals),
-                inhibit_rules: {
-                    let rules = fields.list("inhibit_rules").iter();
-                    rules.map(|rule| InhibitRule::read(rule, mistakes)).collect()
-                },
-                intervals: read_intervals(&mut fields),
-                template_patterns: {
-                    let patterns = fields.texts("templates").into_iter();
-                    patterns.map(|(_, pattern)| pattern.to_owned()).collect()
-                },
-                templates: read_templates(root, files, mistakes),
-                routes: match fields.take("route") {
-                    Some(route) => Routes::read(route, mistakes),
-                    None => {
-                        mistakes.at(root, "no route provided in config");
-                        Routes::read(&no_route, &Mistakes::default())
-                    }
-                },
-                resolve_timeout_ms,
-            };
-            // Of no use here, but no mistakes.
-            fields.take("tracing");
-            fields.take("event_recorder");
-            config.check_names(root, mistakes);
-            fields.finish();
-            config
-        })
+        let (config, mistakes) = NotifyConfig::read_with_mistakes(text, files)?;
+        if mistakes.is_empty() {
+            Ok(config)
+        } else {
+            Err(mistakes)
+        }
     }
 
-    fn check_names(&self, root: &Node, mistakes: &Mistakes) {
-        let mut told = BTreeSet::new();
-        for route in self.routes.iter() {
-            if !route.receiver.is_empty() && !self.receivers.contains_key(&route.receiver) {
-                told.insert(format!("undefined receiver {:?} used in route", route.receiver));
+    /// Reads a configuration that was accepted once, perhaps by an older version. What [`NotifyConfig::read`] would
+    /// refuse is among the warnings. An integration that can't work fails at each attempt, and the others work.
+    pub fn read_stored(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Mistake>> {
+        let (mut config, mistakes) = NotifyConfig::read_with_mistakes(text, files)?;
+        let root = config.routes.get(0);
+        if !root.is_some_and(|root| config.receivers.contains_key(&root.receiver)) {
+            return Err(mistakes);
+        }
+        config.warnings.extend(mistakes);
+        config.warnings.sort();
+        Ok(config)
+    }
+
+    /// Fails only if the text is no YAML.
+    fn read_with_mistakes(
+        text: &str,
+        files: &[TemplateFile],
+    ) -> Result<(NotifyConfig, Vec<Mistake>), Vec<Mistake>> {
+        let findings = Findings::default();
+        let mut config = Mistakes::gather(text, |root, _| NotifyConfig::read_root(root, files, &findings))?;
+        config.warnings = findings.warnings.into_sorted();
+        findings.mistakes.extend(findings.objections.into_sorted());
+        Ok((config, findings.mistakes.into_sorted()))
+    }
+
+    fn read_root(root: &Node, files: &[TemplateFile], findings: &Findings) -> NotifyConfig {
+        let mistakes = &findings.mistakes;
+        let mut fields = Fields::of(root, mistakes);
+        let mut absent = root.clone();
+        absent.value = Value::Null;
+        let globals = Globals::read(fields.take("global").unwrap_or(&absent), findings);
+        let receivers = read_receivers(&mut fields, &globals, findings);
+        let intervals = read_intervals(&mut fields);
+        let names = Names {
+            receivers: receivers.keys().map(String::as_str).collect(),
+            intervals: intervals.keys().map(String::as_str).collect(),
+        };
+        let routes = match fields.take("route") {
+            Some(route) => Routes::read(route, &names, mistakes),
+            None => {
+                mistakes.at(root, "no route provided in config");
+                Routes::read(&absent, &names, &Mistakes::default())
             }
-            let intervals = route
-                .mute_time_intervals
-                .iter()
-                .chain(&route.active_time_intervals);
-            for name in intervals.filter(|name| !self.intervals.contains_key(*name)) {
-                told.insert(format!("undefined time interval {name:?} used in route"));
+        };
+        for (name, why) in [
+            ("tracing", "Quorate sends no traces"),
+            ("event_recorder", "`quorate alerts history` shows the events"),
+        ] {
+            if let Some(node) = fields.take(name) {
+                findings
+                    .warnings
+                    .at(node, format!("`{name}` has no effect: {why}"));
             }
         }
-        for what in told {
-            mistakes.at(root, what);
-        }
+        let rules = fields.list("inhibit_rules").iter();
+        let config = NotifyConfig {
+            inhibit_rules: rules.map(|rule| InhibitRule::read(rule, mistakes)).collect(),
+            template_patterns: fields.strings("templates"),
+            templates: read_templates(root, files, mistakes),
+            resolve_timeout_ms: globals.resolve_timeout_ms,
+            warnings: Vec::new(),
+            routes,
+            receivers,
+            intervals,
+        };
+        fields.finish();
+        config
+    }
+
+    /// Renders a template for a notification, as plain text or as HTML, the way a receiver's key is rendered.
+    pub fn render(
+        &self,
+        text: &str,
+        is_html: bool,
+        notification: &Notification,
+    ) -> Result<String, TemplateError> {
+        let text = Text::parse("text", text)?;
+        let rendered = Renderer::new(self, notification, Box::new(|| true)).whole(&text, is_html);
+        rendered.map_err(|failure| match failure {
+            Failure::Template(error) => error,
+            other => TemplateError::at("text", 1, other),
+        })
     }
 
     /// Receivers that routes use but that nothing can be sent to.
@@ -118,59 +159,29 @@ impl NotifyConfig {
     }
 }
 
-/// A configuration without its secrets, for people. What can't be read isn't shown.
-pub fn mask_secrets(text: &str) -> String {
-    match Node::parse(text) {
-        Ok(root) if !text.trim().is_empty() => {
-            quorate_yaml::write(&root, &|key| is_secret(key).then_some("<secret>"))
-        }
-        _ => String::new(),
-    }
-}
-
-/// The first key of a configuration that makes nodes read a file of theirs.
-pub fn file_key(text: &str) -> Option<String> {
-    fn find(node: &Node, is_root: bool) -> Option<String> {
-        match &node.value {
-            Value::Sequence(items) => items.iter().find_map(|item| find(item, false)),
-            Value::Mapping(entries) => entries.iter().find_map(|(key, value)| match key.name.as_str() {
-                // Labels are keys there.
-                "route" | "inhibit_rules" if is_root => None,
-                name if name == "files" || name.ends_with("_file") => Some(name.to_owned()),
-                _ => find(value, false),
-            }),
-            Value::Null | Value::Scalar(_) => None,
-        }
-    }
-    find(&Node::parse(text).ok()?, true)
-}
-
-fn read_global(fields: &mut Fields<'_>) -> (Globals, i64) {
-    let mistakes = fields.mistakes();
-    let mut resolve_timeout_ms = 300_000;
-    let Some(node) = fields.take("global") else {
-        return (Globals::default(), resolve_timeout_ms);
-    };
-    let mut global = Fields::of(node, mistakes);
-    let globals = Globals::read(&mut global);
-    if let Some(text) = globals.text("resolve_timeout") {
-        match parse_duration(text) {
-            Ok(timeout_ms) => resolve_timeout_ms = timeout_ms,
-            Err(error) => mistakes.at(node, format!("`resolve_timeout`: {error}")),
-        }
-    }
-    global.finish();
-    (globals, resolve_timeout_ms)
-}
-
-fn read_receivers(fields: &mut Fields<'_>, globals: &Globals) -> BTreeMap<String, Vec<Integration>> {
+fn read_receivers(
+    fields: &mut Fields<'_>,
+    globals: &Globals,
+    findings: &Findings,
+) -> BTreeMap<String, Vec<Integration>> {
     let mistakes = fields.mistakes();
     let mut receivers = BTreeMap::new();
     for node in fields.list("receivers") {
         let mut receiver = Fields::of(node, mistakes);
         let name = receiver.text("name");
-        receiver.map("labels");
-        let integrations = Integration::read_all(&mut receiver, globals);
+        let labels = receiver.map("labels");
+        if labels.get("name").is_some_and(|label| *label != name) {
+            findings.objections.at(
+                node,
+                format!("the label `name` of receiver {name:?} has to be its name"),
+            );
+        } else if labels.keys().any(|label| label != "name") {
+            findings.warnings.at(
+                node,
+                "`labels` of a receiver have no effect: the API doesn't filter by them",
+            );
+        }
+        let integrations = Integration::read_all(&mut receiver, globals, findings);
         receiver.finish();
         if name.is_empty() {
             mistakes.at(node, "missing name in receiver");
@@ -205,7 +216,8 @@ fn read_intervals(fields: &mut Fields<'_>) -> BTreeMap<String, Vec<Interval>> {
 
 fn read_templates(root: &Node, files: &[TemplateFile], mistakes: &Mistakes) -> Templates {
     let mut templates = Templates::default();
-    let functions = NotifyFunctions { now_ms: 0 };
+    let no_labels = BTreeMap::new();
+    let functions = RouteFunctions::new(0, &no_labels);
     let own = [("default.tmpl", DEFAULT_TEMPLATES)].into_iter();
     let all = own.chain(files.iter().map(|file| (file.name.as_str(), file.text.as_str())));
     for (name, text) in all {

@@ -1,12 +1,21 @@
 //! What templates and webhooks see of a notification.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use jiff::Timestamp;
 use quorate_series::Labels;
-use serde_json::json;
+use serde::{Serialize, Serializer};
 
-use super::alert::{Alert, show_time};
+use super::{Alert, Notification};
 use crate::template::{ListKind, MapKind, Value};
+
+/// Templates see the details of at most this many alerts, each of which takes about 3 KB as a [`Value`].
+pub(super) const MAX_TEMPLATE_ALERTS: usize = 10_000;
+/// Shows in a text if a template has printed one of the other alerts as a whole.
+pub(super) const OMITTED: &str = "quorate:omitted-alert";
+/// Go's zero time, which is the end of an alert that fires.
+const YEAR_1_MS: i64 = -62_135_596_800_000;
 
 const ALERT: &[&str] = &[
     "Status",
@@ -21,133 +30,116 @@ const DATA: &[&str] = &[
     "Receiver",
     "Status",
     "Alerts",
+    "NotificationReason",
     "GroupLabels",
     "CommonLabels",
     "CommonAnnotations",
+    "RouteLabels",
     "ExternalURL",
 ];
 
-/// What one notification is about.
-#[derive(Clone, Debug)]
-pub struct Message<'a> {
-    /// Who is told.
-    pub receiver: &'a str,
-    /// The group.
-    pub group_key: &'a str,
-    /// The labels that all alerts of the group share by its making.
-    pub group_labels: &'a Labels,
-    /// The alerts, in order.
-    pub alerts: Vec<&'a Alert>,
-    /// Where people reach the cluster.
-    pub external_url: &'a str,
-    /// When it is written.
-    pub now_ms: i64,
+/// A notification, or its first alerts.
+#[derive(Clone, Copy)]
+pub(super) struct Message<'a> {
+    pub(super) notification: &'a Notification,
+    pub(super) alerts: &'a [Arc<Alert>],
 }
 
-impl Message<'_> {
-    /// `firing` while any alert fires.
-    pub fn status(&self) -> &'static str {
-        status(self.alerts.iter().all(|alert| alert.is_resolved(self.now_ms)))
-    }
-
-    fn common<'b>(
-        &'b self,
-        texts: impl Fn(&'b Alert) -> Vec<(&'b str, &'b str)>,
-    ) -> BTreeMap<String, String> {
-        let mut all = self.alerts.iter();
-        let Some(first) = all.next() else {
-            return BTreeMap::new();
-        };
-        let mut common = texts(first);
-        for alert in all {
-            let other: BTreeMap<&str, &str> = texts(alert).into_iter().collect();
-            common.retain(|(name, value)| other.get(name) == Some(value));
+impl<'a> Message<'a> {
+    pub(super) fn of(notification: &'a Notification) -> Message<'a> {
+        Message {
+            notification,
+            alerts: &notification.alerts,
         }
-        let common = common.into_iter();
+    }
+
+    pub(super) fn is_resolved(&self, alert: &Alert) -> bool {
+        alert.is_resolved(self.notification.decided_at_ms)
+    }
+
+    /// Whether any alert fires.
+    pub(super) fn is_firing(&self) -> bool {
+        self.alerts.iter().any(|alert| !self.is_resolved(alert))
+    }
+
+    pub(super) fn status(&self) -> &'static str {
+        status(!self.is_firing())
+    }
+
+    /// The receiver's name as a regular expression that matches it, which is how Alertmanager shows it.
+    fn receiver(&self) -> String {
+        let mut quoted = String::new();
+        for character in self.notification.receiver.chars() {
+            if r"\.+*?()|[]{}^$".contains(character) {
+                quoted.push('\\');
+            }
+            quoted.push(character);
+        }
+        quoted
+    }
+
+    pub(super) fn common_labels(&self) -> BTreeMap<&'a str, &'a str> {
+        let first = self.alerts.iter().take(1).flat_map(|alert| alert.labels.iter());
+        let mut common: BTreeMap<_, _> = first.collect();
+        for alert in self.alerts.iter().skip(1) {
+            common.retain(|name, value| alert.labels.get(name) == Some(*value));
+        }
         common
-            .map(|(name, value)| (name.to_owned(), value.to_owned()))
-            .collect()
     }
 
-    fn common_labels(&self) -> BTreeMap<String, String> {
-        self.common(|alert| alert.labels.iter().collect())
+    fn common_annotations(&self) -> BTreeMap<&'a str, &'a str> {
+        let first = self
+            .alerts
+            .iter()
+            .take(1)
+            .flat_map(|alert| alert.annotations.iter());
+        let mut common: BTreeMap<_, _> = first.map(|(name, text)| (name.as_str(), text.as_str())).collect();
+        for alert in self.alerts.iter().skip(1) {
+            common.retain(|name, text| alert.annotations.get(*name).map_or("", String::as_str) == *text);
+        }
+        common
     }
 
-    fn common_annotations(&self) -> BTreeMap<String, String> {
-        self.common(|alert| {
-            let texts = alert.annotations.iter();
-            texts
-                .map(|(name, value)| (name.as_str(), value.as_str()))
-                .collect()
-        })
+    fn ends_at_ms(&self, alert: &Alert) -> i64 {
+        if self.is_resolved(alert) {
+            alert.ends_at_ms
+        } else {
+            YEAR_1_MS
+        }
     }
 
-    /// What templates see.
-    pub(super) fn data(&self) -> Value {
-        let labels = |texts: BTreeMap<String, String>| Value::texts(MapKind::Labels, texts);
-        let alerts = self.alerts.iter().map(|alert| {
-            let ends_at_ms = if alert.is_resolved(self.now_ms) {
-                alert.ends_at_ms
-            } else {
-                0
-            };
-            Value::structure(
-                ALERT,
-                [
-                    Value::from(status(alert.is_resolved(self.now_ms))),
-                    Value::texts(MapKind::Labels, alert.labels.iter()),
-                    labels((*alert.annotations).clone()),
-                    Value::time_ms(alert.starts_at_ms),
-                    zero_or(ends_at_ms),
-                    Value::from(&*alert.generator_url),
-                    Value::from(format!("{:016x}", alert.fingerprint())),
-                ],
-            )
-        });
+    fn alert_value(&self, alert: &Alert) -> Value {
         Value::structure(
-            DATA,
+            ALERT,
             [
-                Value::from(self.receiver),
-                Value::from(self.status()),
-                Value::list(ListKind::Alerts, alerts.collect()),
-                Value::texts(MapKind::Labels, self.group_labels.iter()),
-                labels(self.common_labels()),
-                labels(self.common_annotations()),
-                Value::from(self.external_url),
+                Value::from(status(self.is_resolved(alert))),
+                Value::texts(MapKind::Labels, alert.labels.iter()),
+                Value::texts(MapKind::Labels, alert.annotations.iter()),
+                Value::time_ms(alert.starts_at_ms),
+                Value::time_ms(self.ends_at_ms(alert)),
+                Value::from(&*alert.generator_url),
+                Value::from(format!("{:016x}", alert.fingerprint())),
             ],
         )
     }
 
-    /// The body of a webhook, version 4. At most `max_alerts` alerts are in it; 0 is any number.
-    pub(super) fn webhook(&self, max_alerts: usize) -> serde_json::Value {
-        let mut shown = self.clone();
-        if max_alerts > 0 {
-            shown.alerts.truncate(max_alerts);
+    /// The body of a webhook, version 4.
+    pub(super) fn webhook(&self, route_labels: BTreeMap<String, String>) -> WebhookBody<'a> {
+        let notification = self.notification;
+        WebhookBody {
+            receiver: self.receiver(),
+            status: self.status(),
+            alerts: WebhookAlerts(*self),
+            notification_reason: notification.reason.as_str(),
+            group_labels: LabelsJson(&notification.group_labels),
+            common_labels: self.common_labels(),
+            common_annotations: self.common_annotations(),
+            route_labels,
+            external_url: &notification.external_url,
+            version: "4",
+            group_key: &notification.group_key,
+            truncated_alerts: notification.alerts.len() - self.alerts.len(),
         }
-        let alerts = shown.alerts.iter().map(|alert| {
-            let is_resolved = alert.is_resolved(self.now_ms);
-            json!({
-                "status": status(is_resolved),
-                "labels": alert.labels.iter().collect::<BTreeMap<_, _>>(),
-                "annotations": alert.annotations,
-                "startsAt": show_time(alert.starts_at_ms),
-                "endsAt": show_time(if is_resolved { alert.ends_at_ms } else { 0 }),
-                "generatorURL": alert.generator_url,
-                "fingerprint": format!("{:016x}", alert.fingerprint()),
-            })
-        });
-        json!({
-            "version": "4",
-            "groupKey": self.group_key,
-            "truncatedAlerts": self.alerts.len() - shown.alerts.len(),
-            "receiver": self.receiver,
-            "status": shown.status(),
-            "alerts": alerts.collect::<Vec<_>>(),
-            "groupLabels": self.group_labels.iter().collect::<BTreeMap<_, _>>(),
-            "commonLabels": shown.common_labels(),
-            "commonAnnotations": shown.common_annotations(),
-            "externalURL": self.external_url,
-        })
     }
 }
 
@@ -155,8 +147,163 @@ fn status(is_resolved: bool) -> &'static str {
     if is_resolved { "resolved" } else { "firing" }
 }
 
-/// Go's zero time for 0, as the end of an alert that fires.
-fn zero_or(time_ms: i64) -> Value {
-    const YEAR_1_MS: i64 = -62_135_596_800_000;
-    Value::time_ms(if time_ms == 0 { YEAR_1_MS } else { time_ms })
+/// The values that templates see, made once for all texts of an attempt.
+pub(super) struct TemplateData {
+    /// All alerts in order. Beyond [`MAX_TEMPLATE_ALERTS`] they have only a status: a template can count them, and
+    /// fails if it asks for more.
+    all: Value,
+    /// The alerts that have their details, the firing ones first.
+    detailed: Vec<Value>,
+    receiver: Value,
+    status: Value,
+    group_labels: Value,
+    common_labels: Value,
+    common_annotations: Value,
+    external_url: Value,
+}
+
+impl TemplateData {
+    pub(super) fn new(message: Message<'_>) -> TemplateData {
+        let firing = message.alerts.iter().filter(|alert| !message.is_resolved(alert));
+        let room_for_resolved = MAX_TEMPLATE_ALERTS.saturating_sub(firing.count());
+        let mut kinds =
+            [(false, MAX_TEMPLATE_ALERTS), (true, room_for_resolved)].map(|(is_resolved, room)| {
+                let omitted = [status(is_resolved), OMITTED].map(Value::from);
+                (
+                    Vec::new(),
+                    room,
+                    Value::structure(&["Status", "Omitted"], omitted),
+                )
+            });
+        let all = message.alerts.iter().map(|alert| {
+            let (detailed, room, omitted) = &mut kinds[usize::from(message.is_resolved(alert))];
+            if detailed.len() == *room {
+                return omitted.clone();
+            }
+            let value = message.alert_value(alert);
+            detailed.push(value.clone());
+            value
+        });
+        let all = Value::list(ListKind::Alerts, all.collect());
+        TemplateData {
+            all,
+            detailed: kinds.into_iter().flat_map(|(detailed, ..)| detailed).collect(),
+            receiver: message.receiver().into(),
+            status: message.status().into(),
+            group_labels: Value::texts(MapKind::Labels, message.notification.group_labels.iter()),
+            common_labels: Value::texts(MapKind::Labels, message.common_labels()),
+            common_annotations: Value::texts(MapKind::Labels, message.common_annotations()),
+            external_url: Value::from(&*message.notification.external_url),
+        }
+    }
+
+    /// The dot of a template, with all alerts or with only so many. The rest is always that of the whole group.
+    pub(super) fn value(&self, only: Option<usize>, reason: &str, route_labels: &Value) -> Value {
+        let some = |count| {
+            Value::list(
+                ListKind::Alerts,
+                self.detailed.iter().take(count).cloned().collect(),
+            )
+        };
+        Value::structure(
+            DATA,
+            [
+                self.receiver.clone(),
+                self.status.clone(),
+                only.map_or_else(|| self.all.clone(), some),
+                reason.into(),
+                self.group_labels.clone(),
+                self.common_labels.clone(),
+                self.common_annotations.clone(),
+                route_labels.clone(),
+                self.external_url.clone(),
+            ],
+        )
+    }
+}
+
+/// It borrows the alerts, so that a large group takes no memory beyond its JSON.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct WebhookBody<'a> {
+    receiver: String,
+    status: &'static str,
+    alerts: WebhookAlerts<'a>,
+    #[serde(rename = "notification_reason")]
+    notification_reason: &'static str,
+    group_labels: LabelsJson<'a>,
+    common_labels: BTreeMap<&'a str, &'a str>,
+    common_annotations: BTreeMap<&'a str, &'a str>,
+    route_labels: BTreeMap<String, String>,
+    #[serde(rename = "externalURL")]
+    external_url: &'a str,
+    version: &'static str,
+    group_key: &'a str,
+    truncated_alerts: usize,
+}
+
+struct WebhookAlerts<'a>(Message<'a>);
+
+impl Serialize for WebhookAlerts<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(Serialize)]
+        struct Item<'a> {
+            status: &'static str,
+            #[serde(flatten)]
+            alert: AlertJson<'a>,
+            fingerprint: String,
+        }
+        let message = &self.0;
+        serializer.collect_seq(message.alerts.iter().map(|alert| Item {
+            status: status(message.is_resolved(alert)),
+            alert: AlertJson::new(alert, message.ends_at_ms(alert)),
+            fingerprint: format!("{:016x}", alert.fingerprint()),
+        }))
+    }
+}
+
+/// An alert as Alertmanager's API takes it.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct AlertJson<'a> {
+    labels: LabelsJson<'a>,
+    annotations: &'a BTreeMap<String, String>,
+    starts_at: TimeJson,
+    ends_at: TimeJson,
+    #[serde(rename = "generatorURL")]
+    generator_url: &'a str,
+}
+
+impl<'a> AlertJson<'a> {
+    pub(super) fn new(alert: &'a Alert, ends_at_ms: i64) -> AlertJson<'a> {
+        AlertJson {
+            labels: LabelsJson(&alert.labels),
+            annotations: &alert.annotations,
+            starts_at: TimeJson(alert.starts_at_ms),
+            ends_at: TimeJson(ends_at_ms),
+            generator_url: &alert.generator_url,
+        }
+    }
+}
+
+struct LabelsJson<'a>(&'a Labels);
+
+impl Serialize for LabelsJson<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.0.iter())
+    }
+}
+
+/// Unix milliseconds, written as Go writes a time: RFC 3339 without zeros at the end of the fraction.
+struct TimeJson(i64);
+
+impl Serialize for TimeJson {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let nearest = if self.0 < 0 {
+            Timestamp::MIN
+        } else {
+            Timestamp::MAX
+        };
+        serializer.collect_str(&Timestamp::from_millisecond(self.0).unwrap_or(nearest))
+    }
 }

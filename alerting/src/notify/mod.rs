@@ -7,23 +7,25 @@ mod functions;
 mod group;
 mod inhibit;
 mod intervals;
+mod mask;
 mod matchers;
 mod message;
 mod notification;
 pub mod posted;
 mod receivers;
+mod render;
 mod route;
 mod silence;
 mod state;
 
 pub use alert::{Alert, fingerprint, show_time};
-pub use config::{NotifyConfig, TemplateFile, file_key, mask_secrets};
+pub use config::{NotifyConfig, TemplateFile};
 pub use delivery::{Delivery, DeliveryState};
 pub use group::{Group, GroupId, Told};
+pub use mask::{file_key, mask_secrets};
 pub use matchers::{all_match, parse_matchers, show_matcher};
-pub use message::Message;
 pub use notification::{Notification, Reason};
-pub use receivers::{Integration, Mail, Request, Secrets, TextWriter, TokenFrom, Verdict};
+pub use receivers::{Answer, Integration, Mail, Method, Outcome, Pending, Request, Transport, Verdict};
 pub use silence::{Silence, SilenceMatcher, SilenceState};
 pub use state::{Context, Event, EventKind, Fate, Intent, Notifications};
 

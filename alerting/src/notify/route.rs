@@ -1,15 +1,25 @@
 //! The tree of routes, and where in it an alert ends.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use quorate_query::parse::parse_duration;
 use quorate_series::{Labels, LabelsBuilder, Matcher};
 use quorate_yaml::{Fields, Mistakes, Node};
 
 use super::matchers::{all_match, read_matchers, show_matcher};
+use super::render::Text;
 
 /// How deep routes may nest.
 const MAX_DEPTH: usize = 50;
+/// How many labels a route may have, with those that it inherits. Each is rendered for each notification.
+const MAX_LABELS: usize = 100;
+
+/// What the rest of the file defines for routes.
+pub(super) struct Names<'a> {
+    pub(super) receivers: BTreeSet<&'a str>,
+    pub(super) intervals: BTreeSet<&'a str>,
+}
 
 /// A place in the tree, with all that it inherits.
 #[derive(Clone, Debug)]
@@ -30,6 +40,8 @@ pub struct Route {
     pub active_time_intervals: Vec<String>,
     /// The matchers of this route and of those above it: its name in groups.
     pub key: String,
+    /// What notifications see as `.RouteLabels`.
+    pub(super) labels: Arc<BTreeMap<String, Text>>,
     matchers: Vec<Matcher>,
     goes_on: bool,
     routes: Vec<usize>,
@@ -76,7 +88,7 @@ impl Routes {
     }
 
     /// Reads the tree of a file.
-    pub(super) fn read(node: &Node, mistakes: &Mistakes) -> Routes {
+    pub(super) fn read(node: &Node, names: &Names<'_>, mistakes: &Mistakes) -> Routes {
         let mut routes = Routes(Vec::new());
         let top = Route {
             receiver: String::new(),
@@ -87,11 +99,12 @@ impl Routes {
             mute_time_intervals: Vec::new(),
             active_time_intervals: Vec::new(),
             key: String::new(),
+            labels: Arc::default(),
             matchers: Vec::new(),
             goes_on: false,
             routes: Vec::new(),
         };
-        routes.add(node, &top, mistakes, 0);
+        routes.add(node, &top, names, mistakes, 0);
         if let Some(root) = routes.0.first() {
             for (what, is_wrong) in [
                 (
@@ -118,27 +131,47 @@ impl Routes {
     }
 
     /// Adds a route and those below it; answers its number.
-    fn add(&mut self, node: &Node, above: &Route, mistakes: &Mistakes, depth: usize) -> usize {
+    fn add(
+        &mut self,
+        node: &Node,
+        above: &Route,
+        names: &Names<'_>,
+        mistakes: &Mistakes,
+        depth: usize,
+    ) -> usize {
         let mut fields = Fields::of(node, mistakes);
         let interval = |fields: &mut Fields<'_>, name: &str| fields.read(name, parse_duration);
-        let names = |texts: Vec<(&Node, &str)>| texts.iter().map(|(_, name)| (*name).to_owned()).collect();
+        let defined = |(at, name): (&Node, &str), what: &str, known: &BTreeSet<&str>| {
+            if !known.contains(name) {
+                mistakes.at(at, format!("undefined {what} {name:?} used in route"));
+            }
+            name.to_owned()
+        };
+        let intervals = |texts: Vec<(&Node, &str)>| {
+            let texts = texts.into_iter();
+            texts
+                .map(|text| defined(text, "time interval", &names.intervals))
+                .collect()
+        };
+        let receiver = fields.scalar("receiver").filter(|(_, name)| !name.is_empty());
         let matchers = read_matchers(&mut fields, "");
         let shown: Vec<String> = matchers.iter().map(show_matcher).collect();
         let own_key = format!("{{{}}}", shown.join(","));
         let route = Route {
-            receiver: Some(fields.text("receiver"))
-                .filter(|receiver| !receiver.is_empty())
+            receiver: receiver
+                .map(|text| defined(text, "receiver", &names.receivers))
                 .unwrap_or_else(|| above.receiver.clone()),
             group_by: read_group_by(&mut fields).unwrap_or_else(|| above.group_by.clone()),
             group_wait_ms: interval(&mut fields, "group_wait").unwrap_or(above.group_wait_ms),
             group_interval_ms: interval(&mut fields, "group_interval").unwrap_or(above.group_interval_ms),
             repeat_interval_ms: interval(&mut fields, "repeat_interval").unwrap_or(above.repeat_interval_ms),
-            mute_time_intervals: names(fields.texts("mute_time_intervals")),
-            active_time_intervals: names(fields.texts("active_time_intervals")),
+            mute_time_intervals: intervals(fields.texts("mute_time_intervals")),
+            active_time_intervals: intervals(fields.texts("active_time_intervals")),
             key: match above.key.as_str() {
                 "" => own_key,
                 above => format!("{above}/{own_key}"),
             },
+            labels: read_labels(&mut fields, &above.labels),
             matchers,
             goes_on: fields.flag("continue").unwrap_or_default(),
             routes: Vec::new(),
@@ -159,7 +192,7 @@ impl Routes {
         } else {
             let children = children
                 .iter()
-                .map(|child| self.add(child, &route, mistakes, depth + 1));
+                .map(|child| self.add(child, &route, names, mistakes, depth + 1));
             let children: Vec<usize> = children.collect();
             if let Some(route) = self.0.get_mut(at) {
                 route.routes = children;
@@ -170,8 +203,28 @@ impl Routes {
     }
 }
 
+fn read_labels(fields: &mut Fields<'_>, above: &Arc<BTreeMap<String, Text>>) -> Arc<BTreeMap<String, Text>> {
+    let mut labels = above.clone();
+    for (name, source) in fields.map("labels") {
+        match Text::parse("labels", &source) {
+            Ok(_) if name.is_empty() => fields.mistake("invalid label name \"\" in route labels"),
+            Ok(text) => drop(Arc::make_mut(&mut labels).insert(name, text)),
+            Err(error) => fields.mistake(format!("route label {name:?}: {error}")),
+        }
+    }
+    if labels.len() > MAX_LABELS {
+        fields.mistake(format!(
+            "a route has at most {MAX_LABELS} labels, with those that it inherits"
+        ));
+        return above.clone();
+    }
+    labels
+}
+
+/// `None` if the route inherits it. An empty list puts all alerts into one group.
 fn read_group_by(fields: &mut Fields<'_>) -> Option<Option<BTreeSet<String>>> {
     let mistakes = fields.mistakes();
+    let is_given = fields.has_list("group_by");
     let texts = fields.texts("group_by");
     let mut names = BTreeSet::new();
     for (at, name) in &texts {
@@ -182,11 +235,10 @@ fn read_group_by(fields: &mut Fields<'_>) -> Option<Option<BTreeSet<String>>> {
             mistakes.at(at, format!("duplicated label {name:?} in group_by"));
         }
     }
-    let (first, _) = texts.first()?;
     if !names.contains("...") {
-        return Some(Some(names));
+        return is_given.then_some(Some(names));
     }
-    if names.len() > 1 {
+    if let [(first, _), _, ..] = texts[..] {
         mistakes.at(
             first,
             "cannot have wildcard group_by (`...`) and other labels at the same time",

@@ -11,6 +11,7 @@ mod parser;
 mod printf;
 mod run;
 mod tree;
+mod url;
 mod value;
 
 use std::collections::BTreeMap;
@@ -35,7 +36,7 @@ pub struct TemplateError {
 }
 
 impl TemplateError {
-    fn at(name: &str, line: u32, what: impl fmt::Display) -> TemplateError {
+    pub(crate) fn at(name: &str, line: u32, what: impl fmt::Display) -> TemplateError {
         TemplateError {
             name: name.to_owned(),
             line,

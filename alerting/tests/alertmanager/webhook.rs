@@ -1,16 +1,52 @@
 //! What a webhook gets.
 
-use quorate_alerting::notify::{Integration, Message, Notification, NotifyConfig, TextWriter};
+use std::pin::pin;
+use std::sync::OnceLock;
+use std::task::{Context, Waker};
+
+use quorate_alerting::notify::{
+    Answer, Integration, Mail, Notification, NotifyConfig, Pending, Request, Transport, Verdict,
+};
+use quorate_http_config::HttpConfig;
 use serde_json::Value;
 
 pub(crate) fn body(config: &NotifyConfig, integration: &Integration, notification: &Notification) -> Value {
-    let message = Message {
-        receiver: &notification.receiver,
-        group_key: &notification.group_key,
-        group_labels: &notification.group_labels,
-        alerts: notification.alerts.iter().map(|alert| &**alert).collect(),
-        external_url: &notification.external_url,
-        now_ms: notification.decided_at_ms,
-    };
-    TextWriter::new(&message, &config.templates).write(integration).0["message"].take()
+    let hook = Hook::default();
+    let sending = pin!(integration.send(config, notification, notification.decided_at_ms, &hook));
+    assert!(sending.poll(&mut Context::from_waker(Waker::noop())).is_ready());
+    serde_json::from_slice(hook.0.get().unwrap()).unwrap()
+}
+
+/// Takes one request and keeps its body.
+#[derive(Default)]
+struct Hook(OnceLock<Vec<u8>>);
+
+impl Transport for Hook {
+    fn http<'a>(&'a self, _: &'a HttpConfig, request: Request) -> Pending<'a, Result<Answer, Verdict>> {
+        self.0.set(request.body).unwrap();
+        Box::pin(async {
+            Ok(Answer {
+                status: 200,
+                ..Answer::default()
+            })
+        })
+    }
+
+    fn mail(&self, _: Mail) -> Pending<'_, Verdict> {
+        panic!("a webhook sends no mail")
+    }
+
+    fn read_file<'a>(&'a self, path: &'a str) -> Pending<'a, Result<String, Verdict>> {
+        panic!("the configuration names no file, yet {path} is read")
+    }
+
+    fn cached_token(&self, _: &str) -> Option<String> {
+        None
+    }
+
+    fn cache_token(&self, _: &str, _: &str) {}
+
+    fn may_render(&self) -> bool {
+        true
+    }
 }

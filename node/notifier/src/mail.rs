@@ -88,10 +88,10 @@ fn transport(
 }
 
 fn tls(mail: &Mail, host: &str, folder: &Path) -> Result<TlsParameters, String> {
-    let config = mail.tls_config.clone().unwrap_or_default();
-    let text = |name: &str| config[name].as_str().filter(|text| !text.is_empty());
-    let mut tls = TlsParameters::builder(text("server_name").unwrap_or(host).to_owned());
-    let authorities = match (text("ca"), text("ca_file")) {
+    let config = &mail.tls_config;
+    let name = config.server_name.as_deref().filter(|name| !name.is_empty());
+    let mut tls = TlsParameters::builder(name.unwrap_or(host).to_owned());
+    let authorities = match (&config.ca, &config.ca_file) {
         (Some(inline), _) => Some(inline.as_bytes().to_vec()),
         (None, Some(file)) => {
             let path = folder.join(file);
@@ -104,7 +104,7 @@ fn tls(mail: &Mail, host: &str, folder: &Path) -> Result<TlsParameters, String> 
         let authority = Certificate::from_pem(&pem).map_err(|error| format!("tls_config: {error}"))?;
         tls = tls.add_root_certificate(authority);
     }
-    if config["insecure_skip_verify"].as_bool() == Some(true) {
+    if config.insecure_skip_verify == Some(true) {
         tls = tls.dangerous_accept_invalid_certs(true);
     }
     tls.build_rustls().map_err(|error| format!("tls_config: {error}"))

@@ -6,33 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use quorate_outgoing::{Client, Error, HttpConfig, Request, Response};
-use quorate_yaml::{Fields, Node, Value};
-use serde_json::{Map, Value as Json, json};
+use quorate_yaml::Fields;
 use tokio::sync::OnceCell;
 
-use crate::keys::{Reading, parse_flag, rewrite};
-
-const KEYS: [&str; 13] = [
-    "basic_auth",
-    "authorization",
-    "oauth2",
-    "bearer_token",
-    "bearer_token_file",
-    "tls_config",
-    "follow_redirects",
-    "enable_http2",
-    "http_headers",
-    "proxy_url",
-    "no_proxy",
-    "proxy_from_environment",
-    "proxy_connect_header",
-];
-const FLAGS: [&str; 4] = [
-    "follow_redirects",
-    "enable_http2",
-    "proxy_from_environment",
-    "insecure_skip_verify",
-];
+use crate::keys::{Reading, rewrite};
 
 /// Made when it is first needed, and again after a failure: its certificates may come later.
 #[derive(Debug, Clone)]
@@ -45,16 +22,9 @@ pub(crate) struct HttpClient {
 impl HttpClient {
     pub(crate) fn read(fields: &mut Fields<'_>, reading: &Reading) -> HttpClient {
         let mistakes = fields.mistakes();
-        let (mut all, mut may_read) = (Map::new(), true);
-        for key in KEYS {
-            let Some(node) = fields.take(key) else { continue };
-            let value = as_json(key, node);
-            // Alone, so that a mistake has its line.
-            if let Err(error) = serde_json::from_value::<HttpConfig>(json!({key: value})) {
-                mistakes.at(node, format!("`{key}`: {}", without_text(&error.to_string())));
-                continue;
-            }
-            all.insert(key.into(), value);
+        let (mut has_keys, mut may_read) = (false, true);
+        let config = HttpConfig::take(fields, |key, node| {
+            has_keys = true;
             rewrite(
                 &mut node.clone(),
                 &mut vec![key.into()],
@@ -68,9 +38,8 @@ impl HttpClient {
                     String::new()
                 },
             );
-        }
-        let is_checked = reading.checks_logins && may_read && !all.is_empty();
-        let config = serde_json::from_value(Json::Object(all)).unwrap_or_default();
+        });
+        let is_checked = reading.checks_logins && may_read && has_keys;
         // A file may be missing here and be on the nodes.
         if is_checked && let Err(Error::Config(what)) = Client::new(&config, &reading.folder) {
             fields.mistake(what);
@@ -120,47 +89,6 @@ impl HttpClient {
         match response.status {
             StatusCode::OK => Ok(response),
             status => Err(format!("server returned HTTP status {status}")),
-        }
-    }
-}
-
-/// Serde quotes a text that stands in the wrong place, as in `authorization: TOKEN`.
-fn without_text(error: &str) -> String {
-    match error.split_once(" \"").zip(error.rsplit_once('"')) {
-        Some(((before, _), (_, behind))) => format!("{before}{behind}"),
-        None => error.into(),
-    }
-}
-
-fn as_json(key: &str, node: &Node) -> Json {
-    let text = node.text().unwrap_or_default();
-    match &node.value {
-        Value::Null => Json::Null,
-        Value::Scalar(_) if FLAGS.contains(&key) => parse_flag(text).map_or_else(|_| text.into(), Json::Bool),
-        Value::Scalar(_) => text.into(),
-        // Serde takes a list for a section too, by position. Its files and secrets would have no keys to be found by.
-        Value::Sequence(items) => {
-            let is_list = matches!(key, "values" | "secrets" | "files" | "scopes");
-            if is_list {
-                items.iter().map(|item| as_json("", item)).collect()
-            } else {
-                "a list".into()
-            }
-        }
-        Value::Mapping(entries) => {
-            let given = entries
-                .iter()
-                .filter(|(_, value)| !matches!(value.value, Value::Null));
-            let entries = given.map(|(inner, value)| {
-                // Names of headers are the user's, and no keys.
-                let kind = match key {
-                    "proxy_connect_header" => "secrets",
-                    "http_headers" | "endpoint_params" => "",
-                    _ => &inner.name,
-                };
-                (inner.name.clone(), as_json(kind, value))
-            });
-            Json::Object(entries.collect())
         }
     }
 }

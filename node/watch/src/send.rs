@@ -79,7 +79,7 @@ impl Sending {
         };
         let (receiver, kind) = (&self.intent.group.receiver, integration.kind());
         let place = (self.turn.key.0.clone(), receiver.clone(), self.intent.integration);
-        let (mut attempts, mut backoff, mut has_new_token) = (0, Duration::ZERO, false);
+        let (mut attempts, mut backoff) = (0, Duration::ZERO);
         let (mut fate, mut why) = (Fate::Failed, "the receiver asked for a pause".to_owned());
         loop {
             let rest = watch
@@ -121,11 +121,6 @@ impl Sending {
             why = match verdict {
                 Verdict::Delivered => return self.report(attempts, None).await,
                 Verdict::Never(why) => return self.report(attempts, Some((fate, why))).await,
-                Verdict::OldToken if !has_new_token => {
-                    has_new_token = true;
-                    continue;
-                }
-                Verdict::OldToken => "the receiver refuses each token".to_owned(),
                 Verdict::Later(why) => why,
                 Verdict::RetryAfter(why, rest) => {
                     let (mut resting, now) = (watch.resting.lock(), Instant::now());
@@ -203,7 +198,6 @@ pub(crate) async fn test(
             | Verdict::RetryAfter(why, _)
             | Verdict::Unknown(why)
             | Verdict::Never(why) => Some(why),
-            Verdict::OldToken => Some("the token was refused".to_owned()),
         };
         tested.push(Tested {
             integration: integration.kind().to_owned(),

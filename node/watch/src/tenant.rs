@@ -90,7 +90,7 @@ pub(crate) fn read_config(source: Option<&NotifySource>) -> Arc<NotifyConfig> {
         Some(source) => (source.text.as_str(), source.templates.as_slice()),
         None => (NOBODY, [].as_slice()),
     };
-    match NotifyConfig::read(text, templates) {
+    match NotifyConfig::read_stored(text, templates) {
         Ok(config) => Arc::new(config),
         // It was checked when it came. Another version may know more than this one.
         Err(mistakes) => {

@@ -9,7 +9,7 @@ use crate::{MaskedUrl, Secret};
 
 /// How to connect to somebody over HTTP, and how to log in there. Of `basic_auth`, `authorization`, `oauth2`,
 /// `bearer_token` and `bearer_token_file` at most one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct HttpConfig {
     /// User and password.
@@ -72,7 +72,7 @@ impl Default for HttpConfig {
 }
 
 /// User and password.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the names say it")]
 pub struct BasicAuth {
@@ -87,7 +87,7 @@ pub struct BasicAuth {
 }
 
 /// The header `Authorization`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Authorization {
     /// Its first word. Default: `Bearer`.
@@ -102,7 +102,7 @@ pub struct Authorization {
 }
 
 /// A token by OAuth 2.0, for a client's secret or for an assertion that its key has signed.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the other names say it, or are explained above")]
 pub struct OAuth2 {
@@ -153,7 +153,7 @@ pub struct OAuth2 {
 }
 
 /// Whom to trust, and our own certificate, as PEM here or in files.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct TlsConfig {
     /// The authorities to trust. Default: those of the system.
@@ -189,7 +189,7 @@ pub struct TlsConfig {
 }
 
 /// What a header says: once for each of these.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the names say it")]
 pub struct HeaderValues {
@@ -203,15 +203,17 @@ pub struct HeaderValues {
 
 /// The keys about proxies, which stand in two places.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct ProxyKeys<'a> {
-    pub(crate) url: Option<&'a str>,
-    pub(crate) except: Option<&'a str>,
-    pub(crate) from_environment: bool,
-    pub(crate) connect_header: Option<&'a BTreeMap<String, Vec<Secret>>>,
+#[expect(missing_docs, reason = "they are explained at `HttpConfig`")]
+pub struct ProxyKeys<'a> {
+    pub url: Option<&'a str>,
+    pub except: Option<&'a str>,
+    pub from_environment: bool,
+    pub connect_header: Option<&'a BTreeMap<String, Vec<Secret>>>,
 }
 
 impl HttpConfig {
-    pub(crate) fn proxy(&self) -> ProxyKeys<'_> {
+    /// Its keys about proxies.
+    pub fn proxy(&self) -> ProxyKeys<'_> {
         ProxyKeys {
             url: self.proxy_url.as_ref().map(MaskedUrl::reveal),
             except: self.no_proxy.as_deref(),
@@ -222,7 +224,8 @@ impl HttpConfig {
 }
 
 impl OAuth2 {
-    pub(crate) fn proxy(&self) -> ProxyKeys<'_> {
+    /// Its keys about proxies.
+    pub fn proxy(&self) -> ProxyKeys<'_> {
         ProxyKeys {
             url: self.proxy_url.as_ref().map(MaskedUrl::reveal),
             except: self.no_proxy.as_deref(),

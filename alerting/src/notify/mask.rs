@@ -1,0 +1,161 @@
+//! The parts of a configuration that not everybody may see or use: secrets, and files of the nodes.
+
+use quorate_yaml::{Node, Value, scalar};
+
+const MASK: &str = "<secret>";
+/// `amtool` refuses a configuration that has no address where Alertmanager shows one.
+const MASKED_URL: &str = "https://<secret>";
+
+/// Keys whose values are secrets, wherever they stand in `global` or in a receiver.
+const SECRETS: &[&str] = &[
+    "access_key_secret",
+    "alert_source_token",
+    "api_key",
+    "api_secret",
+    "app_token",
+    "auth_password",
+    "auth_secret",
+    "auth_token",
+    "bearer_token",
+    "bot_token",
+    "client_certificate_key",
+    "client_secret",
+    "credentials",
+    "endpoint_params",
+    "key",
+    "mattermost_webhook_url",
+    "opsgenie_api_key",
+    "password",
+    "proxy_connect_header",
+    "proxy_url",
+    "rocketchat_token",
+    "rocketchat_token_id",
+    "routing_key",
+    "secret",
+    "secret_key",
+    "secrets",
+    "service_key",
+    "slack_api_url",
+    "slack_app_token",
+    "smtp_auth_password",
+    "smtp_auth_secret",
+    "telegram_bot_token",
+    "token",
+    "token_id",
+    "token_url",
+    "user_key",
+    "victorops_api_key",
+    "webhook_url",
+    "wechat_api_secret",
+];
+
+/// What is hidden in a part of the file.
+#[derive(Clone, Copy)]
+enum Hide {
+    /// The part has names of labels as keys.
+    Nothing,
+    Secrets,
+    /// The part has no effect here, and its `headers` are logins.
+    SecretsAndHeaders,
+    All(&'static str),
+}
+
+impl Hide {
+    fn at_root(key: &str) -> Hide {
+        match key {
+            "route" | "inhibit_rules" => Hide::Nothing,
+            "tracing" | "event_recorder" => Hide::SecretsAndHeaders,
+            _ => Hide::Secrets,
+        }
+    }
+
+    fn below(self, key: &str, value: &Node) -> Hide {
+        let may_hold_login = || value.text().is_some_and(|url| url.contains(['@', '?']));
+        match (self, key) {
+            (Hide::Nothing | Hide::All(_), _) => self,
+            (Hide::SecretsAndHeaders, "headers") => Hide::All(MASK),
+            _ if SECRETS.contains(&key) => Hide::All(MASK),
+            (_, "url" | "api_url") => Hide::All(MASKED_URL),
+            _ if (key.ends_with("_api_url") || key.ends_with("app_url") || key == "pagerduty_url")
+                && may_hold_login() =>
+            {
+                Hide::All(MASKED_URL)
+            }
+            _ => self,
+        }
+    }
+}
+
+/// A configuration without its secrets, for people and for `amtool`. What can't be read isn't shown.
+pub fn mask_secrets(text: &str) -> String {
+    let mut out = String::new();
+    if let Ok(root) = Node::parse(text)
+        && let Value::Mapping(sections) = &root.value
+    {
+        for (key, value) in sections {
+            out += &format!("{}:", scalar(&key.name));
+            write(&mut out, value, 2, Hide::at_root(&key.name), false);
+        }
+    }
+    out
+}
+
+/// Writes what follows the colon of a key or the dash of an item. The first line of an item stands behind its dash.
+fn write(out: &mut String, node: &Node, indent: usize, hide: Hide, is_item: bool) {
+    let begin_line = |out: &mut String, at: usize| match at {
+        0 if is_item => out.push(' '),
+        0 => *out += &format!("\n{:indent$}", ""),
+        _ => *out += &format!("{:indent$}", ""),
+    };
+    match (&node.value, hide) {
+        (Value::Null, _) => *out += " null\n",
+        (Value::Scalar(text), Hide::All(mask)) if !text.is_empty() => *out += &format!(" {}\n", scalar(mask)),
+        (Value::Scalar(text), _) => *out += &format!(" {}\n", single(node.text().unwrap_or(text))),
+        (Value::Sequence(items), _) if items.is_empty() => *out += " []\n",
+        (Value::Mapping(entries), _) if entries.is_empty() => *out += " {}\n",
+        (Value::Sequence(items), _) => {
+            for (at, item) in items.iter().enumerate() {
+                begin_line(out, at);
+                out.push('-');
+                write(out, item, indent + 2, hide, true);
+            }
+        }
+        (Value::Mapping(entries), _) => {
+            for (at, (key, value)) in entries.iter().enumerate() {
+                begin_line(out, at);
+                *out += &format!("{}:", scalar(&key.name));
+                write(out, value, indent + 2, hide.below(&key.name, value), false);
+            }
+        }
+    }
+}
+
+/// Alertmanager takes no number or boolean in quotes, and takes either as written where it wants a text.
+fn single(text: &str) -> String {
+    let is_boolean = matches!(
+        text.to_ascii_lowercase().as_str(),
+        "true" | "false" | "yes" | "no" | "on" | "off"
+    );
+    if is_boolean || text.parse::<i64>().is_ok() {
+        text.to_owned()
+    } else {
+        scalar(text)
+    }
+}
+
+/// The first key of a configuration that makes nodes read a file of theirs.
+pub fn file_key(text: &str) -> Option<String> {
+    fn find(node: &Node, is_root: bool) -> Option<String> {
+        match &node.value {
+            Value::Sequence(items) => items.iter().find_map(|item| find(item, false)),
+            Value::Mapping(entries) => entries.iter().find_map(|(key, value)| match key.name.as_str() {
+                // Labels are keys there.
+                "route" | "inhibit_rules" if is_root => None,
+                name if name == "files" || name.ends_with("_file") => Some(name.to_owned()),
+                _ => find(value, false),
+            }),
+            Value::Null | Value::Scalar(_) => None,
+        }
+    }
+    find(&Node::parse(text).ok()?, true)
+}

@@ -1,0 +1,209 @@
+//! Requests to a service, its answers, and what they mean.
+
+use std::pin::Pin;
+use std::time::Duration;
+
+use jiff::fmt::rfc2822::DateTimeParser;
+use quorate_http_config::HttpConfig;
+use serde::Serialize;
+use serde_json::Value as Json;
+
+use super::Mail;
+use crate::text::escape_query;
+
+/// Work that a [`Transport`] does.
+pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// The network, the files and the clock of a node, during one attempt.
+pub trait Transport: Sync {
+    /// Makes a request. Every status is an answer; the error says why there is none.
+    fn http<'a>(&'a self, config: &'a HttpConfig, request: Request) -> Pending<'a, Result<Answer, Verdict>>;
+
+    /// Hands a mail to its server.
+    fn mail(&self, mail: Mail) -> Pending<'_, Verdict>;
+
+    /// Reads a file that the configuration names.
+    fn read_file<'a>(&'a self, path: &'a str) -> Pending<'a, Result<String, Verdict>>;
+
+    /// The token that an earlier attempt has cached under this key.
+    fn cached_token(&self, key: &str) -> Option<String>;
+
+    /// Caches a token in memory. The key has to hold the secret that the token was given for, because all tenants
+    /// share the cache.
+    fn cache_token(&self, key: &str, token: &str);
+
+    /// Whether there is time left to run another template.
+    fn may_render(&self) -> bool;
+}
+
+/// The methods that receivers use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names are those of HTTP")]
+pub enum Method {
+    Get,
+    Post,
+    Put,
+}
+
+/// An HTTP request. It has no `Debug`, because each part may hold a secret.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Request {
+    /// The method.
+    pub method: Method,
+    /// Where it goes.
+    pub url: String,
+    /// Headers besides those of `http_config`. A value with a line break is refused, not sent.
+    pub headers: Vec<(String, String)>,
+    /// The body.
+    pub body: Vec<u8>,
+}
+
+impl Request {
+    /// A request without a body.
+    pub(super) fn new(method: Method, url: impl Into<String>) -> Request {
+        Request {
+            method,
+            url: url.into(),
+            headers: Vec::new(),
+            body: Vec::new(),
+        }
+    }
+
+    /// A request with JSON.
+    pub(super) fn json(method: Method, url: impl Into<String>, body: &impl Serialize) -> Request {
+        Request {
+            body: serde_json::to_vec(body)
+                .expect("the keys of a body are texts, and memory takes every write"),
+            ..Request::new(method, url).header("Content-Type", "application/json")
+        }
+    }
+
+    /// A POST with a form.
+    pub(super) fn form(url: impl Into<String>, fields: &[(&str, &str)]) -> Request {
+        let pair = |(name, value): &(&str, &str)| format!("{}={}", escape_query(name), escape_query(value));
+        Request {
+            body: fields.iter().map(pair).collect::<Vec<_>>().join("&").into_bytes(),
+            ..Request::new(Method::Post, url).header("Content-Type", "application/x-www-form-urlencoded")
+        }
+    }
+
+    pub(super) fn header(mut self, name: &str, value: impl Into<String>) -> Request {
+        self.headers.push((name.to_owned(), value.into()));
+        self
+    }
+}
+
+/// `path` below `base`, whether or not that ends with a slash. A query of `base` is kept.
+pub(super) fn join_url(base: &str, path: &str) -> String {
+    let (base, query) = base.split_once('?').unwrap_or((base, ""));
+    with_query(&format!("{}/{path}", base.trim_end_matches('/')), query)
+}
+
+/// `url` with more parameters, which are escaped already.
+pub(super) fn with_query(url: &str, query: &str) -> String {
+    match query {
+        "" => url.to_owned(),
+        _ if url.contains('?') => format!("{url}&{query}"),
+        _ => format!("{url}?{query}"),
+    }
+}
+
+/// What a service has answered.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Answer {
+    /// The status.
+    pub status: u16,
+    /// The body, or its beginning.
+    pub body: String,
+    /// Whether the body was too long, too slow or broke off. Then only the status counts.
+    pub is_cut: bool,
+    /// The header `Retry-After`; empty if there is none.
+    pub retry_after: String,
+}
+
+impl Answer {
+    /// The body as JSON; null if it is none.
+    pub(super) fn json(&self) -> Json {
+        serde_json::from_str(&self.body).unwrap_or_default()
+    }
+
+    /// The answer if its status is 2xx. After 5xx, 408 and 429 another attempt follows.
+    pub(super) fn accepted(self, now_ms: i64) -> Result<Answer, Verdict> {
+        match self.status {
+            200..300 => Ok(self),
+            408 | 429 | 500.. => Err(self.later(now_ms)),
+            _ => Err(self.never()),
+        }
+    }
+
+    /// A refusal that may pass.
+    pub(super) fn later(&self, now_ms: i64) -> Verdict {
+        Verdict::Later(self.show()).retry_after(&self.retry_after, now_ms)
+    }
+
+    /// A refusal that stays.
+    pub(super) fn never(&self) -> Verdict {
+        Verdict::Never(self.show())
+    }
+
+    /// The text is shortened when the attempt ends, after secrets have been taken out of it.
+    fn show(&self) -> String {
+        format!("status {}: {}", self.status, self.body.trim())
+    }
+}
+
+/// What became of an attempt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// It arrived.
+    Delivered,
+    /// It didn't, and may later. The text says why.
+    Later(String),
+    /// It didn't, and the receiver wants no request for so long.
+    RetryAfter(String, Duration),
+    /// There was no answer: it may have arrived.
+    Unknown(String),
+    /// It didn't, and the same request never will.
+    Never(String),
+}
+
+impl Verdict {
+    /// Takes the header `Retry-After` into account: seconds, or a date.
+    pub fn retry_after(self, header: &str, now_ms: i64) -> Verdict {
+        let seconds = header
+            .parse()
+            .ok()
+            .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+        let wait = seconds.or_else(|| {
+            let date = DateTimeParser::new().parse_timestamp(header).ok()?;
+            u64::try_from(date.as_millisecond().saturating_sub(now_ms))
+                .ok()
+                .map(Duration::from_millis)
+        });
+        match (self, wait) {
+            (Verdict::Later(why), Some(wait)) => Verdict::RetryAfter(why, wait),
+            (verdict, _) => verdict,
+        }
+    }
+
+    pub(super) fn why_mut(&mut self) -> Option<&mut String> {
+        match self {
+            Verdict::Delivered => None,
+            Verdict::Later(why)
+            | Verdict::RetryAfter(why, _)
+            | Verdict::Unknown(why)
+            | Verdict::Never(why) => Some(why),
+        }
+    }
+}
+
+/// What came of an attempt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Outcome {
+    /// Whether it arrived.
+    pub verdict: Verdict,
+    /// What the next notification of the group needs, as its `receipt`: at most 1 KiB, and no secret.
+    pub receipt: Option<String>,
+    /// What people should know although something was sent: a template is broken, or alerts were left out.
+    pub warning: Option<String>,
+}

@@ -1,0 +1,93 @@
+//! JSON bodies: those that users shape with templates, and those with optional keys.
+
+use quorate_yaml::{Node, Value};
+use serde_json::Value as Json;
+
+use crate::notify::render::{Limit, Renderer, Text};
+
+/// How deep a rendered text may nest and still count as a structure.
+const MAX_DEPTH: usize = 32;
+
+/// A part of the configuration that becomes JSON, such as the `payload` of a webhook.
+#[derive(Clone)]
+pub(super) enum JsonTemplate {
+    Null,
+    Text(Text),
+    List(Vec<JsonTemplate>),
+    /// The keys are templates too.
+    Map(Vec<(Text, JsonTemplate)>),
+}
+
+impl JsonTemplate {
+    pub(super) fn read(node: &Node, parse: &dyn Fn(&Node, &str) -> Text) -> JsonTemplate {
+        match &node.value {
+            Value::Null => JsonTemplate::Null,
+            Value::Scalar(text) => JsonTemplate::Text(parse(node, node.text().unwrap_or(text))),
+            Value::Sequence(items) => {
+                JsonTemplate::List(items.iter().map(|item| Self::read(item, parse)).collect())
+            }
+            Value::Mapping(entries) => {
+                let entries = entries.iter();
+                let entries = entries.map(|(key, value)| (parse(value, &key.name), Self::read(value, parse)));
+                JsonTemplate::Map(entries.collect())
+            }
+        }
+    }
+
+    /// Renders each text within `limit`. As in Alertmanager, a result that reads as a YAML number, boolean, list or
+    /// mapping becomes one, and an empty one becomes null.
+    pub(super) fn render(&self, render: &mut Renderer<'_>, limit: Limit) -> Json {
+        match self {
+            JsonTemplate::Null => Json::Null,
+            JsonTemplate::Text(text) => match render.data(text, limit) {
+                Ok(rendered) => typed(rendered),
+                Err(stand_in) => stand_in.into(),
+            },
+            JsonTemplate::List(items) => items.iter().map(|item| item.render(render, limit)).collect(),
+            JsonTemplate::Map(entries) => {
+                let entries = entries.iter();
+                let entries = entries.map(|(key, value)| (render.value(key), value.render(render, limit)));
+                Json::Object(entries.collect())
+            }
+        }
+    }
+}
+
+fn typed(text: String) -> Json {
+    let read = serde_json::from_str(&text).ok().or_else(|| {
+        let options = serde_saphyr::options! {
+            budget: serde_saphyr::budget! { max_depth: MAX_DEPTH, max_aliases: 0 },
+            with_snippet: false,
+            non_finite_float_policy: serde_saphyr::NonFiniteFloatPolicy::AsString,
+            leading_zero_numbers_as_strings: true,
+            underscored_numbers_as_strings: true,
+        };
+        serde_saphyr::from_str_with_options(&text, options).ok()
+    });
+    match read {
+        // YAML takes `#ops` for a comment, and the text would be lost.
+        Some(Json::Null) if text.contains('#') => text.into(),
+        None if text.trim().is_empty() => Json::Null,
+        None | Some(Json::String(_)) => text.into(),
+        Some(value) => value,
+    }
+}
+
+/// The object `always`, with those entries of `optional` that aren't empty, null or false.
+pub(super) fn with_optional(mut always: Json, optional: Json) -> Json {
+    if let (Json::Object(all), Json::Object(optional)) = (&mut always, optional) {
+        all.extend(optional.into_iter().filter(|(_, value)| match value {
+            Json::Null | Json::Bool(false) => false,
+            Json::String(text) => !text.is_empty(),
+            Json::Array(items) => !items.is_empty(),
+            Json::Object(entries) => !entries.is_empty(),
+            Json::Bool(true) | Json::Number(_) => true,
+        }));
+    }
+    always
+}
+
+/// An object without its entries that are empty, null or false.
+pub(super) fn without_empty(object: Json) -> Json {
+    with_optional(Json::Object(serde_json::Map::new()), object)
+}

@@ -1,0 +1,380 @@
+//! Reads the keys of an integration into typed values.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_http_config::{HttpConfig, TlsConfig};
+use quorate_query::parse::parse_duration;
+use quorate_yaml::{Fields, Mistake, Mistakes, Node};
+
+use super::Globals;
+use super::json::JsonTemplate;
+use crate::notify::render::Text;
+
+/// What a configuration that was read back from the cluster has in the place of a secret.
+const MASK: &str = "<secret>";
+
+/// What reading has found, by how much it matters.
+#[derive(Default)]
+pub(in crate::notify) struct Findings {
+    /// What can't work. In a stored configuration, the integration that has it fails at each attempt.
+    pub(in crate::notify) mistakes: Mistakes,
+    /// What is refused when a file is checked or applied. A stored configuration works in spite of it.
+    pub(in crate::notify) objections: Mistakes,
+    /// What is accepted, but has no effect.
+    pub(in crate::notify) warnings: Mistakes,
+}
+
+impl Findings {
+    /// Takes over what was found in a part of the file, and returns its first mistake.
+    pub(super) fn add(&self, part: Findings) -> Option<Mistake> {
+        let mistakes = part.mistakes.into_sorted();
+        let first = mistakes.first().cloned();
+        self.mistakes.extend(mistakes);
+        self.objections.extend(part.objections.into_sorted());
+        self.warnings.extend(part.warnings.into_sorted());
+        first
+    }
+}
+
+/// A value that stands in the configuration as `NAME`, or in the file `NAME_file`, which is read at each attempt.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Secret {
+    /// Its key, for errors.
+    pub(super) key: &'static str,
+    pub(super) source: Source,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub(super) enum Source {
+    Inline(Arc<str>),
+    File(Arc<str>),
+}
+
+impl Default for Secret {
+    fn default() -> Secret {
+        Secret {
+            key: "",
+            source: Source::Inline("".into()),
+        }
+    }
+}
+
+impl Secret {
+    /// The value, unless it stands in a file.
+    pub(super) fn inline(&self) -> Option<&str> {
+        match &self.source {
+            Source::Inline(text) => Some(text),
+            Source::File(_) => None,
+        }
+    }
+}
+
+/// The keys of an integration, of a mapping in it, or of `global`.
+pub(super) struct Keys<'a> {
+    /// For what has no method here.
+    pub(super) fields: Fields<'a>,
+    /// Such as `slack_configs`.
+    section: &'a str,
+    findings: &'a Findings,
+}
+
+impl<'a> Keys<'a> {
+    pub(super) fn of(node: &'a Node, section: &'a str, findings: &'a Findings) -> Keys<'a> {
+        Keys {
+            fields: Fields::of(node, &findings.mistakes),
+            section,
+            findings,
+        }
+    }
+
+    /// Notes what keeps the integration from working.
+    pub(super) fn mistake(&self, what: impl std::fmt::Display) {
+        self.note(&self.findings.mistakes, what);
+    }
+
+    /// Notes what is refused in a new file, while a stored one goes on working with it.
+    pub(super) fn object(&self, what: impl std::fmt::Display) {
+        self.note(&self.findings.objections, what);
+    }
+
+    /// Notes what is accepted but has no effect.
+    pub(super) fn warn(&self, what: impl std::fmt::Display) {
+        self.note(&self.findings.warnings, what);
+    }
+
+    fn note(&self, list: &Mistakes, what: impl std::fmt::Display) {
+        list.at(self.fields.node, format!("{}: {what}", self.section));
+    }
+
+    /// Takes a key that has no effect, and says why if it is there.
+    pub(super) fn unused(&mut self, name: &str, why: &str) {
+        if let Some(node) = self.fields.take(name) {
+            let what = format!("{}: `{name}` has no effect: {why}", self.section);
+            self.findings.warnings.at(node, what);
+        }
+    }
+
+    /// A value that has to be there. `global` is the key that could stand for it, or empty.
+    pub(super) fn need<T: Default>(&self, value: Option<T>, name: &str, global: &str) -> T {
+        value.unwrap_or_else(|| {
+            match global {
+                "" => self.mistake(format!("missing {name}")),
+                _ => self.mistake(format!("missing {name}, and no {global} in `global`")),
+            }
+            T::default()
+        })
+    }
+
+    /// A text as it was written; an empty one counts as absent.
+    pub(super) fn string(&mut self, name: &str) -> Option<String> {
+        Some(self.fields.text(name)).filter(|text| !text.is_empty())
+    }
+
+    pub(super) fn needed_string(&mut self, name: &str) -> String {
+        let text = self.string(name);
+        self.need(text, name, "")
+    }
+
+    pub(super) fn flag(&mut self, name: &str) -> Option<bool> {
+        self.fields.flag(name)
+    }
+
+    /// A whole number; 0 counts as absent.
+    pub(super) fn count(&mut self, name: &str) -> Option<usize> {
+        self.fields.count(name)
+    }
+
+    /// A duration as Go or as Prometheus writes it, such as `1.5s` or `1d`; 0 counts as absent.
+    pub(super) fn duration(&mut self, name: &str) -> Option<Duration> {
+        let read = |text: &str| {
+            let as_prometheus = parse_duration(text).map(|ms| Duration::from_millis(ms.unsigned_abs()));
+            as_prometheus.or_else(|error| {
+                let as_go = text.parse::<jiff::SignedDuration>().ok();
+                as_go.and_then(|signed| signed.try_into().ok()).ok_or(error)
+            })
+        };
+        self.fields
+            .read(name, read)
+            .filter(|duration| !duration.is_zero())
+    }
+
+    /// A template, or `default` if the key is absent. An empty text is a template too.
+    pub(super) fn template(&mut self, name: &'static str, default: &'static str) -> Text {
+        let own = self.optional_template(name);
+        own.unwrap_or_else(|| Text::built_in(name, default))
+            .with_default(default)
+    }
+
+    pub(super) fn optional_template(&mut self, name: &'static str) -> Option<Text> {
+        let (node, text) = self.fields.scalar(name)?;
+        Some(self.parse(node, name, text))
+    }
+
+    /// A template that has to be there and not be empty.
+    pub(super) fn needed_template(&mut self, name: &'static str) -> Text {
+        let text = self.optional_template(name).filter(|text| !text.is_empty());
+        self.need(text, name, "")
+    }
+
+    /// A list of templates.
+    pub(super) fn templates(&mut self, name: &'static str) -> Vec<Text> {
+        let texts = self.fields.one_or_more(name).into_iter();
+        texts.map(|(node, text)| self.parse(node, name, text)).collect()
+    }
+
+    /// Templates by name.
+    pub(super) fn template_map(&mut self, name: &'static str) -> BTreeMap<String, Text> {
+        let Some(node) = self.fields.take(name) else {
+            return BTreeMap::new();
+        };
+        let mut map = BTreeMap::new();
+        for (key, value) in Fields::of(node, &self.findings.objections).rest() {
+            match (value.text(), &value.value) {
+                (Some(text), _) => drop(map.insert(key.name.clone(), self.parse(value, name, text))),
+                (None, quorate_yaml::Value::Null) => drop(map.insert(key.name.clone(), Text::default())),
+                (None, _) => {
+                    let what = format!("`{}` takes a single value, found {}", key.name, value.kind());
+                    self.findings.objections.at(value, what);
+                }
+            }
+        }
+        map
+    }
+
+    /// Any YAML, all of whose texts are templates.
+    pub(super) fn json(&mut self, name: &'static str) -> Option<JsonTemplate> {
+        let node = self.fields.take(name)?;
+        Some(JsonTemplate::read(node, &|node, text| {
+            self.parse(node, name, text)
+        }))
+    }
+
+    fn parse(&self, node: &Node, name: &'static str, text: &str) -> Text {
+        Text::parse(name, text).unwrap_or_else(|error| {
+            self.findings.mistakes.at(node, error.to_string());
+            Text::built_in(name, "?")
+        })
+    }
+
+    /// An address of HTTP.
+    pub(super) fn url(&mut self, name: &str) -> Option<String> {
+        let (node, text) = self.fields.scalar(name)?;
+        self.check_url(node, name, text);
+        Some(text.to_owned())
+    }
+
+    fn check_url(&self, node: &Node, name: &str, text: &str) {
+        // The address may hold a secret, so it isn't shown.
+        if text.contains(MASK) {
+            let what =
+                format!("`{name}` reads {MASK}: nothing is delivered until the real one is in its place");
+            self.findings.warnings.at(node, what);
+        } else if !is_http_url(text) {
+            let what = format!("`{name}` takes an address that begins with http:// or https://");
+            self.findings.mistakes.at(node, what);
+        } else if text.contains("{{") {
+            let what = format!("`{name}` is no template: its braces are sent as they are");
+            self.findings.warnings.at(node, what);
+        }
+    }
+
+    /// `name` or `name_file`.
+    pub(super) fn secret(&mut self, name: &'static str) -> Option<Secret> {
+        self.secret_checked(name, |keys, node, text| {
+            if text == MASK {
+                keys.check_url(node, name, text);
+            }
+        })
+    }
+
+    /// A secret that is an address.
+    pub(super) fn secret_url(&mut self, name: &'static str) -> Option<Secret> {
+        self.secret_checked(name, |keys, node, text| keys.check_url(node, name, text))
+    }
+
+    /// A secret that may be a template, for [`super::Sending::templated_secret`].
+    pub(super) fn templated_secret(&mut self, name: &'static str) -> Option<Secret> {
+        self.secret_checked(name, |keys, node, text| {
+            keys.check_secret_template(node, name, text)
+        })
+    }
+
+    /// A secret address that may be a template, for [`super::Sending::templated_url`].
+    pub(super) fn templated_url(&mut self, name: &'static str) -> Option<Secret> {
+        self.secret_checked(name, |keys, node, text| {
+            keys.check_secret_template(node, name, text);
+            match text.split_once("{{") {
+                None if text != MASK => keys.check_url(node, name, text),
+                None => {}
+                Some((start, _)) if start.contains("://") => keys.check_url(node, name, &format!("{start}x")),
+                Some(_) => {}
+            }
+        })
+    }
+
+    fn check_secret_template(&self, node: &Node, name: &'static str, text: &str) {
+        if text == MASK {
+            self.check_url(node, name, text);
+        } else if Text::parse(name, text).is_err() {
+            // The parser's message quotes the text.
+            let what = format!("`{name}` has `{{{{` in it, but is no valid template");
+            self.findings.mistakes.at(node, what);
+        }
+    }
+
+    fn secret_checked(&mut self, key: &'static str, check: impl Fn(&Self, &Node, &str)) -> Option<Secret> {
+        let inline = self.fields.scalar(key).filter(|(_, text)| !text.is_empty());
+        let file = self.string(&format!("{key}_file"));
+        let source = match (inline, file) {
+            (None, None) => return None,
+            (None, Some(file)) => Source::File(file.into()),
+            (Some((node, text)), file) => {
+                if file.is_some() {
+                    self.mistake(format!("at most one of {key} & {key}_file must be configured"));
+                }
+                check(self, node, text);
+                Source::Inline(text.into())
+            }
+        };
+        Some(Secret { key, source })
+    }
+
+    /// `on_doubt`, for services that charge for each message and can't recognise a repetition.
+    pub(super) fn drops_on_doubt(&mut self) -> bool {
+        let choice = self.string("on_doubt");
+        if !matches!(choice.as_deref(), None | Some("drop" | "repeat")) {
+            self.mistake("on_doubt is drop or repeat");
+        }
+        choice.as_deref() != Some("repeat")
+    }
+
+    /// `webhook_url`, which has to be there.
+    pub(super) fn webhook_url(&mut self) -> Secret {
+        let url = self.secret_url("webhook_url");
+        self.need(url, "webhook_url", "")
+    }
+
+    /// `http_config`, or else that of `global`.
+    pub(super) fn http_config(&mut self, globals: &Globals) -> Arc<HttpConfig> {
+        match self.own_http_config() {
+            Some(own) => Arc::new(own),
+            None => self.inherit("http_config", &globals.http_config),
+        }
+    }
+
+    pub(super) fn own_http_config(&mut self) -> Option<HttpConfig> {
+        let node = self.fields.take("http_config")?;
+        Some(HttpConfig::read(node, &self.findings.mistakes))
+    }
+
+    pub(super) fn tls_config(&mut self, name: &str) -> Option<TlsConfig> {
+        let node = self.fields.take(name)?;
+        Some(TlsConfig::read(node, &self.findings.mistakes))
+    }
+
+    /// A section of `global`, which is `None` if it has a mistake.
+    pub(super) fn inherit<T: Clone + Default>(&self, name: &str, section: &Option<T>) -> T {
+        section.clone().unwrap_or_else(|| {
+            self.mistake(format!("it uses `{name}` of `global`, which has a mistake"));
+            T::default()
+        })
+    }
+
+    /// The mapping below a key.
+    pub(super) fn section<T>(&mut self, name: &str, read: impl FnOnce(&mut Keys<'_>) -> T) -> Option<T> {
+        let node = self.fields.take(name)?;
+        Some(self.below(node, name, read))
+    }
+
+    /// A list of mappings.
+    pub(super) fn list<T>(&mut self, name: &str, read: impl Fn(&mut Keys<'_>) -> T) -> Vec<T> {
+        let items = self.fields.list(name).iter();
+        items.map(|node| self.below(node, name, &read)).collect()
+    }
+
+    fn below<T>(&self, node: &Node, name: &str, read: impl FnOnce(&mut Keys<'_>) -> T) -> T {
+        let section = format!("{}.{name}", self.section);
+        let mut keys = Keys::of(node, &section, self.findings);
+        let value = read(&mut keys);
+        keys.finish();
+        value
+    }
+
+    /// Objects to the keys that nobody has taken.
+    pub(super) fn finish(self) {
+        for (key, _) in self.fields.rest() {
+            let what = format!("unknown key `{}` in {}", key.name, self.section);
+            self.findings.objections.at_key(key, what);
+        }
+    }
+}
+
+/// Whether a text has the scheme of HTTP and a host.
+pub(super) fn is_http_url(text: &str) -> bool {
+    text.split_once("://").is_some_and(|(scheme, rest)| {
+        let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
+        matches!(scheme, "http" | "https") && !host.is_empty() && !host.contains(char::is_whitespace)
+    })
+}

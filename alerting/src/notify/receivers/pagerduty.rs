@@ -1,0 +1,226 @@
+//! PagerDuty's Events API: version 2 with `routing_key`, version 1 with `service_key`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_http_config::HttpConfig;
+use serde_json::{Value as Json, json};
+
+use super::json::{JsonTemplate, with_optional};
+use super::keys::Secret;
+use super::{Globals, Keys, Receiver, Request, Sending, Verdict};
+use crate::notify::render::{Limit, Renderer, Text};
+
+const URL_V2: &str = "https://events.pagerduty.com/v2/enqueue";
+const URL_V1: &str = "https://events.pagerduty.com/generic/2010-04-15/create_event.json";
+const MAX_EVENT_BYTES: usize = 512_000;
+const SUMMARY: Limit = Limit::Chars(1_024);
+/// The details of every event, unless the file has others of these names.
+const DETAILS: [(&str, &str); 4] = [
+    ("firing", "{{ toJson .Alerts.Firing }}"),
+    ("resolved", "{{ toJson .Alerts.Resolved }}"),
+    ("num_firing", "{{ len .Alerts.Firing }}"),
+    ("num_resolved", "{{ len .Alerts.Resolved }}"),
+];
+
+pub(super) struct PagerDuty {
+    http: Arc<HttpConfig>,
+    url: String,
+    key: Secret,
+    client: Text,
+    client_url: Text,
+    description: Text,
+    details: JsonTemplate,
+    /// `None` with `service_key`.
+    v2: Option<KeysOfV2>,
+    timeout: Option<Duration>,
+}
+
+struct KeysOfV2 {
+    severity: Text,
+    source: Text,
+    class: Text,
+    component: Text,
+    group: Text,
+    /// `src`, `alt` and `href`.
+    images: Vec<[Text; 3]>,
+    /// `href` and `text`.
+    links: Vec<[Text; 2]>,
+}
+
+impl Receiver for PagerDuty {
+    const KIND: &'static str = "pagerduty";
+    const SEND_RESOLVED: bool = true;
+
+    fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
+        let client = keys.template("client", r#"{{ template "pagerduty.default.client" . }}"#);
+        let url = keys
+            .url("url")
+            .or(globals.pagerduty_url.clone())
+            .filter(|url| url != URL_V2);
+        let (key, v2, usual_url) = match keys.templated_secret("service_key") {
+            Some(key) => {
+                let of_v2 = [
+                    "routing_key",
+                    "routing_key_file",
+                    "severity",
+                    "source",
+                    "class",
+                    "component",
+                    "group",
+                    "images",
+                    "links",
+                ];
+                for name in of_v2 {
+                    keys.unused(name, "service_key selects version 1 of the API, which lacks it");
+                }
+                (key, None, URL_V1)
+            }
+            None => {
+                let key = keys.templated_secret("routing_key");
+                let key = keys.need(key, "routing_key or service_key", "");
+                (key, Some(KeysOfV2::read(keys, &client)), URL_V2)
+            }
+        };
+        PagerDuty {
+            http: keys.http_config(globals),
+            url: url.unwrap_or_else(|| usual_url.to_owned()),
+            client_url: keys.template("client_url", r#"{{ template "pagerduty.default.clientURL" . }}"#),
+            description: keys.template(
+                "description",
+                r#"{{ template "pagerduty.default.description" . }}"#,
+            ),
+            details: read_details(keys),
+            timeout: keys.duration("timeout"),
+            key,
+            client,
+            v2,
+        }
+    }
+
+    async fn send(&self, sending: &mut Sending<'_>) -> Result<(), Verdict> {
+        let key = sending.templated_secret(&self.key).await?;
+        let event = self.event(sending, &key);
+        let request = self.with_details(sending, event);
+        let answer = sending.ask(&self.http, request).await?;
+        // Version 1 says 403 when it gets too many events.
+        if self.v2.is_none() && answer.status == 403 {
+            return Err(answer.later(sending.now_ms));
+        }
+        answer.accepted(sending.now_ms).map(drop)
+    }
+
+    fn timeout(&self) -> Option<Duration> {
+        self.timeout
+    }
+}
+
+fn read_details(keys: &mut Keys<'_>) -> JsonTemplate {
+    let mut details = match keys.json("details") {
+        Some(JsonTemplate::Map(own)) => own,
+        None => Vec::new(),
+        Some(_) => {
+            keys.object("`details` takes a mapping");
+            Vec::new()
+        }
+    };
+    for (name, source) in DETAILS {
+        if details.iter().all(|(own, _)| own.literal() != Some(name)) {
+            let text = JsonTemplate::Text(Text::built_in("details", source));
+            details.push((Text::built_in("details", name), text));
+        }
+    }
+    JsonTemplate::Map(details)
+}
+
+impl PagerDuty {
+    fn event(&self, sending: &mut Sending<'_>, key: &str) -> Json {
+        let (action, group) = (sending.by_status("trigger", "resolve"), sending.group_hash());
+        let has_client = self.v2.is_some() || sending.is_firing();
+        let render = &mut sending.render;
+        let summary = render.cut(&self.description, SUMMARY);
+        let client = has_client.then(
+            || json!({"client": render.value(&self.client), "client_url": render.value(&self.client_url)}),
+        );
+        let event = match &self.v2 {
+            Some(v2) => with_optional(
+                json!({"routing_key": key, "dedup_key": group, "event_action": action}),
+                v2.render(render, &summary),
+            ),
+            None => with_optional(
+                json!({"service_key": key, "incident_key": group, "event_type": action, "event_action": "", "payload": null}),
+                json!({"description": summary}),
+            ),
+        };
+        with_optional(event, client.unwrap_or_default())
+    }
+
+    /// The request, with as many alerts in its details as the size of an event allows.
+    fn with_details(&self, sending: &mut Sending<'_>, mut event: Json) -> Request {
+        let mut request = |sending: &Sending<'_>, details: Json| {
+            match self.v2 {
+                Some(_) => event["payload"]["custom_details"] = details,
+                None => event["details"] = details,
+            }
+            sending.post(&self.url, &event)
+        };
+        for share in [1, 2, 4, 16] {
+            let details = self
+                .details
+                .render(&mut sending.render, Limit::Bytes(500_000 / share));
+            let request = request(sending, details);
+            if request.body.len() <= MAX_EVENT_BYTES {
+                return request;
+            }
+        }
+        let note = format!("`details` are left out, since an event may have {MAX_EVENT_BYTES} bytes");
+        sending.render.warn(note.clone());
+        request(sending, json!({"error": note}))
+    }
+}
+
+impl KeysOfV2 {
+    fn read(keys: &mut Keys<'_>, client: &Text) -> KeysOfV2 {
+        let mut given = |name| keys.optional_template(name).filter(|text| !text.is_empty());
+        KeysOfV2 {
+            severity: given("severity")
+                .unwrap_or_else(|| Text::built_in("severity", "error"))
+                .with_default("error"),
+            source: given("source")
+                .unwrap_or_else(|| client.clone())
+                .with_default(r#"{{ template "pagerduty.default.client" . }}"#),
+            class: keys.template("class", ""),
+            component: keys.template("component", ""),
+            group: keys.template("group", ""),
+            images: keys.list("images", |keys| {
+                ["src", "alt", "href"].map(|name| keys.template(name, ""))
+            }),
+            links: keys.list("links", |keys| {
+                ["href", "text"].map(|name| keys.template(name, ""))
+            }),
+        }
+    }
+
+    fn render(&self, render: &mut Renderer<'_>, summary: &str) -> Json {
+        // PagerDuty refuses an image without a source and a link without a target.
+        let images = self.images.iter().filter_map(|image| {
+            let [src, alt, href] = image.each_ref().map(|text| render.value(text));
+            (!src.is_empty()).then(|| json!({"src": src, "alt": alt, "href": href}))
+        });
+        let images: Json = images.collect();
+        let links = self.links.iter().filter_map(|link| {
+            let [href, text] = link.each_ref().map(|text| render.value(text));
+            (!href.is_empty()).then(|| json!({"href": href, "text": text}))
+        });
+        let links: Json = links.collect();
+        let payload = with_optional(
+            json!({"summary": summary, "source": render.value(&self.source), "severity": render.value(&self.severity)}),
+            json!({
+                "class": render.value(&self.class),
+                "component": render.value(&self.component),
+                "group": render.value(&self.group),
+            }),
+        );
+        json!({"payload": payload, "images": images, "links": links})
+    }
+}

@@ -1,0 +1,199 @@
+//! What a receiver has at hand during one attempt.
+
+use quorate_http_config::HttpConfig;
+use serde::Serialize;
+
+use super::exchange::{Answer, Method, Outcome, Request, Transport, Verdict};
+use super::keys::{Secret, Source, is_http_url};
+use super::signature::sha256_hex;
+use crate::notify::render::{Renderer, Text};
+use crate::notify::{Notification, NotifyConfig};
+use crate::text::{cut, escape_path};
+
+/// An error is stored and shown, so a service's answer is cut to this length.
+const MAX_ERROR_CHARS: usize = 400;
+const MAX_RECEIPT_BYTES: usize = 1 << 10;
+/// A shorter secret would be found in ordinary words of an error.
+const MIN_HIDDEN_BYTES: usize = 6;
+
+pub(super) struct Sending<'a> {
+    pub(super) notification: &'a Notification,
+    /// Unix milliseconds of this attempt.
+    pub(super) now_ms: i64,
+    pub(super) render: Renderer<'a>,
+    pub(super) transport: &'a dyn Transport,
+    /// What the next notification of the group gets as [`Notification::receipt`].
+    pub(super) receipt: Option<String>,
+    /// The secrets that were used. A service may quote them in a refusal.
+    hidden: Vec<String>,
+}
+
+impl<'a> Sending<'a> {
+    pub(super) fn new(
+        config: &'a NotifyConfig,
+        notification: &'a Notification,
+        now_ms: i64,
+        transport: &'a dyn Transport,
+    ) -> Sending<'a> {
+        Sending {
+            render: Renderer::new(config, notification, Box::new(|| transport.may_render())),
+            notification,
+            now_ms,
+            transport,
+            receipt: None,
+            hidden: Vec::new(),
+        }
+    }
+
+    /// Whether any alert fires.
+    pub(super) fn is_firing(&self) -> bool {
+        self.render.message().is_firing()
+    }
+
+    /// One of two values, by whether any alert fires.
+    pub(super) fn by_status<T>(&self, firing: T, resolved: T) -> T {
+        if self.is_firing() { firing } else { resolved }
+    }
+
+    /// The group as a short key, the same as in Alertmanager.
+    pub(super) fn group_hash(&self) -> String {
+        sha256_hex(self.notification.group_key.as_bytes())
+    }
+
+    /// Keeps a text out of the error of this attempt.
+    pub(super) fn hide(&mut self, secret: &str) {
+        if secret.len() >= MIN_HIDDEN_BYTES {
+            self.hidden.extend([secret.to_owned(), escape_path(secret)]);
+        }
+    }
+
+    /// The value of a secret. A file counts without the space around its text.
+    pub(super) async fn secret(&mut self, secret: &Secret) -> Result<String, Verdict> {
+        let value = match &secret.source {
+            Source::Inline(text) => text.to_string(),
+            Source::File(path) => self.transport.read_file(path).await?.trim().to_owned(),
+        };
+        self.hide(&value);
+        Ok(value)
+    }
+
+    /// A secret that is an address.
+    pub(super) async fn secret_url(&mut self, secret: &Secret) -> Result<String, Verdict> {
+        let url = self.secret(secret).await?;
+        self.checked_url(secret.key, url)
+    }
+
+    /// A secret that may be a template, such as a key that comes from a label.
+    pub(super) async fn templated_secret(&mut self, secret: &Secret) -> Result<String, Verdict> {
+        let text = self.secret_template(secret).await?;
+        let value = self.render.exactly(&text).map_err(|_| broken(secret))?;
+        let (key, value) = (secret.key, value.trim());
+        if value.is_empty() {
+            return Err(Verdict::Never(format!("`{key}` is empty for these alerts")));
+        }
+        if value.contains(char::is_control) {
+            return Err(Verdict::Never(format!(
+                "`{key}` has a line break or another control character"
+            )));
+        }
+        self.hide(value);
+        Ok(value.to_owned())
+    }
+
+    /// A secret address that may be a template. What it fills in stays within its part of the address.
+    pub(super) async fn templated_url(&mut self, secret: &Secret) -> Result<String, Verdict> {
+        let text = self.secret_template(secret).await?;
+        let url = self.render.url(&text).map_err(|_| broken(secret))?;
+        let url = self.checked_url(secret.key, url.trim().to_owned())?;
+        let path = url.split(['?', '#']).next().unwrap_or_default();
+        if text.literal().is_none() && path.split('/').any(is_dot_segment) {
+            return Err(Verdict::Never(format!(
+                "`{}` has `.` or `..` in its path for these alerts",
+                secret.key
+            )));
+        }
+        Ok(url)
+    }
+
+    async fn secret_template(&mut self, secret: &Secret) -> Result<Text, Verdict> {
+        let text = self.secret(secret).await?;
+        Text::parse(secret.key, &text).map_err(|_| broken(secret))
+    }
+
+    fn checked_url(&mut self, key: &str, url: String) -> Result<String, Verdict> {
+        if !is_http_url(&url) {
+            return Err(Verdict::Never(format!(
+                "`{key}` is no address that begins with http:// or https://"
+            )));
+        }
+        // A page for status 404 tends to quote the path, which is the secret part.
+        let behind_host = url.splitn(4, '/').nth(3).unwrap_or_default();
+        self.hide(behind_host);
+        if let Some((path, _)) = behind_host.split_once('?') {
+            self.hide(path);
+        }
+        Ok(url)
+    }
+
+    /// A template that has to give a text, such as the room that a message goes to.
+    pub(super) fn required(&mut self, text: &Text) -> Result<String, Verdict> {
+        match self.render.exactly(text) {
+            Ok(value) if !value.trim().is_empty() => Ok(value),
+            Ok(_) => Err(Verdict::Never(format!(
+                "`{}` is empty for these alerts",
+                text.key()
+            ))),
+            Err(error) => Err(Verdict::Never(format!(
+                "`{}` can't be rendered: {error}",
+                text.key()
+            ))),
+        }
+    }
+
+    /// A POST with JSON, and with the key by which a receiver can recognise a repetition.
+    pub(super) fn post(&self, url: impl Into<String>, body: &impl Serialize) -> Request {
+        Request::json(Method::Post, url, body).header("Idempotency-Key", &self.notification.id)
+    }
+
+    /// The answer, whatever its status.
+    pub(super) async fn ask(&self, config: &HttpConfig, request: Request) -> Result<Answer, Verdict> {
+        self.transport.http(config, request).await
+    }
+
+    /// The answer, if its status is 2xx.
+    pub(super) async fn deliver(&self, config: &HttpConfig, request: Request) -> Result<Answer, Verdict> {
+        self.ask(config, request).await?.accepted(self.now_ms)
+    }
+
+    pub(super) fn finish(mut self, sent: Result<(), Verdict>) -> Outcome {
+        let mut verdict = sent.err().unwrap_or(Verdict::Delivered);
+        if let Some(why) = verdict.why_mut() {
+            self.hidden.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+            for secret in &self.hidden {
+                *why = why.replace(secret, "<secret>");
+            }
+            *why = cut(why, MAX_ERROR_CHARS).replace(char::is_control, " ");
+        }
+        Outcome {
+            verdict,
+            receipt: self.receipt.filter(|receipt| receipt.len() <= MAX_RECEIPT_BYTES),
+            warning: self.render.into_warning(),
+        }
+    }
+}
+
+/// The engine's own error would quote the secret.
+fn broken(secret: &Secret) -> Verdict {
+    Verdict::Never(format!(
+        "the template in `{}` can't be rendered for these alerts",
+        secret.key
+    ))
+}
+
+/// Whether a server takes a segment of a path for "here" or "one up".
+pub(super) fn is_dot_segment(segment: &str) -> bool {
+    matches!(
+        segment.to_ascii_lowercase().replace("%2e", ".").as_str(),
+        "." | ".."
+    )
+}

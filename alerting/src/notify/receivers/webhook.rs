@@ -1,0 +1,60 @@
+//! Any program that takes Alertmanager's JSON, or a `payload` of the user's.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_http_config::HttpConfig;
+
+use super::json::JsonTemplate;
+use super::keys::Secret;
+use super::{Globals, Keys, Receiver, Sending, Verdict};
+use crate::notify::render::Limit;
+
+/// One text of a `payload`.
+const PAYLOAD_TEXT: Limit = Limit::Bytes(8 << 20);
+
+pub(super) struct Webhook {
+    http: Arc<HttpConfig>,
+    url: Secret,
+    max_alerts: Option<usize>,
+    timeout: Option<Duration>,
+    payload: Option<JsonTemplate>,
+}
+
+impl Receiver for Webhook {
+    const KIND: &'static str = "webhook";
+    const SEND_RESOLVED: bool = true;
+
+    fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
+        let url = keys.templated_url("url");
+        Webhook {
+            http: keys.http_config(globals),
+            url: keys.need(url, "url", ""),
+            max_alerts: keys.count("max_alerts"),
+            timeout: keys.duration("timeout"),
+            payload: keys.json("payload"),
+        }
+    }
+
+    async fn send(&self, sending: &mut Sending<'_>) -> Result<(), Verdict> {
+        if let Some(count) = self.max_alerts {
+            sending.render.keep_first(count);
+        }
+        let url = sending.templated_url(&self.url).await?;
+        let request = match &self.payload {
+            Some(payload) => {
+                let body = payload.render(&mut sending.render, PAYLOAD_TEXT);
+                sending.post(url, &body)
+            }
+            None => {
+                let route_labels = sending.render.route_labels();
+                sending.post(url, &sending.render.message().webhook(route_labels))
+            }
+        };
+        sending.deliver(&self.http, request).await.map(drop)
+    }
+
+    fn timeout(&self) -> Option<Duration> {
+        self.timeout
+    }
+}

@@ -1,0 +1,80 @@
+//! How long a text may be, and how a longer one is cut.
+
+use std::fmt;
+
+/// The length that a service takes.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::notify) enum Limit {
+    Chars(usize),
+    /// Bytes of UTF-8.
+    Bytes(usize),
+    /// Bytes that the text takes inside a JSON string, for services that limit the whole body.
+    JsonBytes(usize),
+}
+
+impl Limit {
+    /// For a text whose service names no limit.
+    pub(in crate::notify) const DEFAULT: Limit = Limit::Bytes(1 << 20);
+
+    pub(super) fn most(self) -> usize {
+        match self {
+            Limit::Chars(most) | Limit::Bytes(most) | Limit::JsonBytes(most) => most,
+        }
+    }
+
+    fn size_of_char(self, character: char) -> usize {
+        match (self, character) {
+            (Limit::Chars(_), _) => 1,
+            (Limit::JsonBytes(_), '"' | '\\' | '\n' | '\r' | '\t') => 2,
+            (Limit::JsonBytes(_), '\0'..' ') => 6,
+            _ => character.len_utf8(),
+        }
+    }
+
+    fn size_of(self, text: &str) -> usize {
+        match self {
+            Limit::Bytes(_) => text.len(),
+            _ => text.chars().map(|character| self.size_of_char(character)).sum(),
+        }
+    }
+
+    pub(super) fn holds(self, text: &str) -> bool {
+        self.size_of(text) <= self.most()
+    }
+
+    /// The beginning of `text` and then `ending`, together within the limit.
+    pub(super) fn cut(self, text: &str, ending: &str) -> String {
+        let Some(mut room) = self.most().checked_sub(self.size_of(ending)) else {
+            return self.cut(text, "");
+        };
+        let kept = text.chars().take_while(|character| {
+            let left = room.checked_sub(self.size_of_char(*character));
+            room = left.unwrap_or_default();
+            left.is_some()
+        });
+        kept.chain(ending.chars()).collect()
+    }
+
+    /// The same for HTML. Its tags are dropped, because a cut would leave some of them open.
+    pub(super) fn cut_html(self, html: &str, ending: &str) -> String {
+        let mut parts = html.split('<');
+        let first = parts.next();
+        let behind_tags = parts.filter_map(|part| Some(part.split_once('>')?.1));
+        let text: String = first.into_iter().chain(behind_tags).collect();
+        let cut = self.cut(&text, ending);
+        let kept = cut.strip_suffix(ending).unwrap_or(&cut);
+        match kept.rsplit_once('&') {
+            Some((whole, entity)) if !entity.contains([';', ' ']) => format!("{whole}{ending}"),
+            _ => cut,
+        }
+    }
+}
+
+impl fmt::Display for Limit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Limit::Chars(most) => write!(f, "{most} characters"),
+            Limit::Bytes(most) | Limit::JsonBytes(most) => write!(f, "{most} bytes"),
+        }
+    }
+}

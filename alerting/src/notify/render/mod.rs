@@ -1,0 +1,389 @@
+//! Renders the texts of a notification. Neither a broken template nor a large group keeps it from being sent.
+
+mod limit;
+mod text;
+
+use std::collections::BTreeMap;
+
+pub(super) use limit::Limit;
+pub(super) use text::{RouteFunctions, Text};
+
+use super::message::{MAX_TEMPLATE_ALERTS, Message, OMITTED, TemplateData};
+use super::{Notification, NotifyConfig};
+use crate::template::{Bounds, MapKind, TemplateError, Value};
+
+/// Steps that a template gets for each alert, beyond the usual budget.
+const STEPS_PER_ALERT: u32 = 500;
+/// All texts of an attempt together.
+const MAX_TOTAL_BYTES: usize = 64 << 20;
+/// A value that is no prose, such as a colour, a key or an address.
+const MAX_VALUE_BYTES: usize = 64 << 10;
+/// The list of labels that stands for a broken template.
+const MAX_STAND_IN_BYTES: usize = 4_000;
+const MAX_WARNINGS: usize = 4;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Format {
+    Plain,
+    /// Values are escaped for their place in HTML.
+    Html,
+    /// Values are escaped for their place in an address.
+    Url,
+    /// A program reads the result, so nothing may be added to it.
+    Data,
+}
+
+/// Why a template gave no text.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Failure {
+    #[error(transparent)]
+    Template(#[from] TemplateError),
+    #[error("templates see the details of at most {MAX_TEMPLATE_ALERTS} alerts")]
+    TooManyAlerts,
+    #[error("the templates of this notification have used up their time, or their {MAX_TOTAL_BYTES} bytes")]
+    Exhausted,
+}
+
+/// Renders texts for one attempt, and collects what people should know about them.
+pub(super) struct Renderer<'a> {
+    config: &'a NotifyConfig,
+    message: Message<'a>,
+    has_time: Box<dyn Fn() -> bool + Send + Sync + 'a>,
+    /// Made for the first template, since a webhook usually has none.
+    data: Option<TemplateData>,
+    /// `None` for a label that isn't rendered yet.
+    route_labels: BTreeMap<String, Option<String>>,
+    /// `.RouteLabels`, once they are rendered.
+    route_labels_value: Option<Value>,
+    total_bytes: usize,
+    warnings: Vec<String>,
+}
+
+impl<'a> Renderer<'a> {
+    pub(super) fn new(
+        config: &'a NotifyConfig,
+        notification: &'a Notification,
+        has_time: Box<dyn Fn() -> bool + Send + Sync + 'a>,
+    ) -> Renderer<'a> {
+        Renderer {
+            config,
+            message: Message::of(notification),
+            has_time,
+            data: None,
+            route_labels: BTreeMap::new(),
+            route_labels_value: None,
+            total_bytes: 0,
+            warnings: Vec::new(),
+        }
+    }
+
+    pub(super) fn message(&self) -> Message<'a> {
+        self.message
+    }
+
+    /// From now on the message has only the first `count` alerts, as `max_alerts` asks.
+    pub(super) fn keep_first(&mut self, count: usize) {
+        if let Some(alerts) = self.message.notification.alerts.get(..count) {
+            // A route's labels are those of the whole group.
+            self.render_route_labels();
+            self.message.alerts = alerts;
+            self.data = None;
+        }
+    }
+
+    pub(super) fn warn(&mut self, what: String) {
+        let what = crate::text::cut(&what, 300);
+        if self.warnings.len() < MAX_WARNINGS && !self.warnings.contains(&what) {
+            self.warnings.push(what);
+        }
+    }
+
+    pub(super) fn into_warning(self) -> Option<String> {
+        (!self.warnings.is_empty()).then(|| self.warnings.join("; "))
+    }
+
+    /// A text for people, whose service names no limit.
+    pub(super) fn text(&mut self, text: &Text) -> String {
+        self.fit(text, Limit::DEFAULT)
+    }
+
+    /// A text for people. If it is too long, it has fewer alerts and ends with "and N more".
+    pub(super) fn fit(&mut self, text: &Text, limit: Limit) -> String {
+        self.for_people(text, Format::Plain, limit)
+    }
+
+    /// The same as HTML.
+    pub(super) fn fit_html(&mut self, text: &Text, limit: Limit) -> String {
+        self.for_people(text, Format::Html, limit)
+    }
+
+    /// A text for people. If it is too long, it is cut where Alertmanager cuts it and ends with "…".
+    pub(super) fn cut(&mut self, text: &Text, limit: Limit) -> String {
+        let whole = self.run(text, Format::Plain, None, limit.most());
+        match whole {
+            Ok(whole) if limit.holds(&whole) => whole,
+            Ok(whole) => {
+                self.warn(format!("`{}` was cut to {limit}", text.key()));
+                limit.cut(&whole, "…")
+            }
+            Err(_) => self
+                .shorten(text, Format::Plain, limit, whole)
+                .unwrap_or_else(|failure| self.stand_in(text, Format::Plain, limit, &failure)),
+        }
+    }
+
+    /// A text that a program parses. If it is too long, it has fewer alerts. The error is a text for people that
+    /// stands for a broken template.
+    pub(super) fn data(&mut self, text: &Text, limit: Limit) -> Result<String, String> {
+        let whole = self.run(text, Format::Data, None, limit.most());
+        self.shorten(text, Format::Data, limit, whole)
+            .map_err(|failure| self.stand_in(text, Format::Plain, limit, &failure))
+    }
+
+    /// A value that the service interprets, such as a colour or a priority. A broken template gives the key's default,
+    /// because the service would refuse prose.
+    pub(super) fn value(&mut self, text: &Text) -> String {
+        self.short_value(text, Format::Data).unwrap_or_else(|failure| {
+            self.warn(format!(
+                "`{}` has its default, since its template is broken: {failure}",
+                text.key()
+            ));
+            self.short_value(&text.default_text(), Format::Data)
+                .unwrap_or_default()
+        })
+    }
+
+    /// A value that nothing can stand for.
+    pub(super) fn exactly(&mut self, text: &Text) -> Result<String, Failure> {
+        self.short_value(text, Format::Data)
+    }
+
+    /// An address, in which values can't add to the path or the query.
+    pub(super) fn url(&mut self, text: &Text) -> Result<String, Failure> {
+        self.short_value(text, Format::Url)
+    }
+
+    /// A text with all alerts, or the error of its template.
+    pub(super) fn whole(&mut self, text: &Text, is_html: bool) -> Result<String, Failure> {
+        let format = if is_html { Format::Html } else { Format::Plain };
+        self.run(text, format, None, MAX_TOTAL_BYTES / 4)
+    }
+
+    /// The rendered `labels` of the route.
+    pub(super) fn route_labels(&mut self) -> BTreeMap<String, String> {
+        self.render_route_labels();
+        let all = self.route_labels.iter();
+        all.filter_map(|(name, value)| Some((name.clone(), value.clone()?)))
+            .collect()
+    }
+
+    fn short_value(&mut self, text: &Text, format: Format) -> Result<String, Failure> {
+        let whole = self.run(text, format, None, MAX_VALUE_BYTES);
+        self.shorten(text, format, Limit::Bytes(MAX_VALUE_BYTES), whole)
+    }
+
+    fn for_people(&mut self, text: &Text, format: Format, limit: Limit) -> String {
+        let whole = self.run(text, format, None, limit.most());
+        self.shorten(text, format, limit, whole)
+            .unwrap_or_else(|failure| self.stand_in(text, format, limit, &failure))
+    }
+
+    /// `whole` if it is within the limit, or else the text with about as many alerts as fit.
+    fn shorten(
+        &mut self,
+        text: &Text,
+        format: Format,
+        limit: Limit,
+        whole: Result<String, Failure>,
+    ) -> Result<String, Failure> {
+        let all = self.message.alerts.len();
+        let whole = match whole {
+            Ok(whole) if limit.holds(&whole) => return Ok(whole),
+            Ok(whole) => Some(whole),
+            Err(Failure::Template(error)) if !error.is_over_budget() && all <= MAX_TEMPLATE_ALERTS => {
+                return Err(error.into());
+            }
+            Err(_) => None,
+        };
+        let (key, most) = (text.key(), limit.most());
+        // The count doubles until it is too high, so the work depends on the limit and not on the size of the group.
+        let (mut best, mut fitting, mut too_many) = (None, 0, all.min(MAX_TEMPLATE_ALERTS + 1));
+        while too_many.saturating_sub(fitting) > 1 + fitting / 32 {
+            let count = (fitting * 2).clamp(1, fitting.midpoint(too_many));
+            let some = self.run(text, format, Some(count), most);
+            match some.map(|some| and_more(some, all - count, format)) {
+                Ok(some) if limit.holds(&some) => (best, fitting) = (Some(some), count),
+                _ => too_many = count,
+            }
+        }
+        if let Some(best) = best {
+            self.warn(format!("`{key}` has only {fitting} of {all} alerts, to stay within {limit} and the budget of a template"));
+            return Ok(best);
+        }
+        let first = self.run(text, format, Some(1), most);
+        let (long, left_out) = match (first, whole) {
+            (Ok(first), whole) if whole.as_ref() != Some(&first) => (first, all.saturating_sub(1)),
+            (_, Some(whole)) => (whole, 0),
+            (first, None) => (first?, 0),
+        };
+        self.warn(format!("`{key}` was cut to {limit}"));
+        let ending = and_more("…".to_owned(), left_out, format);
+        Ok(match format {
+            Format::Html => limit.cut_html(&long, &ending),
+            _ => limit.cut(&long, &ending),
+        })
+    }
+
+    /// What people get instead of a broken template, so that nobody sleeps through an alert because of a typing mistake.
+    fn stand_in(&mut self, text: &Text, format: Format, limit: Limit, failure: &Failure) -> String {
+        self.warn(format!(
+            "`{}` is a plain text, since its template is broken: {failure}",
+            text.key()
+        ));
+        let alerts = self.message.alerts;
+        let mut plain = format!("[{}:{}]", self.message.status().to_uppercase(), alerts.len());
+        for (at, alert) in alerts.iter().enumerate() {
+            if plain.len() > MAX_STAND_IN_BYTES {
+                plain += &format!("; and {} more", alerts.len() - at);
+                break;
+            }
+            plain += if at == 0 { "" } else { ";" };
+            for (name, value) in alert.labels.iter() {
+                plain += &format!(" {name}={}", crate::text::cut(value, 200));
+            }
+        }
+        let why = crate::text::cut(&failure.to_string(), 300);
+        plain += &format!(" (the template of this text is broken: {why})");
+        if format == Format::Html {
+            plain = plain
+                .replace('&', "&amp;")
+                .replace('<', "&lt;")
+                .replace('>', "&gt;");
+        }
+        let ending = "… (the template of this text is broken)";
+        match format {
+            _ if limit.holds(&plain) => plain,
+            Format::Html => limit.cut_html(&plain, ending),
+            _ => limit.cut(&plain, ending),
+        }
+    }
+
+    /// Runs a template with all alerts, or with only so many.
+    fn run(
+        &mut self,
+        text: &Text,
+        format: Format,
+        only: Option<usize>,
+        bytes: usize,
+    ) -> Result<String, Failure> {
+        if let Some(literal) = text.literal() {
+            return Ok(literal.to_owned());
+        }
+        let route_labels = self.render_route_labels();
+        let reason = self.message.notification.reason.as_str();
+        let dot = self.dot(only, reason, &route_labels);
+        let rendered = self.execute(text, format, &dot, bytes).0?;
+        if only.is_none() {
+            self.total_bytes += rendered.len();
+        }
+        Ok(rendered)
+    }
+
+    fn dot(&mut self, only: Option<usize>, reason: &str, route_labels: &Value) -> Value {
+        let data = self.data.get_or_insert_with(|| TemplateData::new(self.message));
+        data.value(only, reason, route_labels)
+    }
+
+    /// The second result is the route label that the template needs first.
+    fn execute(
+        &self,
+        text: &Text,
+        format: Format,
+        dot: &Value,
+        bytes: usize,
+    ) -> (Result<String, Failure>, Option<String>) {
+        let Some(template) = text.template() else {
+            return (Ok(text.source().to_owned()), None);
+        };
+        if self.total_bytes > MAX_TOTAL_BYTES || !(self.has_time)() {
+            return (Err(Failure::Exhausted), None);
+        }
+        let (usual, alerts) = (Bounds::default(), self.message.alerts.len());
+        let bounds = Bounds {
+            steps: usual.steps + STEPS_PER_ALERT * alerts.min(MAX_TEMPLATE_ALERTS) as u32,
+            output_bytes: usual.output_bytes.max(bytes),
+            ..Bounds::default()
+        };
+        let templates = &self.config.templates;
+        let functions = RouteFunctions::new(self.message.notification.decided_at_ms, &self.route_labels);
+        let rendered = match format {
+            Format::Plain | Format::Data => template.text(templates, dot, &[], &functions, bounds),
+            Format::Html => template.html(templates, dot, &functions, bounds),
+            Format::Url => template.url(templates, dot, &functions, bounds),
+        };
+        let rendered = match rendered {
+            Ok(text) if alerts > MAX_TEMPLATE_ALERTS && text.contains(OMITTED) => Err(Failure::TooManyAlerts),
+            other => other.map_err(Failure::from),
+        };
+        (rendered, functions.awaited.into_inner())
+    }
+
+    /// Renders the route's labels once, each after those that it asks for, and returns them as `.RouteLabels`.
+    fn render_route_labels(&mut self) -> Value {
+        if let Some(value) = &self.route_labels_value {
+            return value.clone();
+        }
+        let route = self.config.routes.get(self.message.notification.route);
+        let texts = route.map(|route| route.labels.clone()).unwrap_or_default();
+        self.route_labels = texts.keys().map(|name| (name.clone(), None)).collect();
+        let sources = Value::texts(
+            MapKind::Labels,
+            texts.iter().map(|(name, text)| (name, text.source())),
+        );
+        for name in texts.keys() {
+            // A list instead of recursion: each label may use the whole depth of a template.
+            let mut waiting = vec![name.clone()];
+            while let Some(name) = waiting.pop() {
+                let (Some(text), Some(None)) = (texts.get(&name), self.route_labels.get(&name)) else {
+                    continue;
+                };
+                let dot = text
+                    .template()
+                    .map_or(Value::Nil, |_| self.dot(None, "unknown", &sources));
+                match self.execute(text, Format::Plain, &dot, 0) {
+                    (Ok(value), _) => {
+                        self.total_bytes += value.len();
+                        self.route_labels.insert(name, Some(value));
+                    }
+                    (Err(_), Some(first)) if first != name && !waiting.contains(&first) => {
+                        waiting.extend([name, first]);
+                    }
+                    (Err(failure), _) => {
+                        self.warn(format!("the route label {name:?} is left out: {failure}"));
+                        self.route_labels.remove(&name);
+                    }
+                }
+            }
+        }
+        let rendered = self.route_labels.iter();
+        let value = Value::texts(
+            MapKind::Labels,
+            rendered.filter_map(|(name, value)| Some((name, value.as_ref()?))),
+        );
+        self.route_labels_value.insert(value).clone()
+    }
+}
+
+/// A text with the number of alerts that it leaves out.
+fn and_more(mut text: String, left_out: usize, format: Format) -> String {
+    let note = match (left_out, format) {
+        (0, _) | (_, Format::Data | Format::Url) => return text,
+        (1, _) => "and 1 more alert".to_owned(),
+        _ => format!("and {left_out} more alerts"),
+    };
+    match text.rfind("</body>").filter(|_| format == Format::Html) {
+        Some(end) => text.insert_str(end, &format!("<p style=\"text-align:center\">{note}</p>")),
+        None => text = format!("{}\n\n{note}", text.trim_end()),
+    }
+    text
+}

@@ -1,0 +1,107 @@
+//! A text of the configuration that may be a template.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::notify::functions::NotifyFunctions;
+use crate::template::{Functions, Template, TemplateError, Value};
+
+/// The value of a key, parsed when the configuration is read.
+#[derive(Clone, Debug, Default)]
+pub(in crate::notify) struct Text {
+    key: &'static str,
+    source: Arc<str>,
+    /// `None` if the source has no action.
+    template: Option<Arc<Template>>,
+    /// The source of what the key has when it is absent.
+    default: &'static str,
+}
+
+impl Text {
+    pub(in crate::notify) fn parse(key: &'static str, source: &str) -> Result<Text, TemplateError> {
+        let parse = || Template::parse(key, source, &[], &RouteFunctions::new(0, &BTreeMap::new()));
+        Ok(Text {
+            key,
+            source: source.into(),
+            template: source.contains("{{").then(parse).transpose()?.map(Arc::new),
+            default: "",
+        })
+    }
+
+    /// A template of this program.
+    pub(in crate::notify) fn built_in(key: &'static str, source: &'static str) -> Text {
+        Text::parse(key, source).expect("tests read every built-in template")
+    }
+
+    pub(in crate::notify) fn with_default(self, default: &'static str) -> Text {
+        Text { default, ..self }
+    }
+
+    pub(in crate::notify) fn key(&self) -> &'static str {
+        self.key
+    }
+
+    pub(in crate::notify) fn is_empty(&self) -> bool {
+        self.source.is_empty()
+    }
+
+    /// The text, if it is the same for all alerts.
+    pub(in crate::notify) fn literal(&self) -> Option<&str> {
+        self.template.is_none().then_some(&self.source)
+    }
+
+    pub(super) fn source(&self) -> &str {
+        &self.source
+    }
+
+    pub(super) fn template(&self) -> Option<&Template> {
+        self.template.as_deref()
+    }
+
+    pub(super) fn default_text(&self) -> Text {
+        Text::built_in(self.key, self.default)
+    }
+}
+
+/// The functions of notification templates, with `routeLabels`.
+pub(in crate::notify) struct RouteFunctions<'a> {
+    others: NotifyFunctions,
+    /// The route's labels; `None` for one that isn't rendered yet.
+    labels: &'a BTreeMap<String, Option<String>>,
+    /// The label that a template has asked for before it was rendered.
+    pub(super) awaited: RefCell<Option<String>>,
+}
+
+impl<'a> RouteFunctions<'a> {
+    pub(in crate::notify) fn new(now_ms: i64, labels: &'a BTreeMap<String, Option<String>>) -> Self {
+        RouteFunctions {
+            others: NotifyFunctions { now_ms },
+            labels,
+            awaited: RefCell::new(None),
+        }
+    }
+}
+
+impl Functions for RouteFunctions<'_> {
+    fn knows(&self, name: &str) -> bool {
+        name == "routeLabels" || self.others.knows(name)
+    }
+
+    fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
+        if name != "routeLabels" {
+            return self.others.call(name, arguments);
+        }
+        let [Value::Text(label)] = arguments else {
+            return Err("routeLabels takes the name of a label".to_owned());
+        };
+        match self.labels.get(&**label) {
+            None => Ok("".into()),
+            Some(Some(value)) => Ok(value.as_str().into()),
+            Some(None) => {
+                self.awaited.replace(Some(label.to_string()));
+                Err(format!("the route label {label:?} depends on itself"))
+            }
+        }
+    }
+}

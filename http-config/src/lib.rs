@@ -1,0 +1,12 @@
+//! Prometheus's `http_config` as types, read from YAML and checked without opening a connection or a file.
+//!
+//! `outgoing` makes a client of it. This crate stands apart so that crates without a runtime can read one.
+
+mod check;
+mod config;
+mod read;
+mod secret;
+
+pub use check::RESERVED_HEADERS;
+pub use config::{Authorization, BasicAuth, HeaderValues, HttpConfig, OAuth2, ProxyKeys, TlsConfig};
+pub use secret::{MaskedUrl, Secret};

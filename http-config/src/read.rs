@@ -1,0 +1,120 @@
+//! Reads the keys from YAML, each mistake with its line.
+
+use quorate_yaml::{Fields, Mistakes, Node, Value};
+use serde_json::{Map, Value as Json, json};
+
+use crate::{HttpConfig, TlsConfig};
+
+const KEYS: [&str; 13] = [
+    "basic_auth",
+    "authorization",
+    "oauth2",
+    "bearer_token",
+    "bearer_token_file",
+    "tls_config",
+    "follow_redirects",
+    "enable_http2",
+    "http_headers",
+    "proxy_url",
+    "no_proxy",
+    "proxy_from_environment",
+    "proxy_connect_header",
+];
+const FLAGS: [&str; 4] = [
+    "follow_redirects",
+    "enable_http2",
+    "proxy_from_environment",
+    "insecure_skip_verify",
+];
+
+impl HttpConfig {
+    /// Reads and checks a section `http_config`.
+    pub fn read(node: &Node, mistakes: &Mistakes) -> HttpConfig {
+        let mut fields = Fields::of(node, mistakes);
+        let config = HttpConfig::take(&mut fields, |_, _| {});
+        fields.finish();
+        if let Err(what) = config.check() {
+            mistakes.at(node, format!("http_config: {what}"));
+        }
+        config
+    }
+
+    /// Takes the keys from a mapping that has others too, as a scrape job does. `taken` sees each one that is well-formed.
+    pub fn take(fields: &mut Fields<'_>, mut taken: impl FnMut(&'static str, &Node)) -> HttpConfig {
+        let mut all = Map::new();
+        for key in KEYS {
+            let Some(node) = fields.take(key) else { continue };
+            let value = as_json(key, node);
+            // Each key is read alone, so that a mistake has its line.
+            match serde_json::from_value::<HttpConfig>(json!({key: value})) {
+                Ok(_) => {
+                    all.insert(key.into(), value);
+                    taken(key, node);
+                }
+                Err(error) => fields
+                    .mistakes()
+                    .at(node, format!("`{key}`: {}", without_text(&error))),
+            }
+        }
+        serde_json::from_value(Json::Object(all)).unwrap_or_default()
+    }
+}
+
+impl TlsConfig {
+    /// Reads and checks a section `tls_config` that stands alone.
+    pub fn read(node: &Node, mistakes: &Mistakes) -> TlsConfig {
+        let read = serde_json::from_value::<TlsConfig>(as_json("tls_config", node));
+        let read = read.map_err(|error| format!("`tls_config`: {}", without_text(&error)));
+        let checked = read.and_then(|config| config.check().map(|()| config));
+        checked.unwrap_or_else(|what| {
+            mistakes.at(node, what);
+            TlsConfig::default()
+        })
+    }
+}
+
+/// Serde quotes a text that stands in the wrong place, as in `authorization: TOKEN`.
+fn without_text(error: &serde_json::Error) -> String {
+    let error = error.to_string();
+    match error.split_once(" \"").zip(error.rsplit_once('"')) {
+        Some(((before, _), (_, behind))) => format!("{before}{behind}"),
+        None => error,
+    }
+}
+
+fn as_json(key: &str, node: &Node) -> Json {
+    let text = node.text().unwrap_or_default();
+    match &node.value {
+        Value::Null => Json::Null,
+        Value::Scalar(_) if FLAGS.contains(&key) => match text.to_ascii_lowercase().as_str() {
+            "true" | "yes" | "on" | "y" => true.into(),
+            "false" | "no" | "off" | "n" => false.into(),
+            _ => text.into(),
+        },
+        Value::Scalar(_) => text.into(),
+        // Serde takes a list for a section too, by position. Its files and secrets would have no keys to be found by.
+        Value::Sequence(items) => {
+            let is_list = matches!(key, "values" | "secrets" | "files" | "scopes");
+            if is_list {
+                items.iter().map(|item| as_json("", item)).collect()
+            } else {
+                "a list".into()
+            }
+        }
+        Value::Mapping(entries) => {
+            let given = entries
+                .iter()
+                .filter(|(_, value)| !matches!(value.value, Value::Null));
+            let entries = given.map(|(inner, value)| {
+                // Names of headers are the user's, and no keys.
+                let kind = match key {
+                    "proxy_connect_header" => "secrets",
+                    "http_headers" | "endpoint_params" => "",
+                    _ => &inner.name,
+                };
+                (inner.name.clone(), as_json(kind, value))
+            });
+            Json::Object(entries.collect())
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! The network and the files of a node, as one attempt uses them.
+
+use std::io::Read as _;
+use std::path::Path;
+use std::time::Duration;
+
+use http::{HeaderMap, HeaderName, HeaderValue};
+use parking_lot::Mutex;
+use quorate_alerting::notify::{Answer, Mail, Method, Pending, Request, Transport, Verdict};
+use quorate_outgoing::{Client, Error, HttpConfig};
+use tokio::time::Instant;
+
+use crate::{Notifier, mail};
+
+/// Only so much of an answer is read. A longer one is judged by its status.
+const MAX_ANSWER_BYTES: usize = 1 << 20;
+/// How long the body of an answer is waited for once its status is known.
+const BODY_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long the templates of an attempt may run together. Waiting for the network or a disk doesn't count.
+const RENDER_TIME: Duration = Duration::from_secs(10);
+/// A file with a secret.
+const MAX_FILE_BYTES: u64 = 1 << 20;
+/// Beyond these numbers the caches are emptied, which forgets what old configurations have left in them.
+const MAX_CLIENTS: usize = 256;
+const MAX_TOKENS: usize = 1_024;
+const MAX_TOKEN_BYTES: usize = 8 << 10;
+
+pub(crate) struct NodeTransport<'a> {
+    notifier: &'a Notifier,
+    /// When the attempt ends.
+    deadline: Instant,
+    /// After this no more templates run, so that a plain text can still be sent.
+    render_until: Mutex<std::time::Instant>,
+}
+
+impl<'a> NodeTransport<'a> {
+    pub(crate) fn new(notifier: &'a Notifier, timeout: Duration) -> NodeTransport<'a> {
+        NodeTransport {
+            notifier,
+            deadline: Instant::now() + timeout,
+            render_until: Mutex::new(std::time::Instant::now() + RENDER_TIME),
+        }
+    }
+
+    /// Does work whose time doesn't count as rendering.
+    fn waiting<'b, T>(&'b self, work: impl Future<Output = T> + Send + 'b) -> Pending<'b, T> {
+        Box::pin(async move {
+            let began = std::time::Instant::now();
+            let done = work.await;
+            *self.render_until.lock() += began.elapsed();
+            done
+        })
+    }
+
+    /// In whole milliseconds, because errors show it.
+    fn time_left(&self) -> Duration {
+        let left = self.deadline.saturating_duration_since(Instant::now());
+        Duration::new(left.as_secs(), left.subsec_millis() * 1_000_000)
+    }
+
+    async fn client(&self, config: &HttpConfig) -> Result<Client, Verdict> {
+        if let Some(client) = self.notifier.clients.lock().get(config) {
+            return Ok(client.clone());
+        }
+        // Certificates are read from the disk, and can be mended there.
+        let (own, folder) = (config.clone(), self.notifier.folder.clone());
+        let client =
+            aside(move || Client::new(&own, &folder).map_err(|error| format!("http_config: {error}")))
+                .await?;
+        let mut clients = self.notifier.clients.lock();
+        if clients.len() >= MAX_CLIENTS {
+            clients.clear();
+        }
+        Ok(clients.entry(config.clone()).or_insert(client).clone())
+    }
+
+    async fn exchange(&self, config: &HttpConfig, request: Request) -> Result<Answer, Verdict> {
+        let client = self.client(config).await?;
+        let request = quorate_outgoing::Request {
+            method: match request.method {
+                Method::Get => http::Method::GET,
+                Method::Post => http::Method::POST,
+                Method::Put => http::Method::PUT,
+            },
+            url: request.url,
+            headers: headers(request.headers)?,
+            body: request.body.into(),
+            timeout: self.time_left(),
+            max_answer_bytes: MAX_ANSWER_BYTES,
+        };
+        let answer = client.send_for_status(request, BODY_TIMEOUT).await;
+        let (answer, is_whole) = answer.map_err(|error| match error {
+            Error::Broken { .. } | Error::Timeout { .. } => Verdict::Unknown(error.to_string()),
+            // What can't be reached now may be reached later, and certificates get replaced.
+            _ => Verdict::Later(error.to_string()),
+        })?;
+        let retry_after = answer.headers.get(http::header::RETRY_AFTER);
+        Ok(Answer {
+            status: answer.status.as_u16(),
+            body: String::from_utf8_lossy(&answer.body).into_owned(),
+            is_cut: !is_whole,
+            retry_after: retry_after
+                .and_then(|value| value.to_str().ok())
+                .unwrap_or_default()
+                .to_owned(),
+        })
+    }
+}
+
+impl Transport for NodeTransport<'_> {
+    fn http<'a>(&'a self, config: &'a HttpConfig, request: Request) -> Pending<'a, Result<Answer, Verdict>> {
+        self.waiting(self.exchange(config, request))
+    }
+
+    fn mail(&self, mail: Mail) -> Pending<'_, Verdict> {
+        Box::pin(mail::send(mail, &self.notifier.folder, self.time_left()))
+    }
+
+    fn read_file<'a>(&'a self, path: &'a str) -> Pending<'a, Result<String, Verdict>> {
+        let path = self.notifier.folder.join(path);
+        self.waiting(aside(move || {
+            read_text(&path).map_err(|error| format!("can't read {}: {error}", path.display()))
+        }))
+    }
+
+    fn cached_token(&self, key: &str) -> Option<String> {
+        self.notifier.tokens.lock().get(key).cloned()
+    }
+
+    fn cache_token(&self, key: &str, token: &str) {
+        let mut tokens = self.notifier.tokens.lock();
+        if tokens.len() >= MAX_TOKENS {
+            tokens.clear();
+        }
+        if key.len() + token.len() <= MAX_TOKEN_BYTES {
+            tokens.insert(key.to_owned(), token.to_owned());
+        }
+    }
+
+    fn may_render(&self) -> bool {
+        std::time::Instant::now() < *self.render_until.lock()
+    }
+}
+
+fn headers(given: Vec<(String, String)>) -> Result<HeaderMap, Verdict> {
+    let mut headers = HeaderMap::new();
+    for (name, value) in given {
+        let (Ok(known), Ok(value)) = (name.parse::<HeaderName>(), HeaderValue::from_str(&value)) else {
+            return Err(Verdict::Never(format!(
+                "the header {name} has a line break or another control character"
+            )));
+        };
+        headers.insert(known, value);
+    }
+    Ok(headers)
+}
+
+fn read_text(path: &Path) -> std::io::Result<String> {
+    let mut text = String::new();
+    std::fs::File::open(path)?
+        .take(MAX_FILE_BYTES + 1)
+        .read_to_string(&mut text)?;
+    if text.len() as u64 > MAX_FILE_BYTES {
+        return Err(std::io::Error::other(format!(
+            "it has more than {MAX_FILE_BYTES} bytes"
+        )));
+    }
+    Ok(text)
+}
+
+/// Does what waits for a disk on another thread. A file can be mended, so another attempt follows a failure.
+async fn aside<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, String> + Send + 'static,
+) -> Result<T, Verdict> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.unwrap_or_else(|error| Err(error.to_string()))
+        .map_err(Verdict::Later)
+}
