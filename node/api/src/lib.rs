@@ -59,7 +59,7 @@ pub use query::{
 pub use readiness::Readiness;
 pub use rounds::{next_round, until_multiple};
 pub use rule_queries::{ParsedQuery, RuleAnswer, RuleQueries, RuleQuery};
-pub use scraping::{NoScraping, ScrapeApi};
+pub use scraping::{AlertmanagerList, NoScraping, ScrapeApi};
 pub use unpack::Encoding;
 pub use watching::{
     NotifySource, Tested, ToldAlert, WatchAnswer, WatchApi, WatchRequest, WatchedGroup, WatchedRule,

@@ -5,6 +5,17 @@ use quorate_proto::v1::ListTargetsResponse;
 
 use crate::{ApiError, Change};
 
+/// A tenant's own Alertmanagers, by the URLs that alerts are posted to.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+pub struct AlertmanagerList {
+    /// Those that get alerts.
+    pub active: Vec<String>,
+    /// Those that relabelling has dropped.
+    pub dropped: Vec<String>,
+    /// Failures of discovery and of requests, and alerts that were dropped.
+    pub problems: Vec<String>,
+}
+
 /// The jobs of tenants, and their targets.
 pub trait ScrapeApi: Send + Sync {
     /// Replaces the jobs of a tenant by those in a configuration file of Prometheus, and returns their names.
@@ -23,6 +34,9 @@ pub trait ScrapeApi: Send + Sync {
 
     /// The targets, each with its last scrape on any node. Nodes that don't answer are among the problems.
     fn targets<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, ListTargetsResponse>;
+
+    /// The Alertmanagers of the section `alerting`, with the problems of all nodes.
+    fn alertmanagers<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, AlertmanagerList>;
 }
 
 /// Has no jobs and keeps none: for tests of frontends.
@@ -43,6 +57,10 @@ impl ScrapeApi for NoScraping {
     }
 
     fn targets<'a>(&'a self, _: &'a str) -> BoxFuture<'a, ListTargetsResponse> {
+        Box::pin(async { Default::default() })
+    }
+
+    fn alertmanagers<'a>(&'a self, _: &'a str) -> BoxFuture<'a, AlertmanagerList> {
         Box::pin(async { Default::default() })
     }
 }

@@ -67,12 +67,8 @@ pub(super) async fn build_info() -> Response {
 }
 
 /// What Prometheus answers where it has nothing to tell, by path.
-pub(super) const EMPTY: [(&str, &str); 4] = [
+pub(super) const EMPTY: [(&str, &str); 3] = [
     ("/api/v1/targets/metadata", "[]"),
-    (
-        "/api/v1/alertmanagers",
-        "{\"activeAlertmanagers\":[],\"droppedAlertmanagers\":[]}",
-    ),
     ("/api/v1/notifications", "[]"),
     ("/api/v1/status/walreplay", "{\"min\":0,\"max\":0,\"current\":0}"),
 ];

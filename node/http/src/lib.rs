@@ -290,6 +290,7 @@ impl App {
             .route("/api/v1/status/flags", get(admin::flags));
         let mut of_a_tenant = Router::new()
             .route("/api/v1/targets", get(targets::targets))
+            .route("/api/v1/alertmanagers", get(targets::alertmanagers))
             .route("/api/v1/scrape_pools", get(targets::pools));
         for (path, data) in admin::EMPTY {
             of_a_tenant = of_a_tenant.route(path, get(async move || query::constant(data)));

@@ -1,4 +1,4 @@
-//! `targets` and `scrape_pools`: what the cluster scrapes, in Prometheus's shape.
+//! `targets`, `scrape_pools` and `alertmanagers`: what the cluster scrapes and sends alerts to, in Prometheus's shape.
 
 use axum::extract::{Request, State};
 use axum::response::Response;
@@ -38,6 +38,26 @@ pub(super) async fn targets(State(app): State<App>, request: Request) -> Respons
             .retain(|job| params.get("scrapePool").is_none_or(|pool| pool == job.name));
         let data = off_worker(!all.jobs.is_empty(), || data(&all.jobs, &state).to_string());
         Ok(query::with_warnings(data, &all.problems))
+    };
+    answer
+        .await
+        .unwrap_or_else(|error: ApiError| query::failure(&error))
+}
+
+/// Failed requests and dropped alerts are its warnings.
+pub(super) async fn alertmanagers(State(app): State<App>, request: Request) -> Response {
+    let (head, _) = request.into_parts();
+    let answer = async {
+        let all = app
+            .backend
+            .apis()?
+            .scrape
+            .alertmanagers(&tenant(&head.extensions)?)
+            .await;
+        let urls = |urls: &[String]| urls.iter().map(|url| json!({"url": url})).collect::<Value>();
+        let data =
+            json!({"activeAlertmanagers": urls(&all.active), "droppedAlertmanagers": urls(&all.dropped)});
+        Ok(query::with_warnings(data.to_string(), &all.problems))
     };
     answer
         .await

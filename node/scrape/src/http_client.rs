@@ -68,16 +68,33 @@ impl HttpClient {
         timeout: Duration,
         max_answer_bytes: usize,
     ) -> Result<Response, String> {
+        let get = (Method::GET, Bytes::new());
+        let response = self.send(get, url, headers, timeout, max_answer_bytes).await?;
+        match response.status {
+            StatusCode::OK => Ok(response),
+            status => Err(format!("server returned HTTP status {status}")),
+        }
+    }
+
+    /// The answer, whatever its status.
+    pub(crate) async fn send(
+        &self,
+        (method, body): (Method, Bytes),
+        url: &str,
+        headers: &[(&'static str, &str)],
+        timeout: Duration,
+        max_answer_bytes: usize,
+    ) -> Result<Response, String> {
         let client = self.client.get_or_try_init(async || {
             let (config, folder) = (self.config.clone(), self.folder.clone());
             blocking(move || Client::new(&config, &folder)).await
         });
         let client = client.await.map_err(|error| error.to_string())?;
         let mut request = Request {
-            method: Method::GET,
+            method,
             url: url.to_owned(),
             headers: HeaderMap::new(),
-            body: Bytes::new(),
+            body,
             timeout,
             max_answer_bytes,
         };
@@ -85,11 +102,7 @@ impl HttpClient {
             let value = HeaderValue::from_str(value).map_err(|error| format!("{name}: {error}"))?;
             request.headers.insert(*name, value);
         }
-        let response = client.send(request).await.map_err(|error| error.to_string())?;
-        match response.status {
-            StatusCode::OK => Ok(response),
-            status => Err(format!("server returned HTTP status {status}")),
-        }
+        client.send(request).await.map_err(|error| error.to_string())
     }
 }
 

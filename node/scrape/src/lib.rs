@@ -2,7 +2,10 @@
 //!
 //! Every node has a [`Scraper`] with the same [`ScrapeConfig`]s, and finds the same targets. Its [`Ground`] says which
 //! of them it owns, and stores their samples. `slots.rs` says how a target changes its owner without a gap.
+//!
+//! The file's section `alerting` is read here too, since Alertmanagers are found and reached as targets are.
 
+mod alertmanagers;
 mod config;
 mod discovery;
 mod fetch;
@@ -20,7 +23,8 @@ mod target;
 #[cfg(test)]
 mod tests;
 
-pub use config::{ScrapeConfig, hide_secrets};
+pub use alertmanagers::{AlertmanagerDiscovery, FoundAlertmanagers};
+pub use config::{AlertingConfig, AlertmanagerSet, ScrapeConfig, hide_secrets};
 pub use ground::{Ground, Place, Refusal, ScrapeOptions, Stored};
 pub use keys::Reading;
 pub use messages::Requests;

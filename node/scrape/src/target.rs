@@ -10,7 +10,7 @@ use crate::http_client::{escape_path, with_query};
 
 pub(crate) const NAME: &str = "__name__";
 const PARAM: &str = "__param_";
-const SCHEME: &str = "__scheme__";
+pub(crate) const SCHEME: &str = "__scheme__";
 const PATH: &str = "__metrics_path__";
 const INTERVAL: &str = "__scrape_interval__";
 const TIMEOUT: &str = "__scrape_timeout__";

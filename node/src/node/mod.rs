@@ -183,7 +183,7 @@ impl Node {
         metrics.register(|registry| node.queries.register(registry));
         metrics.register(|registry| node.cleaner.register(registry));
         metrics.register(|registry| node.watch.metrics().register(registry));
-        metrics.register(|registry| node.scraping.scraper.metrics().register(registry));
+        metrics.register(|registry| node.scraping.register(registry));
         let kafka = quorate_kafka::consume(
             config.clone(),
             node.groups.documents(),
@@ -376,7 +376,7 @@ impl Node {
         let rules = watch.clone().run(
             Arc::new(self.queries.clone()),
             self.write.clone(),
-            Arc::new(quorate_api::NoExternalAlerting),
+            self.scraping.clone(),
         );
         essential(tasks, "rules", rules);
         essential(tasks, "aggregation", self.cleaner.clone().run());

@@ -1,5 +1,5 @@
-//! Keeps scrape configurations in the meta group, gives them to this node's scraper, and asks all nodes how their
-//! targets are.
+//! Keeps each tenant's `prometheus.yml` in the meta group, gives it to this node's scraper and to what sends alerts to
+//! Alertmanagers, and asks all nodes how these are.
 
 mod ground;
 
@@ -10,15 +10,20 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
+use prometheus_client::registry::Registry;
 use prost::Message as _;
-use quorate_api::{ApiError, Change, ScrapeApi, off_worker};
+use quorate_alertmanagers::Alertmanagers;
+use quorate_api::{
+    AlertLabeling, AlertmanagerList, ApiError, Change, ExternalAlerting, RuleAlerts, ScrapeApi, SystemClock,
+    off_worker,
+};
 use quorate_cluster::meta::{Command, Reply, ScrapeText, ScrapeTexts};
 use quorate_cluster::{MetaReplica, Peers, Purpose, level};
 use quorate_config::Config;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{ScrapedRequest, ScrapedResponse};
 use quorate_proto::v1::ListTargetsResponse;
-use quorate_scrape::{Reading, ScrapeConfig, Scraper, add_scrapes, hide_secrets};
+use quorate_scrape::{Mistake, Reading, ScrapeConfig, Scraper, add_scrapes, hide_secrets};
 use tonic::Status;
 
 use crate::cluster_api::Audit;
@@ -30,15 +35,22 @@ const ROUND: Duration = Duration::from_millis(100);
 /// Longest wait for another node, and for this one to hear of its own change.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 const MISTAKES_TOLD: usize = 20;
+/// Nodes tell each other one list of problems. Those that `/api/v1/alertmanagers` shows begin with this.
+const ALERTING: &str = "alerting: ";
 
 /// Scraping on this node.
 pub(crate) struct Scraping {
     pub scraper: Scraper,
+    alertmanagers: Alertmanagers,
     ground: Arc<ClusterGround>,
     peers: Arc<Peers>,
     meta: MetaReplica,
     audit: Audit,
     reading: Reading,
+    /// What the scraper and the Alertmanagers were last configured by.
+    known: Mutex<Arc<ScrapeTexts>>,
+    /// Where tasks are started, whichever thread sees a change first.
+    runtime: tokio::runtime::Handle,
     /// By tenant, why this node can't use a configuration that another node has accepted.
     unusable: Mutex<BTreeMap<String, String>>,
 }
@@ -52,8 +64,13 @@ impl Scraping {
         audit: Audit,
     ) -> Scraping {
         let (ground, folders) = (Arc::new(ground), config.scrape.folders());
+        let (options, max_alerts) = (
+            quorate_cli::scrape::options(config),
+            config.alerting.max_alerts as usize,
+        );
         Scraping {
-            scraper: Scraper::new(ground.clone(), quorate_cli::scrape::options(config)),
+            alertmanagers: Alertmanagers::new(Arc::new(SystemClock), options.clone(), max_alerts),
+            scraper: Scraper::new(ground.clone(), options),
             ground,
             peers,
             meta,
@@ -63,59 +80,82 @@ impl Scraping {
                 allowed: Some(folders),
                 checks_logins: false,
             },
+            known: Mutex::default(),
+            runtime: tokio::runtime::Handle::current(),
             unusable: Mutex::default(),
         }
     }
 
+    /// Adds its metrics to those of the process.
+    pub(crate) fn register(&self, registry: &mut Registry) {
+        self.scraper.metrics().register(registry);
+        self.alertmanagers.register(registry);
+    }
+
     /// Tells the scraper of every change.
     pub(crate) async fn run(self: Arc<Self>) {
-        let mut known = Arc::<ScrapeTexts>::default();
         loop {
-            if known.is_empty() && self.scraper.is_idle() {
-                self.ground.view.until(|view| !view.scraping.is_empty()).await;
-            }
             self.ground.look_at_leaders();
-            if let Some(view) = self
-                .ground
-                .view
-                .get()
-                .filter(|view| !Arc::ptr_eq(&view.scraping, &known))
-            {
-                for tenant in known.keys().filter(|tenant| !view.scraping.contains_key(*tenant)) {
-                    self.configure(tenant, "");
-                }
-                for (tenant, text) in view
-                    .scraping
-                    .iter()
-                    .filter(|(tenant, text)| known.get(*tenant) != Some(text))
-                {
-                    self.configure(tenant, &text.0);
-                }
-                known = view.scraping.clone();
+            if self.follow_view().is_empty() && self.scraper.is_idle() {
+                self.ground.view.until(|view| !view.scraping.is_empty()).await;
+            } else {
+                tokio::time::sleep(ROUND).await;
             }
-            tokio::time::sleep(ROUND).await;
         }
     }
 
+    /// Puts the configurations of the current view in force, and returns them.
+    fn follow_view(&self) -> Arc<ScrapeTexts> {
+        // Another thread may hold the lock while it reads a long file.
+        let mut known = self
+            .known
+            .try_lock()
+            .unwrap_or_else(|| off_worker(true, || self.known.lock()));
+        if let Some(view) = self
+            .ground
+            .view
+            .get()
+            .filter(|view| !Arc::ptr_eq(&view.scraping, &known))
+        {
+            let _in_runtime = self.runtime.enter();
+            for tenant in known.keys().filter(|tenant| !view.scraping.contains_key(*tenant)) {
+                self.configure(tenant, "");
+            }
+            for (tenant, text) in view
+                .scraping
+                .iter()
+                .filter(|(tenant, text)| known.get(*tenant) != Some(text))
+            {
+                self.configure(tenant, &text.0);
+            }
+            *known = view.scraping.clone();
+        }
+        known.clone()
+    }
+
     fn configure(&self, tenant: &str, text: &str) {
-        match self.read(text, false) {
-            Ok(config) => {
-                self.unusable.lock().remove(tenant);
+        let read = off_worker(true, || ScrapeConfig::read_stored(text, &self.reading));
+        let node = self.peers.own();
+        let problem = match read {
+            Ok((config, of_alerting)) => {
                 self.scraper.configure(tenant, &config);
+                self.alertmanagers.configure(tenant, &config.alerting);
+                let why = (!of_alerting.is_empty()).then(|| list(&of_alerting));
+                why.map(|why| {
+                    format!("{ALERTING}node {node} can't use this section, and scrapes without it: {why}")
+                })
             }
-            Err(error) => {
-                tracing::error!(
-                    tenant,
-                    error = error.message,
-                    "this node can't use a scrape configuration"
-                );
-                let problem = format!(
-                    "node {} can't use the configuration: {}",
-                    self.peers.own(),
-                    error.message
-                );
-                self.unusable.lock().insert(tenant.into(), problem);
+            Err(mistakes) => Some(format!(
+                "node {node} can't use the configuration: {}",
+                list(&mistakes)
+            )),
+        };
+        match problem {
+            Some(error) => {
+                tracing::error!(tenant, error, "this node can't use all of a prometheus.yml");
+                self.unusable.lock().insert(tenant.into(), error);
             }
+            None => _ = self.unusable.lock().remove(tenant),
         }
     }
 
@@ -124,20 +164,34 @@ impl Scraping {
             checks_logins,
             ..self.reading.clone()
         };
-        off_worker(true, || ScrapeConfig::read(text, &reading)).map_err(|mistakes| {
-            let told: Vec<String> = mistakes
-                .iter()
-                .take(MISTAKES_TOLD)
-                .map(ToString::to_string)
-                .collect();
-            ApiError::new(ErrorCode::BadData, told.join("\n"))
-        })
+        off_worker(true, || ScrapeConfig::read(text, &reading))
+            .map_err(|mistakes| ApiError::new(ErrorCode::BadData, list(&mistakes)))
     }
 
     fn own_targets(&self, tenant: &str, details: bool) -> ListTargetsResponse {
         let mut own = off_worker(details, || self.scraper.targets(tenant, details));
-        own.problems.extend(self.unusable.lock().get(tenant).cloned());
+        own.problems.extend(self.own_problems(tenant));
         own
+    }
+
+    /// Those of the configuration as a whole, and of Alertmanagers.
+    fn own_problems(&self, tenant: &str) -> Vec<String> {
+        let (node, of_alertmanagers) = (self.peers.own(), self.alertmanagers.list(tenant).problems);
+        let named = of_alertmanagers
+            .iter()
+            .map(|problem| format!("{ALERTING}node {node}: {problem}"));
+        named.chain(self.unusable.lock().get(tenant).cloned()).collect()
+    }
+
+    /// What each other node answers, or the problem that it doesn't.
+    async fn ask_others(&self, tenant: &str) -> Vec<Result<(u64, ListTargetsResponse), String>> {
+        let answers = self.peers.others().into_iter().map(|node| async move {
+            match self.ask(node, tenant).await {
+                Ok(theirs) => Ok((node, theirs)),
+                Err(status) => Err(format!("node {node} doesn't answer: {}", status.message())),
+            }
+        });
+        join_all(answers).await
     }
 
     /// Answers another node.
@@ -160,6 +214,32 @@ impl Scraping {
         );
         ListTargetsResponse::decode(answer.await?.targets)
             .map_err(|error| Status::internal(error.to_string()))
+    }
+}
+
+fn list(mistakes: &[Mistake]) -> String {
+    let told: Vec<String> = mistakes
+        .iter()
+        .take(MISTAKES_TOLD)
+        .map(ToString::to_string)
+        .collect();
+    told.join("\n")
+}
+
+/// Rules may be evaluated before [`Scraping::run`] has seen the view, so each call looks at it first.
+impl ExternalAlerting for Scraping {
+    fn labeling(&self, tenant: &str) -> Option<Arc<dyn AlertLabeling>> {
+        self.follow_view();
+        self.alertmanagers.labeling(tenant)
+    }
+
+    fn evaluated(&self, alerts: RuleAlerts) {
+        self.follow_view();
+        self.alertmanagers.evaluated(alerts);
+    }
+
+    fn lead_ended(&self) {
+        self.alertmanagers.lead_ended();
     }
 }
 
@@ -218,20 +298,39 @@ impl ScrapeApi for Scraping {
     fn targets<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, ListTargetsResponse> {
         async move {
             let mut all = self.own_targets(tenant, true);
-            if all.jobs.is_empty() {
+            if !self.follow_view().contains_key(tenant) {
                 return all;
             }
-            let others = self.peers.others();
-            let answers = join_all(others.iter().map(|node| self.ask(*node, tenant))).await;
-            for (node, answer) in others.into_iter().zip(answers) {
+            for answer in self.ask_others(tenant).await {
                 match answer {
-                    Ok(theirs) => add_scrapes(&mut all, node, theirs),
-                    Err(status) => all
-                        .problems
-                        .push(format!("node {node} doesn't answer: {}", status.message())),
+                    Ok((node, theirs)) => add_scrapes(&mut all, node, theirs),
+                    Err(problem) => all.problems.push(problem),
                 }
             }
             all
+        }
+        .boxed()
+    }
+
+    fn alertmanagers<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, AlertmanagerList> {
+        async move {
+            if !self.follow_view().contains_key(tenant) {
+                return AlertmanagerList::default();
+            }
+            let mut problems = self.own_problems(tenant);
+            for answer in self.ask_others(tenant).await {
+                match answer {
+                    Ok((_, theirs)) => problems.extend(theirs.problems),
+                    Err(problem) => problems.push(format!("{ALERTING}{problem}")),
+                }
+            }
+            let of_alerting = problems
+                .iter()
+                .filter_map(|problem| problem.strip_prefix(ALERTING));
+            AlertmanagerList {
+                problems: of_alerting.map(str::to_owned).collect(),
+                ..self.alertmanagers.list(tenant)
+            }
         }
         .boxed()
     }

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod agent;
+mod alertmanagers;
 mod beside_prometheus;
 mod discovery;
 #[path = "../support/mod.rs"]

@@ -204,17 +204,7 @@ impl Job {
         if job.name.is_empty() {
             fields.mistake("a job needs a `job_name`");
         }
-        let mistakes = fields.mistakes();
-        for (key, _) in fields.rest() {
-            let what = match key.name.ends_with("_sd_configs") {
-                true => format!(
-                    "`{}` is not supported; have a program list these targets for `http_sd_configs` or `file_sd_configs`",
-                    key.name
-                ),
-                false => format!("unknown key `{}`", key.name),
-            };
-            mistakes.at_key(key, what);
-        }
+        Source::refuse_rest(fields);
         job
     }
 }

@@ -1,5 +1,6 @@
-//! Prometheus's configuration file, as far as it is about scraping.
+//! Prometheus's configuration file, as far as it is about scraping and about sending alerts.
 
+mod alerting;
 mod job;
 mod protocol;
 
@@ -9,6 +10,7 @@ use quorate_outgoing::MaskedUrl;
 use quorate_series::LabelsBuilder;
 use quorate_yaml::{Fields, Mistake, Mistakes, Node, Value};
 
+pub use alerting::{AlertingConfig, AlertmanagerSet};
 pub(crate) use job::Job;
 use job::Settings;
 pub(crate) use protocol::Protocol;
@@ -32,9 +34,8 @@ const SECRET_KEYS: [&str; 12] = [
     "apikey",
 ];
 /// Sections that aren't about scraping, and what takes their place.
-const OTHER_SECTIONS: [(&str, &str); 8] = [
+const OTHER_SECTIONS: [(&str, &str); 7] = [
     ("rule_files", "`quorate rules apply FILE` takes these files"),
-    ("alerting", "`quorate alerts config apply FILE` says who is told"),
     ("remote_write", "samples go to the cluster"),
     ("remote_read", "queries read the cluster"),
     ("storage", "nodes have their own configuration"),
@@ -43,10 +44,12 @@ const OTHER_SECTIONS: [(&str, &str); 8] = [
     ("otlp", "nodes have their own configuration"),
 ];
 
-/// The jobs of a tenant.
+/// The jobs of a tenant, and what becomes of its alerts.
 #[derive(Debug, Default)]
 pub struct ScrapeConfig {
     pub(crate) jobs: Vec<Arc<Job>>,
+    /// The section `alerting`, with the external labels.
+    pub alerting: AlertingConfig,
     /// What the file says in vain.
     pub warnings: Vec<Mistake>,
     /// The patterns in `scrape_config_files`. Who has the files passes them to [`ScrapeConfig::include`].
@@ -58,12 +61,49 @@ pub struct ScrapeConfig {
 impl ScrapeConfig {
     /// Reads a `prometheus.yml`. It fails with every mistake.
     pub fn read(text: &str, reading: &Reading) -> Result<ScrapeConfig, Vec<Mistake>> {
+        ScrapeConfig::read_with(text, reading, |config, file| {
+            if let Some(node) = file.take("alerting") {
+                refuse_masks(node, file.mistakes());
+                let external_labels = config.global.external_labels.clone();
+                config.alerting =
+                    AlertingConfig::read(Fields::of(node, file.mistakes()), external_labels, reading);
+            }
+        })
+    }
+
+    /// Reads what was accepted earlier, or by a node with other folders. Mistakes in `alerting` don't stop scraping: that
+    /// section is left out then, and they come with the rest.
+    pub fn read_stored(text: &str, reading: &Reading) -> Result<(ScrapeConfig, Vec<Mistake>), Vec<Mistake>> {
+        match ScrapeConfig::read(text, reading) {
+            Ok(config) => Ok((config, Vec::new())),
+            Err(mistakes) => Ok((
+                ScrapeConfig::read_without_alerting(text, reading, "it has mistakes")?,
+                mistakes,
+            )),
+        }
+    }
+
+    /// Reads a file whose section `alerting` is ignored, whatever it holds, with a warning that says `why`.
+    pub fn read_without_alerting(
+        text: &str,
+        reading: &Reading,
+        why: &str,
+    ) -> Result<ScrapeConfig, Vec<Mistake>> {
+        ScrapeConfig::read_with(text, reading, |config, file| config.ignore(file, "alerting", why))
+    }
+
+    fn read_with(
+        text: &str,
+        reading: &Reading,
+        read_alerting: impl FnOnce(&mut ScrapeConfig, &mut Fields<'_>),
+    ) -> Result<ScrapeConfig, Vec<Mistake>> {
         Mistakes::gather(text, |root, mistakes| {
             let mut config = ScrapeConfig::default();
             let mut fields = Fields::of(root, mistakes);
             if let Some(node) = fields.take("global") {
                 config.read_global(Fields::of(node, mistakes));
             }
+            read_alerting(&mut config, &mut fields);
             for (key, why) in OTHER_SECTIONS {
                 config.ignore(&mut fields, key, why);
             }
@@ -86,16 +126,26 @@ impl ScrapeConfig {
         self.jobs.iter().map(|job| job.name.clone()).collect()
     }
 
-    /// One file that says the same, with its secrets and without other sections. Empty without jobs.
+    /// Whether it has no job and says nothing about alerts.
+    pub fn is_empty(&self) -> bool {
+        self.jobs.is_empty() && self.alerting.is_empty()
+    }
+
+    /// One file that says the same, with its secrets and without other sections. It is empty if this is.
     pub fn text(&self) -> String {
-        if self.jobs.is_empty() {
-            return String::new();
+        let mut out = String::new();
+        if self.is_empty() {
+            return out;
         }
         let indented = |text: &str| text.trim_end().replace('\n', "\n  ");
-        let mut out = match self.global_text.as_str() {
-            "" => "scrape_configs:\n".to_owned(),
-            global => format!("global:\n  {}\nscrape_configs:\n", indented(global)),
-        };
+        for (key, text) in [("global", &self.global_text), ("alerting", &self.alerting.text.0)] {
+            if !text.is_empty() {
+                out.push_str(&format!("{key}:\n  {}\n", indented(text)));
+            }
+        }
+        if !self.jobs.is_empty() {
+            out.push_str("scrape_configs:\n");
+        }
         out.extend(self.jobs.iter().map(|job| format!("- {}\n", indented(&job.text))));
         out
     }
@@ -114,6 +164,7 @@ impl ScrapeConfig {
             external.set(&name, &value);
         }
         self.global.external_labels = external.build();
+        self.alerting.external_labels = self.global.external_labels.clone();
         self.ignore_failure_log(&mut fields);
         for of_queries in ["evaluation_interval", "rule_query_offset", "query_log_file"] {
             fields.take(of_queries);
@@ -124,15 +175,7 @@ impl ScrapeConfig {
     fn read_jobs(&mut self, mut file: Fields<'_>, reading: &Reading) {
         let mistakes = file.mistakes();
         for node in file.list("scrape_configs") {
-            rewrite(&mut node.clone(), &mut Vec::new(), &mut |_, node, text| {
-                if text.contains(MASK) {
-                    mistakes.at(
-                        node,
-                        format!("{MASK} only hides a secret; write the secret itself"),
-                    );
-                }
-                String::new()
-            });
+            refuse_masks(node, mistakes);
             let mut fields = Fields::of(node, mistakes);
             self.ignore_failure_log(&mut fields);
             let job = Job::read(fields, &self.global, reading);
@@ -155,6 +198,19 @@ impl ScrapeConfig {
             what: format!("`{key}` is ignored: {why}"),
         }));
     }
+}
+
+/// What `scrape show` prints must not be applied as it is.
+fn refuse_masks(node: &Node, mistakes: &Mistakes) {
+    rewrite(&mut node.clone(), &mut Vec::new(), &mut |_, node, text| {
+        if text.contains(MASK) {
+            mistakes.at(
+                node,
+                format!("{MASK} only hides a secret; write the secret itself"),
+            );
+        }
+        String::new()
+    });
 }
 
 /// The value, or the mask if the key's name says that it is a secret.

@@ -80,6 +80,22 @@ impl Source {
         });
         sources
     }
+
+    /// Notes the keys that nobody asked for, with advice for other kinds of discovery.
+    pub(crate) fn refuse_rest(fields: Fields<'_>) {
+        let mistakes = fields.mistakes();
+        for (key, _) in fields.rest() {
+            let what = if key.name.ends_with("_sd_configs") {
+                format!(
+                    "`{}` is not supported; have a program list these targets for `http_sd_configs` or `file_sd_configs`",
+                    key.name
+                )
+            } else {
+                format!("unknown key `{}`", key.name)
+            };
+            mistakes.at_key(key, what);
+        }
+    }
 }
 
 /// What a source has found. After a failure, it has the targets from before.

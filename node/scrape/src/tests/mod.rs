@@ -1,5 +1,6 @@
 //! What needs no servers. `node/tests/scraping` has the rest.
 
+mod alerting;
 mod config;
 mod samples;
 mod slots;

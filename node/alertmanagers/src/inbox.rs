@@ -1,0 +1,49 @@
+//! The evaluations of a tenant that its task hasn't looked at yet.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+
+use quorate_api::RuleAlerts;
+
+/// It always has the last evaluation of each rule. Earlier ones are kept while there is room, so that an alert of one
+/// tick isn't overlooked.
+#[derive(Default)]
+pub(crate) struct Inbox {
+    by_rule: HashMap<Arc<str>, VecDeque<RuleAlerts>>,
+    /// Alerts and evaluations.
+    weight: usize,
+    /// Whether the lead has ended before these evaluations.
+    pub has_lead_ended: bool,
+}
+
+impl Inbox {
+    /// Returns how many earlier evaluations of the rule had to make room.
+    pub(crate) fn push(&mut self, evaluation: RuleAlerts, max_weight: usize) -> u64 {
+        let waiting = self.by_rule.entry(evaluation.rule.clone()).or_default();
+        self.weight += 1 + evaluation.alerts.len();
+        let mut skipped = 0;
+        while self.weight > max_weight
+            && let Some(oldest) = waiting.pop_front()
+        {
+            self.weight -= 1 + oldest.alerts.len();
+            skipped += 1;
+        }
+        waiting.push_back(evaluation);
+        skipped
+    }
+
+    pub(crate) fn after_lead() -> Inbox {
+        Inbox {
+            has_lead_ended: true,
+            ..Inbox::default()
+        }
+    }
+
+    /// Those of each rule are in their order. Deleted rules come first: one that has moved then ends its alerts before it
+    /// begins them again.
+    pub(crate) fn into_evaluations(self) -> impl Iterator<Item = RuleAlerts> {
+        let mut rules: Vec<_> = self.by_rule.into_values().collect();
+        rules.sort_by_key(|waiting| !waiting.back().is_some_and(|last| last.is_deleted));
+        rules.into_iter().flatten()
+    }
+}

@@ -1,0 +1,113 @@
+//! Sends the alerts of rules to users' own Alertmanagers, as Prometheus does.
+//!
+//! Every node finds the Alertmanagers of every tenant, and the node that evaluates rules sends. An evaluation waits in
+//! its tenant's inbox (`tenant.rs`). `rules.rs` says which of its alerts are due. These are relabelled and put into the
+//! queue of each Alertmanager (`queue.rs`), which has a task of its own (`sender.rs`). Nothing here is replicated: a new
+//! leader sends all firing alerts at their next tick.
+
+mod alert;
+mod inbox;
+mod labeling;
+mod metrics;
+mod queue;
+mod rules;
+mod sender;
+mod tenant;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::RwLock;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::registry::Registry;
+use quorate_api::{AlertLabeling, AlertmanagerList, Clock, ExternalAlerting, RuleAlerts};
+use quorate_scrape::{AlertingConfig, ScrapeOptions};
+
+use crate::tenant::Tenant;
+
+/// What all tenants share.
+struct Shared {
+    clock: Arc<dyn Clock>,
+    discovery: ScrapeOptions,
+    discovery_failures: Counter,
+    /// Most alerts that wait in an inbox or a queue.
+    max_waiting: usize,
+}
+
+type Tenants = Arc<RwLock<BTreeMap<String, Tenant>>>;
+
+/// The alerting settings of all tenants, and the queues of their Alertmanagers.
+pub struct Alertmanagers {
+    shared: Arc<Shared>,
+    tenants: Tenants,
+    runtime: tokio::runtime::Handle,
+}
+
+impl Alertmanagers {
+    /// Without settings. A tenant's rules have at most `max_alerts` alerts. Its tasks run on the current runtime.
+    pub fn new(clock: Arc<dyn Clock>, discovery: ScrapeOptions, max_alerts: usize) -> Alertmanagers {
+        let shared = Shared {
+            clock,
+            discovery,
+            discovery_failures: Counter::default(),
+            // All alerts may be resolved in the tick in which as many others begin.
+            max_waiting: max_alerts.saturating_mul(2),
+        };
+        Alertmanagers {
+            shared: Arc::new(shared),
+            tenants: Tenants::default(),
+            runtime: tokio::runtime::Handle::current(),
+        }
+    }
+
+    /// Replaces the settings of a tenant. Alertmanagers whose entry stays keep their queues.
+    pub fn configure(&self, tenant: &str, config: &AlertingConfig) {
+        let mut tenants = self.tenants.write();
+        if config.is_empty() {
+            tenants.remove(tenant);
+        } else if let Some(known) = tenants.get(tenant) {
+            known.configure(config);
+        } else {
+            let _in_runtime = self.runtime.enter();
+            tenants.insert(tenant.into(), Tenant::start(tenant, config, self.shared.clone()));
+        }
+    }
+
+    /// The Alertmanagers that this node has found for a tenant, and what has gone wrong on this node.
+    pub fn list(&self, tenant: &str) -> AlertmanagerList {
+        let now_ms = self.shared.clock.now_ms();
+        let tenants = self.tenants.read();
+        tenants
+            .get(tenant)
+            .map(|tenant| tenant.list(now_ms))
+            .unwrap_or_default()
+    }
+
+    /// Adds its metrics to those of the process.
+    pub fn register(&self, registry: &mut Registry) {
+        registry.register(
+            "quorate_alertmanager_discovery_failures",
+            "Failed attempts to find the Alertmanagers of tenants",
+            self.shared.discovery_failures.clone(),
+        );
+        registry.register_collector(Box::new(metrics::Metrics(self.tenants.clone())));
+    }
+}
+
+impl ExternalAlerting for Alertmanagers {
+    fn labeling(&self, tenant: &str) -> Option<Arc<dyn AlertLabeling>> {
+        self.tenants.read().get(tenant)?.labeling()
+    }
+
+    fn evaluated(&self, alerts: RuleAlerts) {
+        if let Some(tenant) = self.tenants.read().get(&*alerts.tenant) {
+            tenant.evaluated(alerts);
+        }
+    }
+
+    fn lead_ended(&self) {
+        self.tenants.read().values().for_each(Tenant::lead_ended);
+    }
+}

@@ -1,0 +1,116 @@
+//! The alerts that wait for one Alertmanager.
+
+use std::collections::hash_map::Entry;
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+
+use quorate_series::Labels;
+
+use crate::alert::Alert;
+
+/// Prometheus's `--alertmanager.notification-batch-size`.
+pub(crate) const MAX_BATCH_ALERTS: usize = 256;
+/// A batch ends with the alert that brings it to this size. Proxies often refuse bodies over 1 MiB.
+const BATCH_BYTES: usize = 512 << 10;
+/// Most bytes of a queue. Its texts are shared with the rules and with other queues.
+pub(crate) const MAX_BYTES: usize = 512 << 20;
+
+/// The oldest come first. A newer state of an alert takes the place of the older one, so that an Alertmanager that is
+/// down costs no more memory as time goes by, and gets only what is still true.
+pub(crate) struct Queue {
+    order: VecDeque<Labels>,
+    alerts: HashMap<Labels, Arc<Alert>>,
+    bytes: usize,
+    max_alerts: usize,
+    /// How often it was cleared.
+    epoch: u64,
+}
+
+/// The alerts of one request.
+pub(crate) struct Batch {
+    pub alerts: Vec<Arc<Alert>>,
+    /// How many were left out because it is too late for them.
+    pub expired: u64,
+    epoch: u64,
+}
+
+impl Queue {
+    pub(crate) fn new(max_alerts: usize) -> Queue {
+        Queue {
+            order: VecDeque::new(),
+            alerts: HashMap::new(),
+            bytes: 0,
+            max_alerts,
+            epoch: 0,
+        }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.order.len()
+    }
+
+    /// Returns how many old alerts had to make room.
+    pub(crate) fn push(&mut self, alert: Arc<Alert>) -> u64 {
+        self.bytes += alert.bytes();
+        match self.alerts.entry(alert.labels.clone()) {
+            Entry::Occupied(mut older) => self.bytes -= older.insert(alert).bytes(),
+            Entry::Vacant(place) => self.order.push_back(place.insert(alert).labels.clone()),
+        }
+        let mut dropped = 0;
+        while (self.len() > self.max_alerts || self.bytes > MAX_BYTES) && self.pop().is_some() {
+            dropped += 1;
+        }
+        dropped
+    }
+
+    pub(crate) fn take_batch(&mut self, now_ms: i64) -> Batch {
+        let (mut alerts, mut expired, mut bytes) = (Vec::new(), 0, 0);
+        while alerts.len() < MAX_BATCH_ALERTS
+            && bytes < BATCH_BYTES
+            && let Some(alert) = self.pop()
+        {
+            if alert.has_expired(now_ms) {
+                expired += 1;
+            } else {
+                bytes += alert.bytes();
+                alerts.push(alert);
+            }
+        }
+        if self.order.is_empty() {
+            // The room that a storm took is given back.
+            self.order.shrink_to(MAX_BATCH_ALERTS);
+            self.alerts.shrink_to(MAX_BATCH_ALERTS);
+        }
+        Batch {
+            alerts,
+            expired,
+            epoch: self.epoch,
+        }
+    }
+
+    /// Queues a batch again that has failed, behind all others in case the batch itself is the reason. Returns how many
+    /// alerts had to make room.
+    pub(crate) fn put_back(&mut self, batch: Batch) -> u64 {
+        let mut dropped = 0;
+        for alert in batch.alerts {
+            if batch.epoch == self.epoch && !self.alerts.contains_key(&alert.labels) {
+                dropped += self.push(alert);
+            }
+        }
+        dropped
+    }
+
+    /// Forgets all alerts, also those of a batch that is on its way.
+    pub(crate) fn clear(&mut self) {
+        *self = Queue {
+            epoch: self.epoch + 1,
+            ..Queue::new(self.max_alerts)
+        };
+    }
+
+    fn pop(&mut self) -> Option<Arc<Alert>> {
+        let alert = self.alerts.remove(&self.order.pop_front()?)?;
+        self.bytes -= alert.bytes();
+        Some(alert)
+    }
+}

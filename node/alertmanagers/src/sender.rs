@@ -1,0 +1,220 @@
+//! Posts the queue of one Alertmanager, batch by batch.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use quorate_api::Clock;
+use quorate_scrape::AlertmanagerSet;
+use quorate_series::show_time_ms;
+use tokio::sync::Notify;
+
+use crate::Shared;
+use crate::alert::Alert;
+use crate::queue::{Batch, MAX_BATCH_ALERTS, Queue};
+
+/// The pause after a failure doubles from the first to the longest.
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+/// For how long a drop is among the problems.
+const DROP_SHOWN_MS: i64 = 15 * 60_000;
+const FULL: &str = "its queue was full; it holds twice alerting.max_alerts, and 512 MiB";
+const REDIRECTED: &str =
+    "the server listed its alerts and took none, as after a redirect; check `scheme` and `path_prefix`";
+const EXPIRED: &str = "they couldn't be sent before their end";
+
+/// One Alertmanager of a tenant.
+pub(crate) struct Sender {
+    pub url: String,
+    tenant: Arc<str>,
+    clock: Arc<dyn Clock>,
+    state: Mutex<State>,
+    has_alerts: Notify,
+}
+
+/// Numbers of alerts.
+#[derive(Debug, Default, Clone, Copy)]
+pub(crate) struct Counts {
+    pub queued: u64,
+    pub sent: u64,
+    /// In requests that failed, each time.
+    pub failed: u64,
+    pub dropped: u64,
+}
+
+struct State {
+    queue: Queue,
+    counts: Counts,
+    /// Why the last request failed, if it did.
+    error: Option<String>,
+    /// When and why.
+    last_drop: Option<(i64, String)>,
+}
+
+struct Failure {
+    why: String,
+    /// Whether the same request may succeed later.
+    may_pass: bool,
+}
+
+impl Sender {
+    pub(crate) fn new(tenant: Arc<str>, url: String, shared: &Shared) -> Sender {
+        let state = State {
+            queue: Queue::new(shared.max_waiting),
+            counts: Counts::default(),
+            error: None,
+            last_drop: None,
+        };
+        Sender {
+            url,
+            tenant,
+            clock: shared.clock.clone(),
+            state: Mutex::new(state),
+            has_alerts: Notify::new(),
+        }
+    }
+
+    pub(crate) fn push(&self, alerts: &[Arc<Alert>]) {
+        // In parts, so that nobody waits long for the lock.
+        for part in alerts.chunks(MAX_BATCH_ALERTS) {
+            let mut state = self.state.lock();
+            let dropped = part.iter().map(|alert| state.queue.push(alert.clone())).sum();
+            self.note_dropped(&mut state, dropped, FULL);
+            self.has_alerts.notify_one();
+        }
+    }
+
+    /// Another node sends from now on, and may know better.
+    pub(crate) fn lead_ended(&self) {
+        let mut state = self.state.lock();
+        state.queue.clear();
+        state.error = None;
+    }
+
+    pub(crate) fn counts(&self) -> Counts {
+        let state = self.state.lock();
+        Counts {
+            queued: state.queue.len() as u64,
+            ..state.counts
+        }
+    }
+
+    pub(crate) fn problems(&self, now_ms: i64) -> Vec<String> {
+        let (state, url) = (self.state.lock(), &self.url);
+        let error = state
+            .error
+            .iter()
+            .map(|error| format!("{url}: the last request failed: {error}"));
+        let recent = state
+            .last_drop
+            .iter()
+            .filter(|(time_ms, _)| now_ms - time_ms < DROP_SHOWN_MS);
+        let drops = recent.map(|(time_ms, why)| {
+            let (count, time) = (state.counts.dropped, show_time_ms(*time_ms));
+            format!("{url}: alerts were dropped, {count} so far and the last at {time}: {why}")
+        });
+        error.chain(drops).collect()
+    }
+
+    pub(crate) async fn run(self: Arc<Self>, set: Arc<AlertmanagerSet>) {
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let batch = self.next_batch().await;
+            let outcome = self.post(&set, &batch).await;
+            let is_retried = outcome.as_ref().is_err_and(|failure| failure.may_pass);
+            self.note(batch, outcome);
+            if is_retried {
+                tokio::time::sleep(pause).await;
+                pause = LONGEST_PAUSE.min(pause * 2);
+            } else {
+                pause = FIRST_PAUSE;
+            }
+        }
+    }
+
+    async fn next_batch(&self) -> Batch {
+        loop {
+            {
+                let mut state = self.state.lock();
+                let batch = state.queue.take_batch(self.clock.now_ms());
+                self.note_dropped(&mut state, batch.expired, EXPIRED);
+                if !batch.alerts.is_empty() {
+                    return batch;
+                }
+            }
+            self.has_alerts.notified().await;
+        }
+    }
+
+    async fn post(&self, set: &AlertmanagerSet, batch: &Batch) -> Result<(), Failure> {
+        let alerts: Vec<&Alert> = batch.alerts.iter().map(Arc::as_ref).collect();
+        let body = serde_json::to_vec(&alerts).map_err(|error| Failure {
+            why: error.to_string(),
+            may_pass: false,
+        })?;
+        let answer = set.post(&self.url, body.into()).await;
+        let answer = answer.map_err(|why| Failure { why, may_pass: true })?;
+        let status = answer.status;
+        if !status.is_success() {
+            // The body isn't shown: who sees this may not be allowed to ask there.
+            return Err(Failure {
+                why: format!("server returned HTTP status {status}"),
+                may_pass: status.is_server_error() || matches!(status.as_u16(), 408 | 429),
+            });
+        }
+        // A redirect by 301 or 302, as from http to https, makes a GET of the request. That succeeds, and stores nothing.
+        if answer.body.starts_with(b"[") {
+            return Err(Failure {
+                why: REDIRECTED.into(),
+                may_pass: false,
+            });
+        }
+        Ok(())
+    }
+
+    fn note(&self, batch: Batch, outcome: Result<(), Failure>) {
+        let (mut state, count) = (self.state.lock(), batch.alerts.len() as u64);
+        let (tenant, alertmanager) = (&*self.tenant, &self.url);
+        let Err(Failure { why, may_pass }) = outcome else {
+            state.counts.sent += count;
+            if state.error.take().is_some() {
+                tracing::info!(tenant, alertmanager, "an Alertmanager takes alerts again");
+            }
+            return;
+        };
+        state.counts.failed += count;
+        if state.error.is_none() {
+            tracing::warn!(
+                tenant,
+                alertmanager,
+                error = why,
+                "can't send alerts to an Alertmanager"
+            );
+        }
+        if may_pass {
+            let dropped = state.queue.put_back(batch);
+            self.note_dropped(&mut state, dropped, FULL);
+        } else {
+            self.note_dropped(&mut state, count, &why);
+        }
+        state.error = Some(why);
+    }
+
+    fn note_dropped(&self, state: &mut State, count: u64, why: &str) {
+        if count == 0 {
+            return;
+        }
+        let now_ms = self.clock.now_ms();
+        let before = state.last_drop.replace((now_ms, why.to_owned()));
+        if before.is_none_or(|(time_ms, _)| now_ms - time_ms >= DROP_SHOWN_MS) {
+            let (tenant, alertmanager) = (&*self.tenant, &self.url);
+            tracing::warn!(
+                tenant,
+                alertmanager,
+                why,
+                "alerts for an Alertmanager are dropped"
+            );
+        }
+        state.counts.dropped += count;
+    }
+}

@@ -1,0 +1,147 @@
+//! Finds the Alertmanagers of a set as targets are found, and reaches them with the set's HTTP settings.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use http::Method;
+use prometheus_client::metrics::counter::Counter;
+use quorate_outgoing::Response;
+use quorate_series::{Labels, LabelsBuilder};
+use tokio::sync::watch;
+
+use crate::config::AlertmanagerSet;
+use crate::discovery::{ADDRESS, Discovery, Finding, check_address};
+use crate::ground::ScrapeOptions;
+use crate::http_client::escape_path;
+use crate::target::SCHEME;
+
+const PATH: &str = "__alerts_path__";
+/// Most Alertmanagers of a set that get alerts, and most dropped ones that are shown. Each has a queue.
+const MAX_ALERTMANAGERS: usize = 100;
+/// An answer names each alert that was refused.
+const MAX_ANSWER_BYTES: usize = 4 << 20;
+
+/// What discovery and relabelling make of a set.
+#[derive(Debug, Default, Clone)]
+pub struct FoundAlertmanagers {
+    /// The URLs that alerts are posted to.
+    pub active: BTreeSet<String>,
+    /// The URLs of those that relabelling has dropped.
+    pub dropped: Vec<String>,
+    /// Why some may be missing.
+    pub problems: Vec<String>,
+}
+
+/// Follows the sources of a set until it is dropped.
+pub struct AlertmanagerDiscovery {
+    set: Arc<AlertmanagerSet>,
+    findings: Vec<watch::Receiver<Option<Arc<Finding>>>>,
+    _running: Vec<Arc<Discovery>>,
+}
+
+impl AlertmanagerDiscovery {
+    /// `failures` counts the attempts that fail.
+    pub fn start(set: Arc<AlertmanagerSet>, options: &ScrapeOptions, failures: &Counter) -> Self {
+        let start = |source: &Arc<_>| Discovery::start(Arc::clone(source), options.clone(), failures.clone());
+        let running: Vec<_> = set.sources.iter().map(start).collect();
+        let mut findings: Vec<_> = running.iter().map(|discovery| discovery.findings()).collect();
+        // A source may have answered already on another thread, and a static one never does again.
+        for answered in findings.iter_mut().filter(|source| source.borrow().is_some()) {
+            answered.mark_changed();
+        }
+        AlertmanagerDiscovery {
+            set,
+            findings,
+            _running: running,
+        }
+    }
+
+    /// Waits until a source has news for [`AlertmanagerDiscovery::found`].
+    pub async fn changed(&mut self) {
+        let mut news: FuturesUnordered<_> = self.findings.iter_mut().map(watch::Receiver::changed).collect();
+        if !matches!(news.next().await, Some(Ok(()))) {
+            std::future::pending().await
+        }
+    }
+
+    /// What the sources have found so far. It relabels every target, which may take long.
+    pub fn found(&mut self) -> FoundAlertmanagers {
+        let (mut found, mut unusable) = (FoundAlertmanagers::default(), Vec::new());
+        let findings = self
+            .findings
+            .iter_mut()
+            .filter_map(|source| source.borrow_and_update().clone());
+        for finding in findings {
+            found.problems.extend(finding.problem.clone());
+            for target in &finding.targets {
+                let mut labels = self.set.before_relabelling(target);
+                if !self.set.relabelling.apply(&mut labels) {
+                    let shown = url(&self.set.before_relabelling(target)).ok();
+                    let has_room = found.dropped.len() < MAX_ALERTMANAGERS;
+                    found.dropped.extend(shown.filter(|_| has_room));
+                    continue;
+                }
+                match url(&labels) {
+                    Ok(url) => _ = found.active.insert(url),
+                    Err(why) => unusable.push(why),
+                }
+            }
+        }
+        if let Some(why) = unusable.first() {
+            let count = unusable.len();
+            found
+                .problems
+                .push(format!("{why} (Alertmanagers that can't be used: {count})"));
+        }
+        let count = found.active.len();
+        if count > MAX_ALERTMANAGERS {
+            found.active = found.active.into_iter().take(MAX_ALERTMANAGERS).collect();
+            found.problems.push(format!(
+                "an entry of `alertmanagers` finds {count}, and only {MAX_ALERTMANAGERS} get alerts; keep fewer with `relabel_configs`"
+            ));
+        }
+        found
+    }
+}
+
+impl AlertmanagerSet {
+    /// Posts a JSON list of alerts to one of its URLs. An error says why there is no answer.
+    pub async fn post(&self, url: &str, alerts: Bytes) -> Result<Response, String> {
+        let headers = [("content-type", "application/json")];
+        self.http
+            .send(
+                (Method::POST, alerts),
+                url,
+                &headers,
+                self.timeout,
+                MAX_ANSWER_BYTES,
+            )
+            .await
+    }
+
+    fn before_relabelling(&self, found: &Labels) -> LabelsBuilder {
+        let mut labels = LabelsBuilder::from(found);
+        for (name, value) in [(SCHEME, self.scheme), (PATH, &self.path)] {
+            if labels.get(name).is_none() {
+                labels.set(name, value);
+            }
+        }
+        labels
+    }
+}
+
+fn url(labels: &LabelsBuilder) -> Result<String, String> {
+    let [scheme, address, path] = [SCHEME, ADDRESS, PATH].map(|name| labels.get(name).unwrap_or_default());
+    check_address(address)?;
+    let scheme = scheme.to_ascii_lowercase();
+    if scheme != "http" && scheme != "https" {
+        return Err(format!(
+            "{address}: {SCHEME} is {scheme:?}; expected http or https"
+        ));
+    }
+    let path = escape_path(path.strip_prefix('/').unwrap_or(path));
+    Ok(format!("{scheme}://{address}/{path}"))
+}

@@ -1,0 +1,141 @@
+//! The section `alerting`: how alerts are relabelled, and which Alertmanagers get them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_relabel::Relabelling;
+use quorate_series::Labels;
+use quorate_yaml::Fields;
+
+use crate::discovery::Source;
+use crate::http_client::HttpClient;
+use crate::keys::{Keys as _, Reading, duration, plain_text};
+
+/// Prometheus's default of `timeout`.
+const TIMEOUT_MS: i64 = 10_000;
+
+/// What a file says about alerts.
+#[derive(Debug, Default, Clone)]
+pub struct AlertingConfig {
+    /// From `global`.
+    pub external_labels: Labels,
+    /// `alert_relabel_configs`.
+    pub relabelling: Arc<Relabelling>,
+    /// `alertmanagers`, without repeated entries.
+    pub sets: Vec<Arc<AlertmanagerSet>>,
+    /// The section with its secrets. Empty if it says nothing.
+    pub(super) text: SecretText,
+}
+
+/// Equal texts mean the same.
+#[derive(Default, Clone, PartialEq, Eq)]
+pub(super) struct SecretText(pub String);
+
+impl std::fmt::Debug for SecretText {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str(super::MASK)
+    }
+}
+
+impl PartialEq for AlertingConfig {
+    fn eq(&self, other: &AlertingConfig) -> bool {
+        self.text == other.text && self.external_labels == other.external_labels
+    }
+}
+
+impl AlertingConfig {
+    /// Whether alerts keep their labels and go to no Alertmanager.
+    pub fn is_empty(&self) -> bool {
+        self.external_labels.is_empty() && self.text.0.is_empty()
+    }
+
+    pub(super) fn read(mut fields: Fields<'_>, external_labels: Labels, reading: &Reading) -> AlertingConfig {
+        let mut config = AlertingConfig {
+            external_labels,
+            relabelling: Arc::new(Relabelling::read(&mut fields, "alert_relabel_configs")),
+            ..AlertingConfig::default()
+        };
+        for node in fields.list("alertmanagers") {
+            let set = Arc::new(AlertmanagerSet::read(
+                Fields::of(node, fields.mistakes()),
+                reading,
+            ));
+            if !config.sets.contains(&set) {
+                config.sets.push(set);
+            }
+        }
+        if !config.sets.is_empty() || !config.relabelling.is_empty() {
+            config.text = SecretText(plain_text(fields.node));
+        }
+        fields.finish();
+        config
+    }
+}
+
+/// One entry of `alertmanagers`: those that are found and reached alike.
+pub struct AlertmanagerSet {
+    /// Its own `alert_relabel_configs`, which follow those of the section.
+    pub alert_relabelling: Relabelling,
+    text: SecretText,
+    pub(crate) scheme: &'static str,
+    /// Where alerts are posted.
+    pub(crate) path: String,
+    pub(crate) timeout: Duration,
+    pub(crate) relabelling: Relabelling,
+    pub(crate) http: HttpClient,
+    pub(crate) sources: Vec<Arc<Source>>,
+}
+
+impl std::fmt::Debug for AlertmanagerSet {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str("AlertmanagerSet")
+    }
+}
+
+impl PartialEq for AlertmanagerSet {
+    fn eq(&self, other: &AlertmanagerSet) -> bool {
+        self.text == other.text
+    }
+}
+
+impl AlertmanagerSet {
+    fn read(mut fields: Fields<'_>, reading: &Reading) -> AlertmanagerSet {
+        fields.read("api_version", |version| match version {
+            "v2" => Ok(()),
+            _ => Err(format!(
+                "expected v2, which Alertmanager has since 0.16, found {version:?}"
+            )),
+        });
+        if let Some(node) = fields.section("sigv4") {
+            let what = "`sigv4` is not supported; send through a proxy that signs requests";
+            fields.mistakes().at(node, what);
+        }
+        let relabelling = Relabelling::read(&mut fields, "relabel_configs");
+        let set = AlertmanagerSet {
+            alert_relabelling: Relabelling::read(&mut fields, "alert_relabel_configs"),
+            text: SecretText(plain_text(fields.node)),
+            scheme: fields.one_of("scheme", &["http", "https"]).unwrap_or("http"),
+            path: alerts_path(&fields.text("path_prefix")),
+            timeout: duration(fields.duration_ms("timeout").unwrap_or(TIMEOUT_MS)),
+            http: HttpClient::read(&mut fields, reading),
+            sources: Source::read_all(&mut fields, reading, relabelling.is_empty()),
+            relabelling,
+        };
+        Source::refuse_rest(fields);
+        set
+    }
+}
+
+/// Prometheus cleans the path: it has no empty parts, no `.` and no `..`.
+fn alerts_path(prefix: &str) -> String {
+    let mut parts = Vec::new();
+    for part in prefix.split('/') {
+        match part {
+            "" | "." => {}
+            ".." => _ = parts.pop(),
+            _ => parts.push(part),
+        }
+    }
+    parts.push("api/v2/alerts");
+    format!("/{}", parts.join("/"))
+}
