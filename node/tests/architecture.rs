@@ -27,7 +27,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("http-config", &["yaml"]),
     ("alerting", &["yaml", "series", "query", "http-config"]),
     ("outgoing", &["http-config"]),
-    ("notifier", &["alerting", "outgoing"]),
+    ("notifier", &["series", "alerting", "outgoing"]),
     ("client", &["proto", "ring", "outgoing"]),
     ("api", &["series", "proto", "ingest", "query", "alerting"]),
     ("replica", &["fault", "raft-log", "storage"]),

@@ -134,7 +134,7 @@ impl NotifyConfig {
         notification: &Notification,
     ) -> Result<String, TemplateError> {
         let text = Text::parse("text", text)?;
-        let rendered = Renderer::new(self, notification, Box::new(|| true)).whole(&text, is_html);
+        let rendered = Renderer::new(self, notification, None).whole(&text, is_html);
         rendered.map_err(|failure| match failure {
             Failure::Template(error) => error,
             other => TemplateError::at("text", 1, other),

@@ -12,9 +12,8 @@ use parking_lot::Mutex;
 pub use quorate_alerting::notify::Outcome;
 use quorate_alerting::notify::{Integration, Notification, NotifyConfig, Verdict};
 use quorate_outgoing::{Client, HttpConfig};
-use tokio::runtime::{Handle, RuntimeFlavor};
 
-use crate::transport::NodeTransport;
+use crate::transport::{NodeTransport, step_aside};
 
 /// A notification with more alerts is rendered while the runtime's other tasks move to another thread.
 const MAX_INLINE_ALERTS: usize = 100;
@@ -73,10 +72,9 @@ impl Notifier {
         let transport = NodeTransport::new(self, timeout);
         let mut sending = pin!(integration.send(config, notification, now_ms, &transport));
         let is_large = notification.alerts.len() > MAX_INLINE_ALERTS;
-        let steps_aside = is_large && Handle::current().runtime_flavor() == RuntimeFlavor::MultiThread;
         let sending = std::future::poll_fn(|context| {
-            if steps_aside {
-                tokio::task::block_in_place(|| sending.as_mut().poll(context))
+            if is_large {
+                step_aside(|| sending.as_mut().poll(context))
             } else {
                 sending.as_mut().poll(context)
             }

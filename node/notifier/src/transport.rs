@@ -8,6 +8,7 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use parking_lot::Mutex;
 use quorate_alerting::notify::{Answer, Mail, Method, Pending, Request, Transport, Verdict};
 use quorate_outgoing::{Client, Error, HttpConfig};
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::time::Instant;
 
 use crate::{Notifier, mail};
@@ -18,6 +19,8 @@ const MAX_ANSWER_BYTES: usize = 1 << 20;
 const BODY_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the templates of an attempt may run together. Waiting for the network or a disk doesn't count.
 const RENDER_TIME: Duration = Duration::from_secs(10);
+/// Once an attempt has rendered for so long, its templates hold up no other task of the runtime.
+const MAX_INLINE_TIME: Duration = Duration::from_millis(20);
 /// A file with a secret.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 /// Beyond these numbers the caches are emptied, which forgets what old configurations have left in them.
@@ -140,6 +143,18 @@ impl Transport for NodeTransport<'_> {
     fn may_render(&self) -> bool {
         std::time::Instant::now() < *self.render_until.lock()
     }
+
+    fn compute(&self, work: &mut dyn FnMut()) {
+        let left = self
+            .render_until
+            .lock()
+            .saturating_duration_since(std::time::Instant::now());
+        if RENDER_TIME.saturating_sub(left) > MAX_INLINE_TIME {
+            step_aside(work)
+        } else {
+            work()
+        }
+    }
 }
 
 fn headers(given: Vec<(String, String)>) -> Result<HeaderMap, Verdict> {
@@ -166,6 +181,14 @@ fn read_text(path: &Path) -> std::io::Result<String> {
         )));
     }
     Ok(text)
+}
+
+/// Computes while the other tasks of this thread, such as heartbeats, move to another one.
+pub(crate) fn step_aside<T>(work: impl FnOnce() -> T) -> T {
+    match Handle::current().runtime_flavor() {
+        RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
+        _ => work(),
+    }
 }
 
 /// Does what waits for a disk on another thread. A file can be mended, so another attempt follows a failure.

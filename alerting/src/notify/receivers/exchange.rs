@@ -34,6 +34,11 @@ pub trait Transport: Sync {
 
     /// Whether there is time left to run another template.
     fn may_render(&self) -> bool;
+
+    /// Runs a template, where it keeps no other work waiting.
+    fn compute(&self, work: &mut dyn FnMut()) {
+        work();
+    }
 }
 
 /// The methods that receivers use.

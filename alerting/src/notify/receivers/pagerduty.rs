@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 
 use super::json::{JsonTemplate, with_optional};
 use super::keys::Secret;
-use super::{Globals, Keys, Receiver, Request, Sending, Verdict};
+use super::{Globals, Keys, Receiver, Sending, Verdict};
 use crate::notify::render::{Limit, Renderer, Text};
 
 const URL_V2: &str = "https://events.pagerduty.com/v2/enqueue";
@@ -100,9 +100,14 @@ impl Receiver for PagerDuty {
 
     async fn send(&self, sending: &mut Sending<'_>) -> Result<(), Verdict> {
         let key = sending.templated_secret(&self.key).await?;
-        let event = self.event(sending, &key);
-        let request = self.with_details(sending, event);
-        let answer = sending.ask(&self.http, request).await?;
+        let mut event = self.event(sending, &key);
+        let room = MAX_EVENT_BYTES.saturating_sub(event.to_string().len() + r#","custom_details":"#.len());
+        let details = self.details(&mut sending.render, room);
+        match self.v2 {
+            Some(_) => event["payload"]["custom_details"] = details,
+            None => event["details"] = details,
+        }
+        let answer = sending.ask(&self.http, sending.post(&self.url, &event)).await?;
         // Version 1 says 403 when it gets too many events.
         if self.v2.is_none() && answer.status == 403 {
             return Err(answer.later(sending.now_ms));
@@ -155,27 +160,19 @@ impl PagerDuty {
         with_optional(event, client.unwrap_or_default())
     }
 
-    /// The request, with as many alerts in its details as the size of an event allows.
-    fn with_details(&self, sending: &mut Sending<'_>, mut event: Json) -> Request {
-        let mut request = |sending: &Sending<'_>, details: Json| {
-            match self.v2 {
-                Some(_) => event["payload"]["custom_details"] = details,
-                None => event["details"] = details,
-            }
-            sending.post(&self.url, &event)
-        };
-        for share in [1, 2, 4, 16] {
-            let details = self
-                .details
-                .render(&mut sending.render, Limit::Bytes(500_000 / share));
-            let request = request(sending, details);
-            if request.body.len() <= MAX_EVENT_BYTES {
-                return request;
-            }
-        }
-        let note = format!("`details` are left out, since an event may have {MAX_EVENT_BYTES} bytes");
-        sending.render.warn(note.clone());
-        request(sending, json!({"error": note}))
+    /// As many alerts are in the details as fit into `room` bytes.
+    fn details(&self, render: &mut Renderer<'_>, room: usize) -> Json {
+        let fitting = [1, 2, 4, 16].into_iter().find_map(|share| {
+            render.tentatively(|render| {
+                let details = self.details.render(render, Limit::Bytes(room * 49 / 50 / share));
+                (details.to_string().len() <= room).then_some(details)
+            })
+        });
+        fitting.unwrap_or_else(|| {
+            let note = format!("`details` are left out, since an event may have {MAX_EVENT_BYTES} bytes");
+            render.warn(note.clone());
+            json!({"error": note})
+        })
     }
 }
 

@@ -36,7 +36,7 @@ impl<'a> Sending<'a> {
         transport: &'a dyn Transport,
     ) -> Sending<'a> {
         Sending {
-            render: Renderer::new(config, notification, Box::new(|| transport.may_render())),
+            render: Renderer::new(config, notification, Some(transport)),
             notification,
             now_ms,
             transport,
@@ -127,8 +127,8 @@ impl<'a> Sending<'a> {
             )));
         }
         // A page for status 404 tends to quote the path, which is the secret part.
-        let behind_host = url.splitn(4, '/').nth(3).unwrap_or_default();
-        self.hide(behind_host);
+        let behind_host = format!("/{}", url.splitn(4, '/').nth(3).unwrap_or_default());
+        self.hide(&behind_host);
         if let Some((path, _)) = behind_host.split_once('?') {
             self.hide(path);
         }

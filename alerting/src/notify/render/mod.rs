@@ -9,7 +9,7 @@ pub(super) use limit::Limit;
 pub(super) use text::{RouteFunctions, Text};
 
 use super::message::{MAX_TEMPLATE_ALERTS, Message, OMITTED, TemplateData};
-use super::{Notification, NotifyConfig};
+use super::{Notification, NotifyConfig, Transport};
 use crate::template::{Bounds, MapKind, TemplateError, Value};
 
 /// Steps that a template gets for each alert, beyond the usual budget.
@@ -48,7 +48,8 @@ pub(super) enum Failure {
 pub(super) struct Renderer<'a> {
     config: &'a NotifyConfig,
     message: Message<'a>,
-    has_time: Box<dyn Fn() -> bool + Send + Sync + 'a>,
+    /// It keeps the time during an attempt.
+    transport: Option<&'a dyn Transport>,
     /// Made for the first template, since a webhook usually has none.
     data: Option<TemplateData>,
     /// `None` for a label that isn't rendered yet.
@@ -63,12 +64,12 @@ impl<'a> Renderer<'a> {
     pub(super) fn new(
         config: &'a NotifyConfig,
         notification: &'a Notification,
-        has_time: Box<dyn Fn() -> bool + Send + Sync + 'a>,
+        transport: Option<&'a dyn Transport>,
     ) -> Renderer<'a> {
         Renderer {
             config,
             message: Message::of(notification),
-            has_time,
+            transport,
             data: None,
             route_labels: BTreeMap::new(),
             route_labels_value: None,
@@ -96,6 +97,16 @@ impl<'a> Renderer<'a> {
         if self.warnings.len() < MAX_WARNINGS && !self.warnings.contains(&what) {
             self.warnings.push(what);
         }
+    }
+
+    /// Renders a text that may be discarded. Its warnings count only if `render` returns something.
+    pub(super) fn tentatively<T>(&mut self, render: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
+        let before = self.warnings.len();
+        let rendered = render(self);
+        if rendered.is_none() {
+            self.warnings.truncate(before);
+        }
+        rendered
     }
 
     pub(super) fn into_warning(self) -> Option<String> {
@@ -305,7 +316,9 @@ impl<'a> Renderer<'a> {
         let Some(template) = text.template() else {
             return (Ok(text.source().to_owned()), None);
         };
-        if self.total_bytes > MAX_TOTAL_BYTES || !(self.has_time)() {
+        if self.total_bytes > MAX_TOTAL_BYTES
+            || self.transport.is_some_and(|transport| !transport.may_render())
+        {
             return (Err(Failure::Exhausted), None);
         }
         let (usual, alerts) = (Bounds::default(), self.message.alerts.len());
@@ -316,15 +329,24 @@ impl<'a> Renderer<'a> {
         };
         let templates = &self.config.templates;
         let functions = RouteFunctions::new(self.message.notification.decided_at_ms, &self.route_labels);
-        let rendered = match format {
-            Format::Plain | Format::Data => template.text(templates, dot, &[], &functions, bounds),
-            Format::Html => template.html(templates, dot, &functions, bounds),
-            Format::Url => template.url(templates, dot, &functions, bounds),
+        let mut rendered = Err(Failure::Exhausted);
+        let mut work = || {
+            let written = match format {
+                Format::Plain | Format::Data => template.text(templates, dot, &[], &functions, bounds),
+                Format::Html => template.html(templates, dot, &functions, bounds),
+                Format::Url => template.url(templates, dot, &functions, bounds),
+            };
+            rendered = match written {
+                Ok(text) if alerts > MAX_TEMPLATE_ALERTS && text.contains(OMITTED) => {
+                    Err(Failure::TooManyAlerts)
+                }
+                other => other.map_err(Failure::from),
+            };
         };
-        let rendered = match rendered {
-            Ok(text) if alerts > MAX_TEMPLATE_ALERTS && text.contains(OMITTED) => Err(Failure::TooManyAlerts),
-            other => other.map_err(Failure::from),
-        };
+        match self.transport {
+            Some(transport) => transport.compute(&mut work),
+            None => work(),
+        }
         (rendered, functions.awaited.into_inner())
     }
 
