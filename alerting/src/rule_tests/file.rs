@@ -191,7 +191,11 @@ fn read_number(text: &str) -> Result<f64, String> {
 /// Seconds since 1970, or a date.
 fn read_timestamp(text: &str) -> Result<i64, String> {
     if let Ok(seconds) = text.parse::<f64>() {
-        return Ok((seconds * 1_000.0) as i64);
+        let moment = Timestamp::from_millisecond((seconds * 1_000.0) as i64)
+            .ok()
+            .filter(|_| !seconds.is_nan());
+        let moment = moment.ok_or("expected seconds since 1970 that end before the year 10000")?;
+        return Ok(moment.as_millisecond());
     }
     let moment: Timestamp = text.parse().map_err(|error: jiff::Error| error.to_string())?;
     Ok(moment.as_millisecond())

@@ -1,6 +1,7 @@
 //! Tests that people write for their rules, as `promtool test rules` runs them.
 
 mod file;
+mod input;
 mod run;
 
 pub use file::{Test, TestFile};

@@ -11,10 +11,14 @@ use quorate_query::{Features, eval_instant, parse_with};
 use quorate_series::{Labels, SampleColumns};
 
 use super::file::{AlertCase, ExprCase, Test, TestFile};
+use super::input::Input;
 use crate::rules::{ActiveAlert, AlertState, Compiled, GroupContext, RuleGroup, RuleKind, RuleResult, STALE};
 
 /// Relative difference that `fuzzy_compare` allows, as promtool's.
 const FUZZY: f64 = 1e-15;
+
+/// How often one test may evaluate its rules.
+const MAX_TICKS: i64 = 10_000_000;
 
 /// A rule and what it made last.
 struct Running<'a> {
@@ -31,13 +35,20 @@ struct Bench<'a> {
     file: &'a TestFile,
     features: Features,
     memory: Memory,
-    /// Samples that are still to come, latest first.
-    input: Vec<(i64, Labels, SampleColumns)>,
+    input: Input,
 }
 
 /// Runs a test over the rules of all files. The answer has a text for each thing that isn't as expected.
 pub(super) fn run(test: &Test, file: &TestFile, groups: &[RuleGroup], features: Features) -> Vec<String> {
-    let input = match input_of(test) {
+    let alert_times = test.alerts.iter().map(|case| case.eval_time_ms);
+    let expr_times = test.expressions.iter().map(|case| case.eval_time_ms);
+    let last_ms = alert_times.chain(expr_times).max().unwrap_or_default();
+    if last_ms / file.evaluation_interval_ms > MAX_TICKS {
+        return vec![format!(
+            "the test evaluates its rules more than {MAX_TICKS} times; use a longer evaluation_interval"
+        )];
+    }
+    let input = match Input::of(test, last_ms) {
         Ok(input) => input,
         Err(error) => return vec![error],
     };
@@ -67,38 +78,12 @@ pub(super) fn run(test: &Test, file: &TestFile, groups: &[RuleGroup], features: 
             })
         })
         .collect();
-    bench.run(&mut rules)
-}
-
-fn input_of(test: &Test) -> Result<Vec<(i64, Labels, SampleColumns)>, String> {
-    let mut input = Vec::new();
-    for (series, values) in &test.input_series {
-        let described = parse_series(&format!("{series} {values}")).map_err(|error| error.to_string())?;
-        let labels = Labels::from_pairs(described.labels.iter().map(|(name, value)| (name, value)))
-            .map_err(|error| format!("series {series}: {error}"))?;
-        for (at, value) in (0..).zip(&described.values) {
-            let time_ms = test.start_ms + at * test.interval_ms;
-            let mut sample = SampleColumns::new();
-            match value {
-                Some(DescribedValue::Number(value)) => sample.push(time_ms, *value),
-                Some(DescribedValue::Histogram { histogram, .. }) => {
-                    sample.push_histogram(time_ms, histogram.clone());
-                }
-                None => continue,
-            }
-            input.push((time_ms, labels.clone(), sample));
-        }
-    }
-    input.sort_by_key(|(time_ms, ..)| std::cmp::Reverse(*time_ms));
-    Ok(input)
+    bench.run(&mut rules, last_ms)
 }
 
 impl Bench<'_> {
-    fn run(&mut self, rules: &mut [Running<'_>]) -> Vec<String> {
+    fn run(&mut self, rules: &mut [Running<'_>], last_ms: i64) -> Vec<String> {
         let start_ms = self.test.start_ms;
-        let alert_times = self.test.alerts.iter().map(|case| case.eval_time_ms);
-        let expr_times = self.test.expressions.iter().map(|case| case.eval_time_ms);
-        let last_ms = alert_times.chain(expr_times).max().unwrap_or_default();
         let interval_ms = self.file.evaluation_interval_ms;
         let mut failures = Vec::new();
         let mut at_ms = 0;
@@ -122,9 +107,8 @@ impl Bench<'_> {
 
     /// Loads what is due and evaluates all rules. Answers what went wrong.
     fn tick(&mut self, time_ms: i64, rules: &mut [Running<'_>]) -> Vec<String> {
-        while let Some((_, labels, sample)) = self.input.pop_if(|(due_ms, ..)| *due_ms <= time_ms) {
-            self.append(&[(labels, sample)]);
-        }
+        let due = self.input.take_until(time_ms);
+        self.append(&due);
         let mut errors = Vec::new();
         for rule in rules {
             if let Err(error) = self.evaluate(time_ms, rule) {
