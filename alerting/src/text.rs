@@ -1,9 +1,8 @@
 //! Texts that rules and notifications write alike.
 
 use base64::Engine as _;
-use quorate_series::regex::Search;
 
-use crate::go::format_significant;
+use crate::go::{format_significant, to_lower, to_upper};
 use crate::template::Value;
 
 pub(crate) use crate::template::escape_query;
@@ -11,19 +10,11 @@ pub(crate) use crate::template::escape_query;
 /// Calls a function that templates of rules and of notifications both have. `None`: it is none of these.
 pub(crate) fn function(name: &str, arguments: &[Value]) -> Option<Result<Value, String>> {
     use Value::{Html, Text};
-    let search = |pattern: &str| Search::new(pattern).map_err(|error| error.to_string());
     Some(match (name, arguments) {
-        ("title", [Text(text) | Html(text)]) => Ok(title(text).into()),
-        ("toUpper", [Text(text) | Html(text)]) => Ok(text.to_uppercase().into()),
-        ("toLower", [Text(text) | Html(text)]) => Ok(text.to_lowercase().into()),
+        ("toUpper", [Text(text) | Html(text)]) => Ok(to_upper(text).into()),
+        ("toLower", [Text(text) | Html(text)]) => Ok(to_lower(text).into()),
         ("safeHtml", [Text(text) | Html(text)]) => Ok(Html(text.clone())),
         ("humanizeDuration", [seconds]) => to_float(seconds).map(|seconds| humanize_duration(seconds).into()),
-        ("match", [Text(pattern), Text(text)]) => {
-            search(pattern).map(|search| Value::Bool(search.is_match(text)))
-        }
-        ("reReplaceAll", [Text(pattern), Text(template), Text(text)]) => {
-            search(pattern).map(|search| search.replace_all(text, template).into())
-        }
         _ => return None,
     })
 }
@@ -39,24 +30,6 @@ pub(crate) fn to_float(value: &Value) -> Result<f64, String> {
             .map_err(|_| format!("can't convert {text:?} to float")),
         other => Err(format!("can't convert {} to float", other.type_name())),
     }
-}
-
-/// Go's `strings.Title`: a capital at the beginning of each word.
-pub(crate) fn title(text: &str) -> String {
-    let mut begins = true;
-    let capital = |character: char| {
-        let shown = if begins {
-            character.to_uppercase().collect::<String>()
-        } else {
-            character.to_string()
-        };
-        begins = match character {
-            _ if character.is_ascii() => !character.is_ascii_alphanumeric() && character != '_',
-            _ => character.is_whitespace(),
-        };
-        shown
-    };
-    text.chars().map(capital).collect()
 }
 
 /// A number between 0 and 1 with a prefix: `12.3m`.
@@ -97,12 +70,6 @@ pub(crate) fn humanize_duration(seconds: f64) -> String {
 /// Standard base64, padded.
 pub(crate) fn base64(bytes: &[u8]) -> String {
     base64::engine::general_purpose::STANDARD.encode(bytes)
-}
-
-/// The text in standard base64.
-pub(crate) fn from_base64(text: &str) -> Option<String> {
-    let bytes = base64::engine::general_purpose::STANDARD.decode(text).ok()?;
-    Some(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// At most so many characters; the last one of a longer text says that something is missing.

@@ -1,8 +1,9 @@
 //! Times by Go's layouts, which show how the moment 2006-01-02 15:04:05 -0700 is to look.
 
 use jiff::Zoned;
+use jiff::tz::TimeZone;
 
-const MONTHS: [&str; 12] = [
+pub(super) const MONTHS: [&str; 12] = [
     "January",
     "February",
     "March",
@@ -16,18 +17,21 @@ const MONTHS: [&str; 12] = [
     "November",
     "December",
 ];
-const WEEKDAYS: [&str; 7] = [
+pub(super) const WEEKDAYS: [&str; 7] = [
+    "Sunday",
     "Monday",
     "Tuesday",
     "Wednesday",
     "Thursday",
     "Friday",
     "Saturday",
-    "Sunday",
 ];
 
+/// Go's zero time, the beginning of the year 1, in Unix seconds.
+pub(crate) const ZERO_TIME_S: i64 = -62_135_596_800;
+
 /// What a piece of a layout stands for. Of two that begin alike, the longer one comes first.
-const PIECES: [(&str, Piece); 33] = {
+const PIECES: [(&str, Piece); 34] = {
     use Piece::*;
     [
         ("January", Month),
@@ -49,15 +53,16 @@ const PIECES: [(&str, Piece); 33] = {
         ("_2", SpacedDay),
         ("PM", UpperHalf),
         ("pm", LowerHalf),
-        ("-07:00:00", Offset(':', true)),
-        ("-070000", Offset('\0', true)),
-        ("-07:00", Offset(':', false)),
-        ("-0700", Offset('\0', false)),
-        ("-07", OffsetHour),
-        ("Z07:00:00", Utc(':', true)),
-        ("Z070000", Utc('\0', true)),
-        ("Z07:00", Utc(':', false)),
-        ("Z0700", Utc('\0', false)),
+        ("-07:00:00", Offset),
+        ("-070000", Offset),
+        ("-07:00", Offset),
+        ("-0700", Offset),
+        ("-07", Offset),
+        ("Z07:00:00", Offset),
+        ("Z070000", Offset),
+        ("Z07:00", Offset),
+        ("Z0700", Offset),
+        ("Z07", Offset),
         ("1", OneMonth),
         ("2", OneDay),
         ("3", OneHour12),
@@ -66,8 +71,12 @@ const PIECES: [(&str, Piece); 33] = {
     ]
 };
 
-#[derive(Clone, Copy)]
-enum Piece {
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Piece {
+    /// A character that stands for itself.
+    Literal,
+    /// `.000` or `.999` and their like.
+    Fraction,
     Year,
     SpacedYear,
     TwoYear,
@@ -92,71 +101,90 @@ enum Piece {
     UpperHalf,
     LowerHalf,
     Zone,
-    Offset(char, bool),
-    OffsetHour,
-    Utc(char, bool),
+    Offset,
 }
 
-/// `time.Time.Format`.
-pub(crate) fn format_time(time: &Zoned, layout: &str) -> String {
-    let mut out = String::new();
+/// The pieces of a layout, each with its text.
+pub(super) fn pieces(layout: &str) -> impl Iterator<Item = (&str, Piece)> {
     let mut rest = layout;
-    while let Some(next) = rest.chars().next() {
-        if let Some((fraction, length)) = fraction(time, rest, &out) {
-            out.push_str(&fraction);
-            rest = &rest[length..];
-            continue;
-        }
+    std::iter::from_fn(move || {
+        let next = rest.chars().next()?;
         let is_piece = |(text, _): &&(&str, Piece)| {
             // "Jan" in "Janet" is no month, nor "Mon" in "Month".
             let word = matches!(*text, "Jan" | "Mon");
             rest.strip_prefix(text)
                 .is_some_and(|tail| !word || !tail.starts_with(|c: char| c.is_ascii_lowercase()))
         };
-        match PIECES.iter().find(is_piece) {
-            Some((text, piece)) => {
-                out.push_str(&show(time, *piece));
-                rest = &rest[text.len()..];
-            }
-            None => {
-                out.push(next);
-                rest = &rest[next.len_utf8()..];
-            }
+        let (length, piece) = match (fraction_length(rest), PIECES.iter().find(is_piece)) {
+            (Some(length), _) => (length, Piece::Fraction),
+            (None, Some((text, piece))) => (text.len(), *piece),
+            (None, None) => (next.len_utf8(), Piece::Literal),
+        };
+        let text;
+        (text, rest) = rest.split_at(length);
+        Some((text, piece))
+    })
+}
+
+fn fraction_length(layout: &str) -> Option<usize> {
+    let digits = layout.strip_prefix(['.', ','])?;
+    let digit = digits.chars().next().filter(|c| matches!(c, '0' | '9'))?;
+    let after = digits.trim_start_matches(digit);
+    (!after.starts_with(|c: char| c.is_ascii_digit())).then_some(layout.len() - after.len())
+}
+
+/// `time.Time.Format`.
+pub(crate) fn format_time(time: &Zoned, layout: &str) -> String {
+    let mut out = String::new();
+    for (text, piece) in pieces(layout) {
+        match piece {
+            Piece::Literal => out.push_str(text),
+            _ => out.push_str(&show(time, text, piece)),
         }
     }
     out
 }
 
-/// `.000` or `.999` and their like behind seconds. The second number is the length in the layout.
-fn fraction(time: &Zoned, rest: &str, before: &str) -> Option<(String, usize)> {
-    let sign = rest.chars().next().filter(|c| matches!(c, '.' | ','))?;
-    let digit = rest[1..].chars().next().filter(|c| matches!(c, '0' | '9'))?;
-    let digits = rest[1..].chars().take_while(|c| *c == digit).count();
-    let followed = rest[1 + digits..].starts_with(|c: char| c.is_ascii_digit());
-    if digits > 9 || followed || !before.ends_with(|c: char| c.is_ascii_digit()) {
-        return None;
-    }
-    let all = format!("{:09}", time.subsec_nanosecond());
-    let shown = &all[..digits];
-    let shown = if digit == '9' {
-        shown.trim_end_matches('0')
-    } else {
-        shown
-    };
-    let text = if shown.is_empty() {
-        String::new()
-    } else {
-        format!("{sign}{shown}")
-    };
-    Some((text, 1 + digits))
+/// The name of a month, from 1.
+pub(crate) fn month_name(month: i64) -> &'static str {
+    MONTHS[(month.rem_euclid(12) as usize + 11) % 12]
 }
 
-fn show(time: &Zoned, piece: Piece) -> String {
+/// The name of a day of the week, from 0 for Sunday.
+pub(crate) fn weekday_name(day: i64) -> &'static str {
+    WEEKDAYS[day.rem_euclid(7) as usize]
+}
+
+/// The zone of this machine, as `TZ` or `/etc/localtime` say; UTC if they say nothing.
+pub(crate) fn local_zone() -> TimeZone {
+    TimeZone::try_system().unwrap_or(TimeZone::UTC)
+}
+
+/// `time.Location.String`: empty for a zone that is only an offset.
+pub(crate) fn zone_name(zone: &TimeZone) -> &str {
+    zone.iana_name().unwrap_or_default()
+}
+
+fn fraction(time: &Zoned, layout: &str) -> String {
+    let all = format!("{}{:09}", &layout[..1], time.subsec_nanosecond());
+    let shown = &all[..layout.len().min(all.len())];
+    if layout.ends_with('0') {
+        return shown.to_owned();
+    }
+    shown
+        .trim_end_matches('0')
+        .trim_end_matches(['.', ','])
+        .to_owned()
+}
+
+fn show(time: &Zoned, text: &str, piece: Piece) -> String {
     use Piece::*;
     let hour12 = (time.hour() + 11) % 12 + 1;
-    let month = MONTHS[(time.month() - 1).unsigned_abs() as usize % 12];
-    let weekday = WEEKDAYS[time.weekday().to_monday_zero_offset().unsigned_abs() as usize % 7];
+    let month = month_name(time.month().into());
+    let weekday = weekday_name(time.weekday().to_sunday_zero_offset().into());
     match piece {
+        Literal => text.to_owned(),
+        Fraction => fraction(time, text),
         Year => format!("{:04}", time.year()),
         SpacedYear => format!("_{:04}", time.year()),
         TwoYear => format!("{:02}", time.year().rem_euclid(100)),
@@ -180,27 +208,34 @@ fn show(time: &Zoned, piece: Piece) -> String {
         OneSecond => time.second().to_string(),
         UpperHalf => if time.hour() < 12 { "AM" } else { "PM" }.to_owned(),
         LowerHalf => if time.hour() < 12 { "am" } else { "pm" }.to_owned(),
-        Zone => time.strftime("%Z").to_string(),
-        Offset(between, seconds) => offset(time, between, seconds),
-        OffsetHour => offset(time, '\0', false)[..3].to_owned(),
-        Utc(..) if time.offset().seconds() == 0 => "Z".to_owned(),
-        Utc(between, seconds) => offset(time, between, seconds),
+        Zone => {
+            let zone = time.time_zone();
+            let info = zone.to_offset_info(time.timestamp());
+            match info.abbreviation() {
+                name if zone.iana_name().is_none() && name.starts_with(['+', '-']) => offset(time, "-0700"),
+                name => name.to_owned(),
+            }
+        }
+        Offset => offset(time, text),
     }
 }
 
-fn offset(time: &Zoned, between: char, with_seconds: bool) -> String {
+/// The offset from UTC in a layout such as `-0700` or `Z07:00`.
+fn offset(time: &Zoned, layout: &str) -> String {
     let seconds = time.offset().seconds();
+    if seconds == 0 && layout.starts_with('Z') {
+        return "Z".to_owned();
+    }
     let sign = if seconds < 0 { '-' } else { '+' };
     let all = seconds.unsigned_abs();
-    let between = if between == '\0' {
-        String::new()
-    } else {
-        between.to_string()
-    };
-    let mut text = format!("{sign}{:02}{between}{:02}", all / 3_600, all / 60 % 60);
-    if with_seconds {
-        text.push_str(&format!("{between}{:02}", all % 60));
-    }
+    let between = if layout.contains(':') { ":" } else { "" };
+    let mut text = format!(
+        "{sign}{:02}{between}{:02}{between}{:02}",
+        all / 3_600,
+        all / 60 % 60,
+        all % 60
+    );
+    text.truncate(layout.len());
     text
 }
 
@@ -253,7 +288,7 @@ mod tests {
                 "Wednesday, March 4 at 3:06 PM EST",
             ),
             ("02.01.06 03pm -07", "04.03.26 03pm -05"),
-            ("15:04:05.000 .999 05.999999", "15:06:07.089 .999 07.089"),
+            ("15:04:05.000 .999 05.999999", "15:06:07.089 .089 07.089"),
             ("002 __2 Month Janet 1/2", "063  63 Month Janet 3/4"),
         ] {
             assert_eq!(format_time(&time, layout), text, "{layout}");

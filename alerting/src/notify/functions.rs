@@ -1,11 +1,10 @@
 //! What templates of notifications may call, besides Go's own functions.
 
-use std::collections::BTreeMap;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE;
 
-use jiff::tz::TimeZone;
-
-use crate::go::format_time;
-use crate::template::{Functions, ListKind, Map, MapKind, Value};
+use crate::go::{ZERO_TIME_S, local_zone, parse_time, title};
+use crate::template::{Functions, Value};
 use crate::text;
 
 const NAMES: &[&str] = &[
@@ -18,6 +17,7 @@ const NAMES: &[&str] = &[
     "join",
     "list",
     "match",
+    "mustToDate",
     "now",
     "reReplaceAll",
     "safeHtml",
@@ -25,6 +25,7 @@ const NAMES: &[&str] = &[
     "since",
     "stringSlice",
     "title",
+    "toDate",
     "toJson",
     "toLower",
     "toUpper",
@@ -33,9 +34,10 @@ const NAMES: &[&str] = &[
     "urlUnescape",
 ];
 
-/// The functions at one moment.
-pub(super) struct NotifyFunctions {
-    pub(super) now_ms: i64,
+/// Alertmanager's functions at one moment.
+pub struct NotifyFunctions {
+    /// What `now` and `since` go by, Unix milliseconds.
+    pub now_ms: i64,
 }
 
 impl Functions for NotifyFunctions {
@@ -48,60 +50,38 @@ impl Functions for NotifyFunctions {
             return result;
         }
         match (name, arguments) {
-            ("now", []) => Ok(Value::time_ms(self.now_ms)),
-            ("list" | "stringSlice", items) => Ok(plain(items.to_vec())),
-            ("append", [Value::List(list), more @ ..]) => {
-                Ok(plain(list.items.iter().chain(more).cloned().collect()))
-            }
-            ("dict", pairs) => dict(pairs),
-            ("join", [Value::Text(between), Value::List(list)]) => {
-                let texts: Vec<String> = list.items.iter().map(ToString::to_string).collect();
-                Ok(Value::from(texts.join(between)))
-            }
-            ("date", [Value::Text(layout), Value::Time(time)]) => Ok(Value::from(format_time(time, layout))),
-            ("tz", [Value::Text(name), Value::Time(time)]) => {
-                let zone = TimeZone::get(name).map_err(|error| error.to_string())?;
-                Ok(Value::Time(time.with_time_zone(zone).into()))
-            }
+            ("now", []) => Ok(match Value::time_ms(self.now_ms) {
+                Value::Time(now) => now.with_time_zone(local_zone()).into(),
+                other => other,
+            }),
             ("since", [Value::Time(time)]) => {
-                let since_ms = self.now_ms - time.timestamp().as_millisecond();
+                let since_ms = self.now_ms.saturating_sub(time.timestamp().as_millisecond());
                 Ok(Value::Duration(since_ms.saturating_mul(1_000_000)))
             }
-            ("toJson", [value]) => Ok(Value::from(to_json(value).to_string())),
+            ("mustToDate", [Value::Text(layout), Value::Text(text)]) => {
+                parse_time(layout, text).map(Value::from)
+            }
+            ("toDate", [Value::Text(layout), Value::Text(text)]) => Ok(
+                parse_time(layout, text).map_or_else(|_| Value::time_ms(ZERO_TIME_S * 1_000), Value::from)
+            ),
             (_, [Value::Text(text) | Value::Html(text)]) => of_text(name, text),
             _ => Err("wrong arguments".to_owned()),
         }
     }
 }
 
-fn plain(items: Vec<Value>) -> Value {
-    Value::list(ListKind::Plain, items)
-}
-
-fn dict(pairs: &[Value]) -> Result<Value, String> {
-    let mut entries = BTreeMap::new();
-    let (pairs, []) = pairs.as_chunks::<2>() else {
-        return Err("dict takes names and values in pairs".to_owned());
-    };
-    for [name, value] in pairs {
-        entries.insert(name.to_string(), value.clone());
-    }
-    Ok(Value::Map(
-        Map {
-            kind: MapKind::Any,
-            entries,
-        }
-        .into(),
-    ))
-}
-
 fn of_text(name: &str, text: &str) -> Result<Value, String> {
     Ok(Value::from(match name {
+        "title" => title(text, true),
         "trimSpace" => text.trim().to_owned(),
-        "safeUrl" => return Ok(Value::Html(text.into())),
+        "safeUrl" => return Ok(Value::Url(text.into())),
         "urlUnescape" => unescape(text)?,
-        "base64encode" => text::base64(text.as_bytes()),
-        "base64decode" => text::from_base64(text).ok_or("illegal base64 data")?,
+        // The alphabet is the one for addresses, as in Alertmanager.
+        "base64encode" => URL_SAFE.encode(text),
+        "base64decode" => {
+            let bytes = URL_SAFE.decode(text.replace(['\r', '\n'], ""));
+            String::from_utf8_lossy(&bytes.map_err(|_| "illegal base64 data")?).into_owned()
+        }
         _ => return Err("wrong arguments".to_owned()),
     }))
 }
@@ -125,23 +105,4 @@ fn unescape(text: &str) -> Result<String, String> {
         }
     }
     Ok(String::from_utf8_lossy(&bytes).into_owned())
-}
-
-fn to_json(value: &Value) -> serde_json::Value {
-    match value {
-        Value::Nil => serde_json::Value::Null,
-        Value::Bool(truth) => (*truth).into(),
-        Value::Int(number) => (*number).into(),
-        Value::Float(number) => (*number).into(),
-        Value::List(list) => list.items.iter().map(to_json).collect(),
-        Value::Map(map) => {
-            let entries = map.entries.iter();
-            serde_json::Value::Object(
-                entries
-                    .map(|(name, value)| (name.clone(), to_json(value)))
-                    .collect(),
-            )
-        }
-        other => other.to_string().into(),
-    }
 }

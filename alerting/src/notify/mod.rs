@@ -21,6 +21,7 @@ mod state;
 pub use alert::{Alert, fingerprint, show_time};
 pub use config::{NotifyConfig, TemplateFile};
 pub use delivery::{Delivery, DeliveryState};
+pub use functions::NotifyFunctions;
 pub use group::{Group, GroupId, Told};
 pub use mask::{file_key, mask_secrets};
 pub use matchers::{all_match, parse_matchers, show_matcher};

@@ -4,12 +4,15 @@ use jiff::Timestamp;
 use quorate_query::parse::parse_duration;
 use quorate_query::value::VectorSample;
 
-use crate::go::{format_significant, show_time};
-use crate::template::{Functions, ListKind, MapKind, Value};
+use crate::go::{format_significant, show_time, title};
+use crate::template::{Bounds, Budget, Failure, Functions, List, ListKind, MapKind, Value, count_texts};
 use crate::text;
 
 /// The fields of a sample that `query` found.
 const SAMPLE: &[&str] = &["Labels", "Value"];
+
+/// What a query counts besides its result. Its own time is bounded by whoever answers it.
+const QUERY_STEPS: usize = 100;
 
 const NAMES: &[&str] = &[
     "args",
@@ -73,6 +76,22 @@ impl Functions for RuleFunctions<'_> {
     }
 
     fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
+        let called = self.call_within(name, arguments, &mut Budget::new(Bounds::default()));
+        called.map_err(|failure| failure.to_string())
+    }
+
+    fn call_within(&self, name: &str, arguments: &[Value], budget: &mut Budget) -> Result<Value, Failure> {
+        count_texts(arguments, budget)?;
+        match (name, arguments) {
+            ("query", [Value::Text(query)]) => self.query(query, budget),
+            ("sortByLabel", [Value::Text(label), Value::List(list)]) => sort_by_label(label, list, budget),
+            _ => Ok(self.simple(name, arguments)?),
+        }
+    }
+}
+
+impl RuleFunctions<'_> {
+    fn simple(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
         if name == "args" {
             let named = (0..).map(|at| format!("arg{at}")).zip(arguments.iter().cloned());
             return Ok(Value::Map(
@@ -90,7 +109,6 @@ impl Functions for RuleFunctions<'_> {
             ("now", []) => Ok(Value::Float(self.time_ms as f64 / 1_000.0)),
             ("externalURL", []) => Ok(Value::from(self.external_url)),
             ("pathPrefix", []) => Ok(Value::from(path_of(self.external_url))),
-            ("query", [Value::Text(query)]) => self.query(query),
             ("first", [Value::List(list)]) => match list.items.first() {
                 Some(first) => Ok(first.clone()),
                 None => Err("first() called on vector with no elements".to_owned()),
@@ -98,33 +116,53 @@ impl Functions for RuleFunctions<'_> {
             ("label", [Value::Text(name), sample]) => Ok(label_of(sample, name)),
             ("strvalue", [sample]) => Ok(label_of(sample, "__value__")),
             ("value", [Value::Map(sample)]) => Ok(sample.entries.get("Value").cloned().unwrap_or(Value::Nil)),
-            ("sortByLabel", [Value::Text(name), Value::List(list)]) => {
-                let mut items = list.items.clone();
-                items.sort_by_key(|item| label_of(item, name).to_string());
-                Ok(Value::list(ListKind::Plain, items))
-            }
-            (_, [Value::Text(one)]) if text_function(name, one).is_some() => {
-                Ok(text_function(name, one).unwrap_or(Value::Nil))
-            }
             ("parseDuration", [Value::Text(duration)]) => {
-                let millis = parse_duration(duration).map_err(|error| error.to_string())?;
-                Ok(Value::Float(millis as f64 / 1_000.0))
+                let (sign, size) = duration
+                    .strip_prefix('-')
+                    .map_or((1.0, &**duration), |size| (-1.0, size));
+                let millis = parse_duration(size).map_err(|error| error.to_string())?;
+                Ok(Value::Float(sign * millis as f64 / 1_000.0))
             }
-            (_, [number]) => number_function(name, text::to_float(number)?),
+            (_, [one]) => match one.as_text().and_then(|text| text_function(name, text)) {
+                Some(value) => Ok(value),
+                None => number_function(name, text::to_float(one)?),
+            },
             _ => Err(format!("wrong arguments: got {}", arguments.len())),
         }
     }
-}
 
-impl RuleFunctions<'_> {
-    fn query(&self, query: &str) -> Result<Value, String> {
+    fn query(&self, query: &str, budget: &mut Budget) -> Result<Value, Failure> {
+        budget.steps(QUERY_STEPS)?;
         let samples = (self.ask)(query)?;
+        let labels = || samples.iter().flat_map(|sample| sample.labels.iter());
+        let bytes = labels().map(|(name, value)| name.len() + value.len()).sum();
+        budget.room_for_maps(2 * samples.len(), labels().count(), bytes)?;
         let items = samples.iter().map(|sample| {
             let labels = Value::texts(MapKind::Texts, sample.labels.iter());
             Value::structure(SAMPLE, [labels, value_of(sample)])
         });
         Ok(Value::list(ListKind::Plain, items.collect()))
     }
+}
+
+fn sort_by_label(label: &str, samples: &List, budget: &mut Budget) -> Result<Value, Failure> {
+    let count = samples.items.len();
+    budget.work(count * label.len())?;
+    budget.room_for_items(3 * count)?;
+    let mut keyed: Vec<_> = samples
+        .items
+        .iter()
+        .map(|sample| (label_of(sample, label), sample))
+        .collect();
+    let key_bytes: usize = keyed
+        .iter()
+        .filter_map(|(key, _)| key.as_text())
+        .map(str::len)
+        .sum();
+    budget.work((count + key_bytes) * count.max(2).ilog2() as usize)?;
+    keyed.sort_by(|(a, _), (b, _)| a.as_text().cmp(&b.as_text()));
+    let sorted = keyed.into_iter().map(|(_, sample)| sample.clone());
+    Ok(Value::list(ListKind::Plain, sorted.collect()))
 }
 
 /// The value of a sample as templates see it.
@@ -152,6 +190,7 @@ fn label_of(sample: &Value, name: &str) -> Value {
 fn text_function(name: &str, one: &str) -> Option<Value> {
     let link = |tab| format!("/graph?g0.expr={}&g0.tab={tab}", text::escape_query(one));
     Some(Value::from(match name {
+        "title" => title(one, false),
         "urlQueryEscape" => text::escape_query(one),
         "graphLink" => link(0),
         "tableLink" => link(1),
@@ -163,8 +202,15 @@ fn text_function(name: &str, one: &str) -> Option<Value> {
 
 fn number_function(name: &str, number: f64) -> Result<Value, String> {
     let moment = || {
+        let nanoseconds = number * 1e9;
+        if !(i64::MIN as f64..=i64::MAX as f64).contains(&nanoseconds) {
+            let number = format_significant(number, 4);
+            return Err(format!(
+                "{number} seconds since 1970 are no time between the years 1678 and 2262"
+            ));
+        }
         let moment =
-            Timestamp::from_millisecond((number * 1_000.0) as i64).map_err(|error| error.to_string())?;
+            Timestamp::from_millisecond(nanoseconds as i64 / 1_000_000).map_err(|error| error.to_string())?;
         Ok::<_, String>(moment.to_zoned(jiff::tz::TimeZone::UTC))
     };
     Ok(Value::from(match name {

@@ -2,7 +2,8 @@
 
 use std::cmp::Ordering;
 
-use super::html::escape;
+use super::budget::{Budget, Failure, Writer};
+use super::html::html_function;
 use super::printf::printf;
 use super::value::{MapKind, Value};
 
@@ -15,61 +16,99 @@ pub(super) fn is_builtin(name: &str) -> bool {
     NAMES.contains(&name)
 }
 
-/// Calls a function; `None` if it isn't one of these.
-pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Result<Value, String>> {
-    let truth = |truth: Result<bool, String>| truth.map(Value::Bool);
-    let two = || match arguments {
-        [a, b] => Ok((a, b)),
-        _ => Err(format!("wrong number of args: want 2 got {}", arguments.len())),
-    };
-    let ordered = |wanted: fn(Ordering) -> bool| {
-        let (a, b) = two()?;
-        Ok(Value::Bool(compare(a, b)?.is_some_and(wanted)))
-    };
-    Some(match name {
-        "eq" => truth(equals_any(arguments)),
-        "ne" => truth(two().and_then(|(a, b)| Ok(!equals(a, b)?))),
-        "lt" => ordered(Ordering::is_lt),
-        "le" => ordered(Ordering::is_le),
-        "gt" => ordered(Ordering::is_gt),
-        "ge" => ordered(Ordering::is_ge),
-        "not" => match arguments {
-            [value] => Ok(Value::Bool(!value.is_true())),
-            _ => Err("wrong number of args: want 1".to_owned()),
-        },
-        "len" => length(arguments),
-        "index" => index(arguments),
-        "slice" => slice(arguments),
-        "print" => Ok(Value::from(print(arguments))),
-        "println" => {
-            let texts: Vec<String> = arguments.iter().map(ToString::to_string).collect();
-            Ok(Value::from(texts.join(" ") + "\n"))
+/// The functions that `html/template` knows to escape already.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Escaper {
+    Html,
+    UrlQuery,
+}
+
+impl Escaper {
+    pub(super) fn named(name: &str) -> Option<Escaper> {
+        match name {
+            "html" => Some(Escaper::Html),
+            "urlquery" => Some(Escaper::UrlQuery),
+            _ => None,
         }
-        "printf" => match arguments.split_first() {
-            Some((Value::Text(format), rest)) => Ok(Value::from(printf(format, rest))),
-            _ => Err("expected a format".to_owned()),
-        },
-        "html" => Ok(Value::from(escape(&print(arguments)))),
-        "js" => Ok(Value::from(escape_js(&print(arguments)))),
-        "urlquery" => Ok(Value::from(escape_query(&print(arguments)))),
-        "call" => Err("no value of a template is a function".to_owned()),
+    }
+}
+
+/// Calls a function; `None` if it isn't one of these.
+pub(super) fn call(name: &str, arguments: &[Value], budget: &mut Budget) -> Option<Result<Value, Failure>> {
+    let text = match (name, arguments) {
+        ("eq" | "ne" | "lt" | "le" | "gt" | "ge", _) => return Some(comparison(name, arguments, budget)),
+        ("not", [value]) => return Some(Ok(Value::Bool(!value.is_true()))),
+        ("len", _) => return Some(length(arguments).map_err(Failure::from)),
+        ("index", _) => return Some(index(arguments, budget)),
+        ("slice", _) => return Some(slice(arguments, budget)),
+        ("print", _) => print(arguments, budget),
+        ("println", _) => println(arguments, budget),
+        ("printf", [Value::Text(format), rest @ ..]) => printf(format, rest, budget),
+        ("html", _) => escaped(arguments, html_function, budget),
+        ("js", _) => escaped(arguments, escape_js, budget),
+        ("urlquery", _) => escaped(arguments, escape_query, budget),
+        ("not", _) => Err("wrong number of args: want 1".into()),
+        ("printf", _) => Err("expected a format".into()),
+        ("and" | "or", _) => Err("wrong number of args: want at least 1 got 0".into()),
+        ("call", _) => Err("no value of a template is a function".into()),
         _ => return None,
-    })
+    };
+    Some(text.map(Value::from))
 }
 
 /// `fmt.Sprint`: spaces stand between values when neither is a text.
-pub(super) fn print(arguments: &[Value]) -> String {
-    let mut out = String::new();
+pub(super) fn print(arguments: &[Value], budget: &mut Budget) -> Result<String, Failure> {
+    let mut out = Writer::new(budget);
     let mut after_text = true;
     for value in arguments {
         let is_text = value.as_text().is_some();
         if !after_text && !is_text {
-            out.push(' ');
+            out.push(" ")?;
         }
         after_text = is_text;
-        out.push_str(&value.to_string());
+        print_one(value, &mut out)?;
     }
-    out
+    Ok(out.finish())
+}
+
+fn println(arguments: &[Value], budget: &mut Budget) -> Result<String, Failure> {
+    let mut out = Writer::new(budget);
+    for (at, value) in arguments.iter().enumerate() {
+        out.push(if at == 0 { "" } else { " " })?;
+        print_one(value, &mut out)?;
+    }
+    out.push("\n")?;
+    Ok(out.finish())
+}
+
+fn print_one(value: &Value, out: &mut Writer<'_>) -> Result<(), Failure> {
+    match value {
+        Value::Nil => out.push("<nil>"),
+        _ => out.show(value),
+    }
+}
+
+fn escaped(arguments: &[Value], escape: fn(&str) -> String, budget: &mut Budget) -> Result<String, Failure> {
+    let text = print(arguments, budget)?;
+    // `\u003C` is the longest that an escape makes of one byte.
+    budget.room_for(6 * text.len())?;
+    Ok(escape(&text))
+}
+
+fn comparison(name: &str, arguments: &[Value], budget: &mut Budget) -> Result<Value, Failure> {
+    // Comparing two texts reads no more than the first one has.
+    let first_bytes = arguments.first().and_then(Value::as_text).map_or(0, str::len);
+    let others = arguments.iter().skip(1).filter_map(Value::as_text);
+    budget.work(others.map(|text| text.len().min(first_bytes)).sum())?;
+    Ok(Value::Bool(match (name, arguments) {
+        ("eq", _) => equals_any(arguments)?,
+        ("ne", [a, b]) => !equals(a, b)?,
+        ("lt", [a, b]) => compare(a, b)?.is_some_and(Ordering::is_lt),
+        ("le", [a, b]) => compare(a, b)?.is_some_and(Ordering::is_le),
+        ("gt", [a, b]) => compare(a, b)?.is_some_and(Ordering::is_gt),
+        ("ge", [a, b]) => compare(a, b)?.is_some_and(Ordering::is_ge),
+        _ => return Err(format!("wrong number of args: want 2 got {}", arguments.len()).into()),
+    }))
 }
 
 fn equals_any(arguments: &[Value]) -> Result<bool, String> {
@@ -96,10 +135,14 @@ fn equals(a: &Value, b: &Value) -> Result<bool, String> {
 
 /// `None` for NaN.
 fn compare(a: &Value, b: &Value) -> Result<Option<Ordering>, String> {
+    if let (Some(a), Some(b)) = (a.as_integer(), b.as_integer()) {
+        return Ok(Some(a.cmp(&b)));
+    }
+    if let (Some(a), Some(b)) = (a.as_text(), b.as_text()) {
+        return Ok(Some(a.cmp(b)));
+    }
     match (a, b) {
-        (Value::Int(a) | Value::Duration(a), Value::Int(b) | Value::Duration(b)) => Ok(Some(a.cmp(b))),
         (Value::Float(a), Value::Float(b)) => Ok(a.partial_cmp(b)),
-        (Value::Text(a) | Value::Html(a), Value::Text(b) | Value::Html(b)) => Ok(Some(a.cmp(b))),
         (Value::List(_) | Value::Map(_) | Value::Nil | Value::Bool(_) | Value::Time(_), _) => {
             Err("invalid type for comparison".to_owned())
         }
@@ -109,7 +152,7 @@ fn compare(a: &Value, b: &Value) -> Result<Option<Ordering>, String> {
 
 fn length(arguments: &[Value]) -> Result<Value, String> {
     let length = match arguments {
-        [Value::Text(text) | Value::Html(text)] => text.len(),
+        [Value::Text(text) | Value::Html(text) | Value::Url(text)] => text.len(),
         [Value::List(list)] => list.items.len(),
         [Value::Map(map)] if !matches!(map.kind, MapKind::Struct(_)) => map.entries.len(),
         [other] => return Err(format!("len of type {}", other.type_name())),
@@ -118,45 +161,42 @@ fn length(arguments: &[Value]) -> Result<Value, String> {
     Ok(Value::Int(i64::try_from(length).unwrap_or(i64::MAX)))
 }
 
-fn index(arguments: &[Value]) -> Result<Value, String> {
+fn index(arguments: &[Value], budget: &mut Budget) -> Result<Value, Failure> {
     let Some((first, keys)) = arguments.split_first() else {
-        return Err("wrong number of args: want at least 1 got 0".to_owned());
+        return Err("wrong number of args: want at least 1 got 0".into());
     };
     let mut value = first.clone();
     for key in keys {
-        value = match (&value, key) {
-            (Value::List(list), Value::Int(at)) => {
-                let item = usize::try_from(*at).ok().and_then(|at| list.items.get(at));
-                item.cloned().ok_or_else(|| format!("index out of range: {at}"))?
+        let within = |at: i64, length: usize| {
+            let found = usize::try_from(at).ok().filter(|at| *at < length);
+            found.ok_or_else(|| format!("index out of range: {at}"))
+        };
+        value = match (&value, key.as_integer(), key.as_text()) {
+            (Value::List(list), Some(at), _) => list.items[within(at, list.items.len())?].clone(),
+            (Value::Text(text), Some(at), _) => Value::Int(text.as_bytes()[within(at, text.len())?].into()),
+            (Value::Map(map), _, Some(name)) if !matches!(map.kind, MapKind::Struct(_)) => {
+                budget.work(name.len())?;
+                let found = map.entries.get(name).cloned();
+                found.or_else(|| map.kind.absent()).unwrap_or(Value::Nil)
             }
-            (Value::Map(map), Value::Text(name)) if !matches!(map.kind, MapKind::Struct(_)) => {
-                match (map.entries.get(&**name), map.kind) {
-                    (Some(found), _) => found.clone(),
-                    (None, MapKind::Any) => Value::Nil,
-                    (None, _) => Value::from(""),
-                }
-            }
-            (Value::Nil, _) => return Err("index of untyped nil".to_owned()),
-            (other, key) => {
-                return Err(format!(
-                    "can't index item of type {} with {}",
-                    other.type_name(),
-                    key.type_name()
-                ));
+            (Value::Nil, ..) => return Err("index of untyped nil".into()),
+            (other, ..) => {
+                let (other, key) = (other.type_name(), key.type_name());
+                return Err(format!("can't index item of type {other} with {key}").into());
             }
         };
     }
     Ok(value)
 }
 
-fn slice(arguments: &[Value]) -> Result<Value, String> {
+fn slice(arguments: &[Value], budget: &mut Budget) -> Result<Value, Failure> {
     let Some((whole, bounds)) = arguments.split_first() else {
-        return Err("wrong number of args: want at least 1 got 0".to_owned());
+        return Err("wrong number of args: want at least 1 got 0".into());
     };
     let length = match whole {
         Value::Text(text) => text.len(),
         Value::List(list) => list.items.len(),
-        other => return Err(format!("can't slice item of type {}", other.type_name())),
+        other => return Err(format!("can't slice item of type {}", other.type_name()).into()),
     };
     let bound = |at: usize, default: usize| match bounds.get(at) {
         None => Ok(default),
@@ -168,7 +208,11 @@ fn slice(arguments: &[Value]) -> Result<Value, String> {
     };
     let (start, end) = (bound(0, 0)?, bound(1, length)?);
     if start > end {
-        return Err(format!("invalid slice index: {start} > {end}"));
+        return Err(format!("invalid slice index: {start} > {end}").into());
+    }
+    match whole {
+        Value::List(_) => budget.room_for_items(end - start)?,
+        _ => budget.room_for(end - start)?,
     }
     Ok(match whole {
         Value::List(list) => Value::list(list.kind, list.items[start..end].to_vec()),

@@ -242,14 +242,15 @@ impl<'a> Lexer<'a> {
         let sign = if digits.starts_with('-') { -1 } else { 1 };
         let with_base = |prefix: &str, base| {
             let digits = unsigned.to_ascii_lowercase();
-            i64::from_str_radix(digits.strip_prefix(prefix)?, base).ok()
+            i128::from_str_radix(digits.strip_prefix(prefix)?, base).ok()
         };
         let whole = with_base("0x", 16)
             .or_else(|| with_base("0b", 2))
             .or_else(|| with_base("0o", 8))
-            .or_else(|| unsigned.parse().ok());
-        if let Some(whole) = whole {
-            return Ok(Token::Constant(Value::Int(sign * whole)));
+            .or_else(|| with_base("0", 8))
+            .or_else(|| with_base("", 10));
+        if let Some(whole) = whole.and_then(|whole| i64::try_from(sign * whole).ok()) {
+            return Ok(Token::Constant(Value::Int(whole)));
         }
         match digits.parse::<f64>() {
             Ok(number) if number.is_finite() => Ok(Token::Constant(Value::Float(number))),

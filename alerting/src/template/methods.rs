@@ -1,161 +1,138 @@
-//! Methods that templates may call on values.
+//! Methods that templates may call on labels and lists.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use jiff::{SignedDuration, Zoned};
-
-use super::run::plain_list;
+use super::budget::{Budget, Failure, shown};
+use super::library::join;
+use super::times;
 use super::value::{List, ListKind, Map, MapKind, Value};
-use crate::go::format_time;
 
 /// The fields of a pair of label name and value.
-pub(crate) const PAIR: &[&str] = &["Name", "Value"];
+pub(super) const PAIR: &[&str] = &["Name", "Value"];
 
-/// Calls a method; `None` if the value has none of this name.
-pub(super) fn call(value: &Value, name: &str, arguments: &[Value]) -> Option<Result<Value, String>> {
-    match value {
-        Value::Map(map) if map.kind == MapKind::Labels => labels(map, name, arguments),
-        Value::List(list) => list_method(list, name, arguments),
-        Value::Time(time) => time_method(time, name, arguments),
-        Value::Duration(nanoseconds) => duration_method(*nanoseconds, name),
+/// How many results of `Firing` and `Resolved` a run remembers.
+const REMEMBERED: usize = 8;
+
+/// Calls methods for one run.
+#[derive(Default)]
+pub(super) struct Methods {
+    /// Alerts, a status, and those that have it; the last used first. Loops over alerts ask for `$.Alerts.Firing`.
+    by_status: VecDeque<(Arc<List>, &'static str, Value)>,
+}
+
+impl Methods {
+    /// `None` if the value has no method of this name.
+    pub(super) fn call(
+        &mut self,
+        value: &Value,
+        name: &str,
+        arguments: &[Value],
+        budget: &mut Budget,
+    ) -> Option<Result<Value, Failure>> {
+        let is_labels = matches!(value, Value::Map(map) if map.kind == MapKind::Labels);
+        let kind = match value {
+            Value::List(list) => Some(list.kind),
+            _ => None,
+        };
+        let called = match (value, kind, name) {
+            (Value::Map(map), _, "Remove") if is_labels => return Some(remove(map, arguments, budget)),
+            (Value::Map(map), _, "SortedPairs" | "Names" | "Values") if is_labels => {
+                of_labels(map, name, budget)
+            }
+            (Value::Map(_), _, "String") if is_labels => shown(value, budget).map(Value::from),
+            (_, Some(ListKind::Pairs), "String") => shown(value, budget).map(Value::from),
+            (Value::List(list), Some(ListKind::Pairs), "Names") => Ok(of_pairs(list, "Name")),
+            (Value::List(list), Some(ListKind::Pairs), "Values") => Ok(of_pairs(list, "Value")),
+            (Value::List(list), Some(ListKind::Alerts), "Firing") => self.with_status(list, "firing", budget),
+            (Value::List(list), Some(ListKind::Alerts), "Resolved") => {
+                self.with_status(list, "resolved", budget)
+            }
+            (Value::List(list), Some(ListKind::Strings), "Join") => {
+                return Some(match arguments {
+                    [Value::Text(between)] => join(between, list, budget),
+                    _ => Err("expected a separator".into()),
+                });
+            }
+            _ => return times::call(value, name, arguments, budget),
+        };
+        Some(no_arguments(arguments).and(called))
+    }
+
+    fn with_status(
+        &mut self,
+        alerts: &Arc<List>,
+        status: &'static str,
+        budget: &mut Budget,
+    ) -> Result<Value, Failure> {
+        let mut known = self.by_status.iter();
+        let at = known.position(|(known, wanted, _)| Arc::ptr_eq(known, alerts) && *wanted == status);
+        let found = match at.and_then(|at| self.by_status.remove(at)) {
+            Some((.., found)) => found,
+            None => {
+                budget.items(2 * alerts.items.len())?;
+                budget.room_for_items(alerts.items.len())?;
+                let has_it = |alert: &&Value| field(alert, "Status").and_then(Value::as_text) == Some(status);
+                let found = alerts.items.iter().filter(has_it).cloned().collect();
+                budget.adopt(Value::list(ListKind::Alerts, found))?
+            }
+        };
+        self.by_status.truncate(REMEMBERED - 1);
+        self.by_status.push_front((alerts.clone(), status, found.clone()));
+        Ok(found)
+    }
+}
+
+pub(super) fn no_arguments(arguments: &[Value]) -> Result<(), Failure> {
+    match arguments.len() {
+        0 => Ok(()),
+        given => Err(format!("wrong number of args: want 0 got {given}").into()),
+    }
+}
+
+/// A field of a structure.
+pub(super) fn field<'v>(structure: &'v Value, name: &str) -> Option<&'v Value> {
+    match structure {
+        Value::Map(map) => map.entries.get(name),
         _ => None,
     }
 }
 
-fn labels(map: &Map, name: &str, arguments: &[Value]) -> Option<Result<Value, String>> {
-    let pairs = || sorted_pairs(map);
-    Some(Ok(match name {
-        "SortedPairs" => Value::list(
-            ListKind::Pairs,
-            pairs()
-                .into_iter()
-                .map(|(name, value)| Value::structure(PAIR, [Value::from(name), value.clone()]))
-                .collect(),
-        ),
-        "Names" => plain_list(pairs().into_iter().map(|(name, _)| Value::from(name)).collect()),
-        "Values" => plain_list(pairs().into_iter().map(|(_, value)| value.clone()).collect()),
-        "Remove" => {
-            let Some(Value::List(removed)) = arguments.first() else {
-                return Some(Err("expected a list of names".to_owned()));
-            };
-            let removed: BTreeSet<&str> = removed.items.iter().filter_map(Value::as_text).collect();
-            let kept = map
-                .entries
-                .iter()
-                .filter(|(name, _)| !removed.contains(name.as_str()));
-            Value::Map(Arc::new(Map {
-                kind: MapKind::Labels,
-                entries: kept.map(|(name, value)| (name.clone(), value.clone())).collect(),
-            }))
+fn of_labels(labels: &Map, method: &str, budget: &mut Budget) -> Result<Value, Failure> {
+    let count = labels.entries.len();
+    budget.room_for_maps(count, 2 * count, labels.entries.keys().map(String::len).sum())?;
+    let pairs = labels.sorted_pairs();
+    Ok(match method {
+        "Names" => Value::list(ListKind::Strings, pairs.map(|(name, _)| name.into()).collect()),
+        "Values" => Value::list(ListKind::Strings, pairs.map(|(_, value)| value.clone()).collect()),
+        _ => {
+            let pairs = pairs.map(|(name, value)| Value::structure(PAIR, [name.into(), value.clone()]));
+            Value::list(ListKind::Pairs, pairs.collect())
         }
-        _ => return None,
-    }))
+    })
 }
 
-/// By name, but the name of the alert comes first.
-fn sorted_pairs(map: &Map) -> Vec<(&str, &Value)> {
-    let mut pairs: Vec<(&str, &Value)> = map
+fn of_pairs(pairs: &List, part: &str) -> Value {
+    let parts = pairs.items.iter().filter_map(|pair| field(pair, part).cloned());
+    Value::list(ListKind::Strings, parts.collect())
+}
+
+fn remove(labels: &Map, arguments: &[Value], budget: &mut Budget) -> Result<Value, Failure> {
+    let [Value::List(removed)] = arguments else {
+        return Err("expected a list of names".into());
+    };
+    let names = || removed.items.iter().filter_map(Value::as_text);
+    let own_bytes: usize = labels.entries.keys().map(String::len).sum();
+    budget.items(2 * removed.items.len() + labels.entries.len())?;
+    budget.work(own_bytes + names().map(str::len).sum::<usize>())?;
+    budget.room_for_maps(1, labels.entries.len(), own_bytes)?;
+    let removed: BTreeSet<&str> = names().collect();
+    let kept = labels
         .entries
         .iter()
-        .map(|(name, value)| (name.as_str(), value))
-        .collect();
-    pairs.sort_by_key(|(name, _)| *name != "alertname");
-    pairs
-}
-
-fn list_method(list: &List, name: &str, arguments: &[Value]) -> Option<Result<Value, String>> {
-    let part = |of: &str, part: &str| match of {
-        "Names" | "Values" => {
-            let pick = |item: &Value| match item {
-                Value::Map(map) => map.entries.get(part).cloned(),
-                _ => None,
-            };
-            plain_list(list.items.iter().filter_map(pick).collect())
-        }
-        _ => {
-            let is_wanted = |item: &&Value| match item {
-                Value::Map(map) => map.entries.get("Status").and_then(Value::as_text) == Some(part),
-                _ => false,
-            };
-            Value::list(
-                ListKind::Alerts,
-                list.items.iter().filter(is_wanted).cloned().collect(),
-            )
-        }
-    };
-    let value = match (list.kind, name) {
-        (ListKind::Pairs, "Names") => part(name, "Name"),
-        (ListKind::Pairs, "Values") => part(name, "Value"),
-        (ListKind::Alerts, "Firing") => part(name, "firing"),
-        (ListKind::Alerts, "Resolved") => part(name, "resolved"),
-        _ => return None,
-    };
-    Some(match arguments.is_empty() {
-        true => Ok(value),
-        false => Err("wrong number of args: want 0".to_owned()),
-    })
-}
-
-fn time_method(time: &Arc<Zoned>, name: &str, arguments: &[Value]) -> Option<Result<Value, String>> {
-    let other = || match arguments.first() {
-        Some(Value::Time(other)) => Ok(other),
-        _ => Err("expected a time".to_owned()),
-    };
-    let number = |number: i64| Ok(Value::Int(number));
-    Some(match name {
-        "Format" => match arguments.first().and_then(Value::as_text) {
-            Some(layout) => Ok(Value::from(format_time(time, layout))),
-            None => Err("expected a layout".to_owned()),
-        },
-        "UTC" => Ok(Value::Time(Arc::new(
-            time.with_time_zone(jiff::tz::TimeZone::UTC),
-        ))),
-        "Local" => Ok(Value::Time(time.clone())),
-        "Unix" => number(time.timestamp().as_second()),
-        "UnixMilli" => number(time.timestamp().as_millisecond()),
-        "UnixNano" => number(i64::try_from(time.timestamp().as_nanosecond()).unwrap_or(i64::MAX)),
-        "Year" => number(time.year().into()),
-        "Day" => number(time.day().into()),
-        "YearDay" => number(time.day_of_year().into()),
-        "Hour" => number(time.hour().into()),
-        "Minute" => number(time.minute().into()),
-        "Second" => number(time.second().into()),
-        "Nanosecond" => number(time.subsec_nanosecond().into()),
-        "Month" => Ok(Value::from(format_time(time, "January"))),
-        "Weekday" => Ok(Value::from(format_time(time, "Monday"))),
-        "String" => Ok(Value::from(Value::Time(time.clone()).to_string())),
-        "IsZero" => Ok(Value::Bool(time.year() == 1)),
-        "Before" => other().map(|other| Value::Bool(time.timestamp() < other.timestamp())),
-        "After" => other().map(|other| Value::Bool(time.timestamp() > other.timestamp())),
-        "Equal" => other().map(|other| Value::Bool(time.timestamp() == other.timestamp())),
-        "Sub" => other().map(|other| {
-            let between = time.timestamp().duration_since(other.timestamp());
-            Value::Duration(i64::try_from(between.as_nanos()).unwrap_or(i64::MAX))
-        }),
-        "Add" => match arguments.first() {
-            Some(Value::Duration(nanoseconds) | Value::Int(nanoseconds)) => {
-                let added = time.checked_add(SignedDuration::from_nanos(*nanoseconds));
-                added
-                    .map(|time| Value::Time(Arc::new(time)))
-                    .map_err(|error| error.to_string())
-            }
-            _ => Err("expected a duration".to_owned()),
-        },
-        _ => return None,
-    })
-}
-
-fn duration_method(nanoseconds: i64, name: &str) -> Option<Result<Value, String>> {
-    const SECOND: f64 = 1e9;
-    let all = nanoseconds as f64;
-    Some(Ok(match name {
-        "Seconds" => Value::Float(all / SECOND),
-        "Minutes" => Value::Float(all / SECOND / 60.0),
-        "Hours" => Value::Float(all / SECOND / 3_600.0),
-        "Milliseconds" => Value::Int(nanoseconds / 1_000_000),
-        "Nanoseconds" => Value::Int(nanoseconds),
-        "String" => Value::from(Value::Duration(nanoseconds).to_string()),
-        _ => return None,
-    }))
+        .filter(|(name, _)| !removed.contains(name.as_str()));
+    Ok(Value::Map(Arc::new(Map {
+        kind: MapKind::Labels,
+        entries: kept.map(|(name, value)| (name.clone(), value.clone())).collect(),
+    })))
 }

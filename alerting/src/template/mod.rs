@@ -1,15 +1,21 @@
 //! Go's text templates, for the labels and annotations of alerts and for notifications.
 //!
-//! The language is that of Go's `text/template` with the values that alerts have. Steps, output and nesting are
-//! bounded, since users write templates and the node runs them.
+//! The language is that of Go's `text/template` with the values that alerts have. Users write templates and the node
+//! runs them, so each run has a [`Budget`]. `docs/TEMPLATES.md` is the manual.
 
+mod budget;
 mod builtin;
 mod html;
+mod json;
 mod lexer;
+mod library;
 mod methods;
 mod parser;
 mod printf;
+mod regex;
 mod run;
+mod scope;
+mod times;
 mod tree;
 mod url;
 mod value;
@@ -18,12 +24,16 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+pub use budget::{Budget, Failure};
 pub(crate) use builtin::escape_query;
-use html::HtmlOut;
+use html::Html;
 use parser::Parser;
-use run::{Out, Run, TextOut};
+use run::{Format, Run};
 use tree::Block;
 pub use value::{List, ListKind, Map, MapKind, Value};
+
+/// Errors quote users' texts, which may have any length. They are cut at so many characters.
+const LONGEST_ERROR: usize = 500;
 
 /// Why a template can't be read or run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -40,7 +50,7 @@ impl TemplateError {
         TemplateError {
             name: name.to_owned(),
             line,
-            what: what.to_string(),
+            what: crate::text::cut(&what.to_string(), LONGEST_ERROR),
             over_budget: false,
         }
     }
@@ -52,28 +62,48 @@ impl TemplateError {
 }
 
 /// What a template may call besides Go's own functions.
+///
+/// This module runs `append`, `date`, `dict`, `join`, `list`, `match`, `reReplaceAll`, `stringSlice`, `toJson` and `tz`
+/// itself; a set offers them by knowing their names.
 pub trait Functions {
     /// Whether there is a function of this name.
     fn knows(&self, name: &str) -> bool;
 
     /// Calls it.
     fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, String>;
+
+    /// Calls it in a run, which counts the result afterwards. This is right for functions that read their texts once
+    /// and make at most three bytes of each; others need their own.
+    fn call_within(&self, name: &str, arguments: &[Value], budget: &mut Budget) -> Result<Value, Failure> {
+        count_texts(arguments, budget)?;
+        Ok(self.call(name, arguments)?)
+    }
+}
+
+/// What [`Functions::call_within`] counts unless it is replaced.
+pub(crate) fn count_texts(arguments: &[Value], budget: &mut Budget) -> Result<(), Failure> {
+    let bytes: usize = arguments.iter().filter_map(Value::as_text).map(str::len).sum();
+    budget.work(bytes)?;
+    budget.room_for(3 * bytes)
 }
 
 /// Bounds of one run.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
-    /// Pieces of templates that are run, each time.
+    /// Pieces of templates that are run, each time. Functions count a step for about 64 bytes or 8 items.
     pub steps: u32,
     /// Bytes that are written.
     pub output_bytes: usize,
+    /// Bytes of the values that the run has made and still holds. The data that it is given doesn't count.
+    pub value_bytes: usize,
 }
 
 impl Default for Bounds {
     fn default() -> Self {
         Bounds {
-            steps: 100_000,
+            steps: 200_000,
             output_bytes: 1 << 20,
+            value_bytes: 32 << 20,
         }
     }
 }
@@ -133,9 +163,8 @@ impl Template {
         functions: &dyn Functions,
         bounds: Bounds,
     ) -> Result<String, TemplateError> {
-        let mut out = TextOut::default();
-        self.run(templates, data, variables, functions, bounds, &mut out)?;
-        Ok(out.0)
+        let run = Run::new([&self.defined, templates], functions, bounds, Format::Text);
+        self.finish(run, data, variables)
     }
 
     /// Writes HTML: what comes from data is escaped as its place needs.
@@ -146,22 +175,32 @@ impl Template {
         functions: &dyn Functions,
         bounds: Bounds,
     ) -> Result<String, TemplateError> {
-        let mut out = HtmlOut::default();
-        self.run(templates, data, &[], functions, bounds, &mut out)?;
-        Ok(out.finish())
+        let run = Run::new(
+            [&self.defined, templates],
+            functions,
+            bounds,
+            Format::Html(Html::default()),
+        );
+        self.finish(run, data, &[])
     }
 
-    fn run(
-        &self,
-        templates: &Templates,
+    fn finish<'a>(
+        &'a self,
+        mut run: Run<'a>,
         data: &Value,
-        variables: &[(&str, Value)],
-        functions: &dyn Functions,
-        bounds: Bounds,
-        out: &mut dyn Out,
-    ) -> Result<(), TemplateError> {
-        let mut run = Run::new(&self.name, [&self.defined, templates], functions, bounds, out);
-        run.start(&self.block, data, variables)
+        variables: &[(&'a str, Value)],
+    ) -> Result<String, TemplateError> {
+        match run.start(&self.block, data, variables) {
+            Ok(()) => Ok(run.written),
+            Err(failure) => Err(TemplateError {
+                over_budget: matches!(failure, Failure::OverBudget(_)),
+                ..TemplateError::at(
+                    &self.name,
+                    run.line,
+                    format!("executing {:?}: {failure}", self.name),
+                )
+            }),
+        }
     }
 }
 

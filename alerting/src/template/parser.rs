@@ -2,21 +2,19 @@
 
 use std::sync::Arc;
 
+use super::budget::MAX_DEPTH;
 use super::lexer::{Placed, Token, tokens};
+use super::scope::Scope;
 use super::tree::{Block, Command, Node, Operand, Pipeline};
 use super::value::Value;
 use super::{TemplateError, Templates};
-
-/// How deep actions may nest.
-const MAX_DEPTH: usize = 200;
 
 pub(super) struct Parser<'a> {
     name: &'a str,
     tokens: std::vec::IntoIter<Placed>,
     next: Option<Placed>,
     line: u32,
-    /// Variables in force.
-    variables: Vec<String>,
+    variables: Scope,
     is_function: &'a dyn Fn(&str) -> bool,
     /// Where defined templates go.
     defined: &'a mut Templates,
@@ -46,14 +44,12 @@ impl<'a> Parser<'a> {
     ) -> Result<Block, TemplateError> {
         let mut tokens = tokens(name, text)?.into_iter();
         let next = tokens.next();
-        let mut known = vec!["$".to_owned()];
-        known.extend(variables.iter().map(|variable| (*variable).to_owned()));
         let mut parser = Parser {
             name,
             tokens,
             next,
             line: 1,
-            variables: known,
+            variables: Scope::of(variables),
             is_function,
             defined,
             depth: 0,
@@ -70,6 +66,14 @@ impl<'a> Parser<'a> {
         TemplateError::at(self.name, self.line, what)
     }
 
+    fn enter(&mut self) -> Result<(), TemplateError> {
+        self.depth += 1;
+        if self.depth > MAX_DEPTH {
+            return Err(self.error(format!("actions nest more than {MAX_DEPTH} deep")));
+        }
+        Ok(())
+    }
+
     fn advance(&mut self) -> Option<Placed> {
         let taken = std::mem::replace(&mut self.next, self.tokens.next());
         if let Some(taken) = &taken {
@@ -80,10 +84,7 @@ impl<'a> Parser<'a> {
 
     /// Nodes up to the end of the block. Variables declared in it are gone behind it.
     fn block(&mut self) -> Result<(Block, End), TemplateError> {
-        self.depth += 1;
-        if self.depth > MAX_DEPTH {
-            return Err(self.error(format!("actions nest more than {MAX_DEPTH} deep")));
-        }
+        self.enter()?;
         let known = self.variables.len();
         let mut nodes = Vec::new();
         let end = loop {
@@ -104,66 +105,59 @@ impl<'a> Parser<'a> {
         Ok((Arc::from(nodes), end))
     }
 
-    fn action(&mut self, nodes: &mut Vec<Node>) -> Result<Option<End>, TemplateError> {
-        let word = match &self.next {
-            Some(Placed {
-                token: Token::Word(word),
-                ..
-            }) => word.clone(),
-            Some(Placed {
-                token: Token::Close, ..
-            }) => return Err(self.error("missing value for command")),
-            _ => String::new(),
-        };
-        match word.as_str() {
-            "end" => {
-                self.advance();
-                self.close()?;
-                return Ok(Some(End::Closed));
-            }
-            "else" => {
-                self.advance();
-                let chained = matches!(&self.next, Some(Placed { token: Token::Word(word), .. }) if word == "if" || word == "with");
-                if chained {
-                    return Ok(Some(End::ElseChoice));
-                }
-                self.close()?;
-                return Ok(Some(End::Else));
-            }
-            "if" | "with" => {
-                let node = self.choice()?;
-                nodes.push(node);
-            }
-            "range" => {
-                self.advance();
-                let node = self.repeat()?;
-                nodes.push(node);
-            }
-            "break" | "continue" => {
-                self.advance();
-                self.close()?;
-                if self.loops == 0 {
-                    return Err(self.error(format!("{{{{{word}}}}} outside {{{{range}}}}")));
-                }
-                nodes.push(if word == "break" {
-                    Node::Break
-                } else {
-                    Node::Continue
-                });
-            }
-            "define" => self.define()?,
-            "template" | "block" => {
-                self.advance();
-                let node = self.call(word == "block")?;
-                nodes.push(node);
-            }
-            _ => {
-                let pipeline = self.pipeline(false)?;
-                self.close()?;
-                nodes.push(Node::Action(pipeline));
-            }
+    /// The keyword or function that comes next; empty if something else does.
+    fn next_word(&self) -> &str {
+        match self.next.as_ref().map(|next| &next.token) {
+            Some(Token::Word(word)) => word,
+            _ => "",
         }
+    }
+
+    /// This is called once for each level of nesting, so it leaves the work to functions that keep its frame small.
+    fn action(&mut self, nodes: &mut Vec<Node>) -> Result<Option<End>, TemplateError> {
+        let node = match self.next_word() {
+            "end" | "else" => return self.end().map(Some),
+            "define" => return self.define().map(|()| None),
+            "if" | "with" => self.choice(),
+            "range" => self.repeat(),
+            "break" | "continue" => self.leave_loop(),
+            "template" | "block" => self.call(),
+            _ => self.output(),
+        };
+        nodes.push(node?);
         Ok(None)
+    }
+
+    /// `end` or `else`, which is the next token.
+    fn end(&mut self) -> Result<End, TemplateError> {
+        let is_else = self.next_word() == "else";
+        self.advance();
+        if is_else && matches!(self.next_word(), "if" | "with") {
+            return Ok(End::ElseChoice);
+        }
+        self.close()?;
+        Ok(if is_else { End::Else } else { End::Closed })
+    }
+
+    /// `break` or `continue`, which is the next token.
+    fn leave_loop(&mut self) -> Result<Node, TemplateError> {
+        let word = self.next_word().to_owned();
+        self.advance();
+        self.close()?;
+        if self.loops == 0 {
+            return Err(self.error(format!("{{{{{word}}}}} outside {{{{range}}}}")));
+        }
+        Ok(if word == "break" {
+            Node::Break
+        } else {
+            Node::Continue
+        })
+    }
+
+    fn output(&mut self) -> Result<Node, TemplateError> {
+        let pipeline = self.pipeline(false)?;
+        self.close()?;
+        Ok(Node::Action(pipeline))
     }
 
     fn close(&mut self) -> Result<(), TemplateError> {
@@ -176,18 +170,15 @@ impl<'a> Parser<'a> {
 
     /// `if` or `with`, which is the next token.
     fn choice(&mut self) -> Result<Node, TemplateError> {
-        let is_with =
-            matches!(self.advance(), Some(Placed { token: Token::Word(word), .. }) if word == "with");
+        let is_with = self.next_word() == "with";
+        self.advance();
         let known = self.variables.len();
         let condition = self.pipeline(false)?;
         self.close()?;
         let (then, end) = self.block()?;
         let otherwise = match end {
             End::ElseChoice => {
-                self.depth += 1;
-                if self.depth > MAX_DEPTH {
-                    return Err(self.error(format!("actions nest more than {MAX_DEPTH} deep")));
-                }
+                self.enter()?;
                 let chained = self.choice()?;
                 self.depth -= 1;
                 Arc::from([chained])
@@ -218,6 +209,7 @@ impl<'a> Parser<'a> {
     }
 
     fn repeat(&mut self) -> Result<Node, TemplateError> {
+        self.advance();
         let known = self.variables.len();
         let over = self.pipeline(true)?;
         self.close()?;
@@ -254,7 +246,7 @@ impl<'a> Parser<'a> {
 
     /// A block that sees no variables from outside.
     fn apart(&mut self) -> Result<Block, TemplateError> {
-        let outer = std::mem::replace(&mut self.variables, vec!["$".to_owned()]);
+        let outer = std::mem::replace(&mut self.variables, Scope::of(&[]));
         let loops = std::mem::take(&mut self.loops);
         let (block, end) = self.block()?;
         self.variables = outer;
@@ -266,7 +258,9 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn call(&mut self, is_block: bool) -> Result<Node, TemplateError> {
+    fn call(&mut self) -> Result<Node, TemplateError> {
+        let is_block = self.next_word() == "block";
+        self.advance();
         let line = self.line;
         let name = self.name_of_template()?;
         let has_data = !matches!(
@@ -309,7 +303,7 @@ impl<'a> Parser<'a> {
             };
         }
         if !assigns {
-            self.variables.extend(variables.iter().cloned());
+            variables.iter().for_each(|name| self.variables.declare(name));
         }
         Ok(Pipeline {
             line,
@@ -359,10 +353,10 @@ impl<'a> Parser<'a> {
     }
 
     fn known(&self, variable: &str) -> Result<(), TemplateError> {
-        match self.variables.iter().any(|known| known == variable) {
-            true => Ok(()),
-            false => Err(self.error(format!("undefined variable {variable:?}"))),
+        if !self.variables.contains(variable) {
+            return Err(self.error(format!("undefined variable {variable:?}")));
         }
+        Ok(())
     }
 
     fn command(&mut self) -> Result<Command, TemplateError> {
@@ -406,13 +400,10 @@ impl<'a> Parser<'a> {
                 if !(self.is_function)(&name) {
                     return Err(self.error(format!("function {name:?} not defined")));
                 }
-                Operand::Function(name)
+                self.function(name)
             }
             Token::Left => {
-                self.depth += 1;
-                if self.depth > MAX_DEPTH {
-                    return Err(self.error(format!("actions nest more than {MAX_DEPTH} deep")));
-                }
+                self.enter()?;
                 let pipeline = self.pipeline(false)?;
                 self.depth -= 1;
                 match self.advance().map(|placed| placed.token) {
@@ -422,6 +413,21 @@ impl<'a> Parser<'a> {
             }
             token => return Err(self.error(format!("unexpected {} in operand", describe(&token)))),
         })
+    }
+
+    /// `now.Unix` is `(now).Unix`.
+    fn function(&mut self, name: String) -> Operand {
+        let fields = self.fields();
+        if fields.is_empty() {
+            return Operand::Function(name);
+        }
+        let call = Pipeline {
+            line: self.line,
+            variables: Vec::new(),
+            assigns: false,
+            commands: vec![Command(vec![Operand::Function(name)])],
+        };
+        Operand::Nested(Box::new(call), fields)
     }
 
     /// `.a.b` that follows without a space.

@@ -1,10 +1,13 @@
 //! `fmt.Sprintf` for the values of templates.
 
-use super::Value;
+use super::budget::{Budget, Failure, Writer, shown};
+use super::value::{Map, MapKind, Value};
 use crate::go::{format_exponent, format_float, format_significant, special};
 
-/// Widest field and longest precision: a template of a user must not ask for gigabytes.
-const WIDEST: usize = 1_000;
+/// Go takes no larger number for a width or a precision.
+const WIDEST: usize = 1_000_000;
+/// No float has more digits than this that aren't zero, and Rust refuses precisions far below [`WIDEST`].
+const MOST_DECIMALS: usize = 1_100;
 
 /// What stands between `%` and the letter.
 #[derive(Default)]
@@ -18,164 +21,295 @@ struct Flags {
     precision: Option<usize>,
 }
 
+struct Printer<'a, 'b> {
+    rest: &'a str,
+    arguments: &'a [Value],
+    next: usize,
+    /// Whether `[n]` was used; then arguments may be left over.
+    reordered: bool,
+    /// Whether the `[n]` of this verb names no argument.
+    bad_index: bool,
+    out: Writer<'b>,
+}
+
 /// Formats as Go does, down to its notes on wrong arguments, such as `%!d(string=hi)`.
-pub(super) fn printf(format: &str, arguments: &[Value]) -> String {
-    let mut out = String::new();
-    let mut next = 0;
-    let mut rest = format;
-    while let Some(at) = rest.find('%') {
-        out.push_str(&rest[..at]);
-        rest = &rest[at + 1..];
-        let flags = read_flags(&mut rest);
-        let Some(verb) = rest.chars().next() else {
-            out.push_str("%!(NOVERB)");
-            return out;
+pub(super) fn printf(format: &str, arguments: &[Value], budget: &mut Budget) -> Result<String, Failure> {
+    budget.work(format.len())?;
+    let mut printer = Printer {
+        rest: format,
+        arguments,
+        next: 0,
+        reordered: false,
+        bad_index: false,
+        out: Writer::new(budget),
+    };
+    while let Some((before, after)) = printer.rest.split_once('%') {
+        printer.out.push(before)?;
+        printer.rest = after;
+        printer.verb()?;
+    }
+    let Printer {
+        rest,
+        next,
+        reordered,
+        mut out,
+        ..
+    } = printer;
+    out.push(rest)?;
+    if !reordered && next < arguments.len() {
+        for (at, value) in arguments[next..].iter().enumerate() {
+            out.push(if at == 0 { "%!(EXTRA " } else { ", " })?;
+            typed(value, &mut out)?;
+        }
+        out.push(")")?;
+    }
+    Ok(out.finish())
+}
+
+impl Printer<'_, '_> {
+    fn accept(&mut self, wanted: char) -> bool {
+        let after = self.rest.strip_prefix(wanted);
+        self.rest = after.unwrap_or(self.rest);
+        after.is_some()
+    }
+
+    fn verb(&mut self) -> Result<(), Failure> {
+        self.bad_index = false;
+        let flags = self.flags()?;
+        self.index();
+        let Some(verb) = self.rest.chars().next() else {
+            return self.out.push("%!(NOVERB)");
         };
-        rest = &rest[verb.len_utf8()..];
-        if verb == '%' {
-            out.push('%');
-            continue;
+        self.accept(verb);
+        match self.arguments.get(self.next) {
+            _ if verb == '%' => self.out.push("%"),
+            _ if self.bad_index => self.out.show(format_args!("%!{verb}(BADINDEX)")),
+            None => self.out.show(format_args!("%!{verb}(MISSING)")),
+            Some(value) => {
+                self.next += 1;
+                show(value, verb, &flags, &mut self.out)
+            }
         }
-        match arguments.get(next) {
-            Some(value) => out.push_str(&pad(show(value, verb, &flags), &flags)),
-            None => out.push_str(&format!("%!{verb}(MISSING)")),
+    }
+
+    fn flags(&mut self) -> Result<Flags, Failure> {
+        let after = self.rest.trim_start_matches(['-', '+', '0', ' ', '#']);
+        let given = &self.rest[..self.rest.len() - after.len()];
+        self.rest = after;
+        let width = self.number("%!(BADWIDTH)")?.unwrap_or_default();
+        let mut flags = Flags {
+            minus: given.contains('-') || width < 0,
+            plus: given.contains('+'),
+            zero: given.contains('0'),
+            space: given.contains(' '),
+            sharp: given.contains('#'),
+            width: width.unsigned_abs(),
+            precision: None,
+        };
+        if self.accept('.') {
+            let precision = self.number("%!(BADPREC)")?;
+            flags.precision = precision.and_then(|precision| usize::try_from(precision).ok());
         }
-        next += 1;
+        Ok(flags)
     }
-    out.push_str(rest);
-    if next < arguments.len() {
-        let extra: Vec<String> = arguments[next..]
-            .iter()
-            .map(|value| format!("{}={value}", value.type_name()))
-            .collect();
-        out.push_str(&format!("%!(EXTRA {})", extra.join(", ")));
+
+    /// Digits, or `*` for an argument. Without either it is 0.
+    fn number(&mut self, complaint: &str) -> Result<Option<isize>, Failure> {
+        self.index();
+        let number = if self.accept('*') {
+            let argument = self.arguments.get(self.next);
+            self.next += usize::from(argument.is_some());
+            argument
+                .and_then(Value::as_integer)
+                .and_then(|number| isize::try_from(number).ok())
+        } else {
+            match self.digits() {
+                "" => Some(0),
+                digits => digits.parse().ok(),
+            }
+        };
+        let number = number.filter(|number: &isize| number.unsigned_abs() <= WIDEST);
+        if number.is_none() {
+            self.out.push(complaint)?;
+        }
+        Ok(number)
     }
-    out
+
+    fn digits(&mut self) -> &str {
+        let after = self.rest.trim_start_matches(|c: char| c.is_ascii_digit());
+        let digits = &self.rest[..self.rest.len() - after.len()];
+        self.rest = after;
+        digits
+    }
+
+    /// `[n]` chooses the next argument.
+    fn index(&mut self) {
+        if !self.accept('[') {
+            return;
+        }
+        self.reordered = true;
+        let number = self.digits().parse::<usize>();
+        match (number, self.accept(']')) {
+            (Ok(number), true) if (1..=self.arguments.len()).contains(&number) => self.next = number - 1,
+            _ => self.bad_index = true,
+        }
+    }
 }
 
-fn read_flags(rest: &mut &str) -> Flags {
-    let mut flags = Flags::default();
-    while let Some(flag) = rest.chars().next() {
-        match flag {
-            '-' => flags.minus = true,
-            '+' => flags.plus = true,
-            '0' => flags.zero = true,
-            ' ' => flags.space = true,
-            '#' => flags.sharp = true,
-            _ => break,
+/// The verb applies to each item of a list or a map.
+fn show(value: &Value, verb: char, flags: &Flags, out: &mut Writer<'_>) -> Result<(), Failure> {
+    let as_text = value.has_string_method() && matches!(verb, 'v' | 's' | 'q' | 'x' | 'X');
+    match value {
+        _ if as_text || verb == 'T' => scalar(value, verb, flags, out),
+        Value::List(list) => {
+            out.push("[")?;
+            for (at, item) in list.items.iter().enumerate() {
+                out.push(if at == 0 { "" } else { " " })?;
+                show(item, verb, flags, out)?;
+            }
+            out.push("]")
         }
-        *rest = &rest[1..];
+        Value::Map(map) => entries(map, verb, flags, out),
+        _ => scalar(value, verb, flags, out),
     }
-    flags.width = read_number(rest).unwrap_or_default();
-    if let Some(tail) = rest.strip_prefix('.') {
-        *rest = tail;
-        flags.precision = Some(read_number(rest).unwrap_or_default());
-    }
-    flags
 }
 
-fn read_number(rest: &mut &str) -> Option<usize> {
-    let digits = rest.len() - rest.trim_start_matches(|c: char| c.is_ascii_digit()).len();
-    let (number, tail) = rest.split_at(digits);
-    *rest = tail;
-    (digits > 0).then(|| number.parse().map_or(WIDEST, |number: usize| number.min(WIDEST)))
+fn entries(map: &Map, verb: char, flags: &Flags, out: &mut Writer<'_>) -> Result<(), Failure> {
+    let is_struct = matches!(map.kind, MapKind::Struct(_));
+    out.push(if is_struct { "{" } else { "map[" })?;
+    for (at, (name, value)) in map.in_order().enumerate() {
+        out.push(if at == 0 { "" } else { " " })?;
+        if !is_struct {
+            scalar(&name.into(), verb, flags, out)?;
+            out.push(":")?;
+        } else if verb == 'v' && (flags.plus || flags.sharp) {
+            out.show(format_args!("{name}:"))?;
+        }
+        show(value, verb, flags, out)?;
+    }
+    out.push(if is_struct { "}" } else { "]" })
 }
 
-fn pad(text: String, flags: &Flags) -> String {
+fn scalar(value: &Value, verb: char, flags: &Flags, out: &mut Writer<'_>) -> Result<(), Failure> {
+    out.room_for(flags.width + flags.precision.unwrap_or_default())?;
+    let is_text = value.as_text().is_some() || value.has_string_method();
+    let made = match (value, verb) {
+        (Value::Nil, 'v' | 'T') => Some(pad("<nil>", flags)),
+        (_, 'T') => Some(pad(value.type_name(), flags)),
+        (Value::Bool(truth), 't' | 'v') => Some(pad(&truth.to_string(), flags)),
+        (_, 'v' | 's' | 'q' | 'x' | 'X') if is_text => {
+            let whole = shown(value, out.budget)?;
+            // Quoting makes at most four bytes of one.
+            out.room_for(if verb == 's' { 1 } else { 4 } * whole.len())?;
+            Some(pad(&text(&whole, verb, flags), flags))
+        }
+        (Value::Float(number), _) => float(*number, verb, flags),
+        _ => value.as_integer().and_then(|number| integer(number, verb, flags)),
+    };
+    if let Some(made) = made {
+        return out.push(&made);
+    }
+    out.show(format_args!("%!{verb}("))?;
+    typed(value, out)?;
+    out.push(")")
+}
+
+fn typed(value: &Value, out: &mut Writer<'_>) -> Result<(), Failure> {
+    match value {
+        Value::Nil => out.push("<nil>"),
+        _ => out.show(format_args!("{}={value}", value.type_name())),
+    }
+}
+
+fn pad(text: &str, flags: &Flags) -> String {
     let missing = flags.width.saturating_sub(text.chars().count());
-    if missing == 0 {
-        return text;
-    }
     if flags.minus {
-        return text + &" ".repeat(missing);
+        return text.to_owned() + &" ".repeat(missing);
     }
-    let is_number = text.ends_with(|c: char| c.is_ascii_hexdigit());
-    if !flags.zero || !is_number {
-        return " ".repeat(missing) + &text;
-    }
-    let sign = usize::from(text.starts_with(['-', '+']));
-    let (sign, digits) = text.split_at(sign);
-    format!("{sign}{}{digits}", "0".repeat(missing))
+    (if flags.zero { "0" } else { " " }).repeat(missing) + text
 }
 
-fn show(value: &Value, verb: char, flags: &Flags) -> String {
-    let sign = |text: String| match flags {
-        _ if text.starts_with(['-', '+']) => text,
-        Flags { plus: true, .. } => format!("+{text}"),
-        Flags { space: true, .. } => format!(" {text}"),
-        _ => text,
+/// Zeros stand behind the sign, spaces before it.
+fn signed(is_negative: bool, digits: &str, verb: char, flags: &Flags) -> String {
+    let sign = match flags {
+        _ if is_negative => "-",
+        Flags { plus: true, .. } if verb != 'v' => "+",
+        Flags { space: true, .. } => " ",
+        _ => "",
     };
-    let cut = |text: &str| match flags.precision {
-        Some(longest) => text.chars().take(longest).collect(),
-        None => text.to_owned(),
-    };
-    match (verb, value) {
-        ('v', Value::Float(number)) if flags.precision.is_none() => sign(format_float(*number)),
-        ('v', Value::Int(number)) => sign(number.to_string()),
-        ('v', Value::Nil) => "<nil>".to_owned(),
-        ('s', Value::Nil) => "%!s(<nil>)".to_owned(),
-        ('v', _) if !matches!(value, Value::Float(_)) => cut(&value.to_string()),
-        ('s', Value::Text(_) | Value::Html(_) | Value::Time(_) | Value::Duration(_)) => {
-            cut(&value.to_string())
-        }
-        ('s', Value::List(_) | Value::Map(_)) => value.to_string(),
-        ('q', Value::Text(text) | Value::Html(text)) => quorate_query::parse::quote(cut(text).as_bytes()),
-        ('x' | 'X', Value::Text(text)) => {
-            let hex: String = text.bytes().map(|byte| format!("{byte:02x}")).collect();
-            if verb == 'X' { hex.to_uppercase() } else { hex }
-        }
-        ('t', Value::Bool(truth)) => truth.to_string(),
-        ('T', _) => value.type_name().to_owned(),
-        (_, Value::Int(number)) => match integer(*number, verb, flags) {
-            Some(text) => sign(text),
-            None => mismatch(value, verb),
-        },
-        (_, Value::Duration(nanoseconds)) if verb == 'd' => sign(nanoseconds.to_string()),
-        (_, Value::Float(number)) => match float(*number, verb, flags.precision) {
-            Some(text) => sign(text),
-            None => mismatch(value, verb),
-        },
-        _ => mismatch(value, verb),
+    let missing = flags.width.saturating_sub(sign.len() + digits.len());
+    let zeros = if flags.zero && !flags.minus { missing } else { 0 };
+    pad(&format!("{sign}{}{digits}", "0".repeat(zeros)), flags)
+}
+
+fn text(whole: &str, verb: char, flags: &Flags) -> String {
+    let end = flags
+        .precision
+        .and_then(|longest| whole.char_indices().nth(longest));
+    let text = end.map_or(whole, |(at, _)| &whole[..at]);
+    match verb {
+        'x' => text.bytes().map(|byte| format!("{byte:02x}")).collect(),
+        'X' => text.bytes().map(|byte| format!("{byte:02X}")).collect(),
+        _ if verb == 'q' || (verb == 'v' && flags.sharp) => quorate_query::parse::quote(text.as_bytes()),
+        _ => text.to_owned(),
     }
 }
 
 fn integer(number: i64, verb: char, flags: &Flags) -> Option<String> {
-    let sign = if number < 0 { "-" } else { "" };
     let all = number.unsigned_abs();
-    Some(match verb {
-        'd' => number.to_string(),
-        'x' => format!("{sign}{}{all:x}", if flags.sharp { "0x" } else { "" }),
-        'X' => format!("{sign}{}{all:X}", if flags.sharp { "0X" } else { "" }),
-        'o' => format!("{sign}{all:o}"),
-        'b' => format!("{sign}{all:b}"),
-        'c' => u32::try_from(number)
-            .ok()
-            .and_then(char::from_u32)
-            .unwrap_or(char::REPLACEMENT_CHARACTER)
-            .to_string(),
+    let character = u32::try_from(number).ok().and_then(char::from_u32);
+    let character = character.unwrap_or(char::REPLACEMENT_CHARACTER);
+    let (prefix, digits) = match verb {
+        'd' | 'v' => ("", all.to_string()),
+        'x' => ("0x", format!("{all:x}")),
+        'X' => ("0X", format!("{all:X}")),
+        'o' => ("0", format!("{all:o}")),
+        'b' => ("0b", format!("{all:b}")),
+        'c' => return Some(pad(&character.to_string(), flags)),
+        'q' => return Some(pad(&format!("{character:?}"), flags)),
+        'U' => return Some(pad(&format!("U+{number:04X}"), flags)),
         _ => return None,
-    })
+    };
+    let prefix = if flags.sharp { prefix } else { "" };
+    let zeros = "0".repeat(flags.precision.unwrap_or_default().saturating_sub(digits.len()));
+    let flags = Flags {
+        zero: flags.zero && flags.precision.is_none(),
+        ..*flags
+    };
+    Some(signed(
+        number < 0,
+        &format!("{prefix}{zeros}{digits}"),
+        verb,
+        &flags,
+    ))
 }
 
-fn float(number: f64, verb: char, precision: Option<usize>) -> Option<String> {
-    let decimals = precision.unwrap_or(6);
-    Some(match verb {
-        'f' | 'F' => match special(number) {
-            Some(text) => text.to_owned(),
-            None => format!("{number:.decimals$}"),
-        },
-        'e' => format_exponent(number, decimals),
-        'E' => format_exponent(number, decimals).to_uppercase(),
-        'g' | 'G' | 'v' => match precision {
-            Some(digits) => format_significant(number, digits),
-            None => format_float(number),
-        },
+fn float(number: f64, verb: char, flags: &Flags) -> Option<String> {
+    let precision = flags.precision.map(|precision| precision.min(MOST_DECIMALS));
+    let (size, decimals) = (number.abs(), precision.unwrap_or(6));
+    let digits = match verb {
+        'f' | 'F' => format!("{size:.decimals$}"),
+        'e' | 'E' => format_exponent(size, decimals),
+        'g' | 'G' | 'v' => {
+            precision.map_or_else(|| format_float(size), |digits| format_significant(size, digits))
+        }
         _ => return None,
-    })
-}
-
-fn mismatch(value: &Value, verb: char) -> String {
-    format!("%!{verb}({}={value})", value.type_name())
+    };
+    if let Some(word) = special(number) {
+        return Some(pad(
+            word,
+            &Flags {
+                zero: false,
+                ..*flags
+            },
+        ));
+    }
+    let digits = if verb.is_ascii_uppercase() {
+        digits.to_uppercase()
+    } else {
+        digits
+    };
+    Some(signed(number.is_sign_negative(), &digits, verb, flags))
 }
 
 #[cfg(test)]
@@ -218,7 +352,12 @@ mod tests {
             ),
             ("100%", vec![], "100%!(NOVERB)"),
         ] {
-            assert_eq!(printf(format, &arguments), expected, "{format}");
+            let mut budget = Budget::new(crate::template::Bounds::default());
+            assert_eq!(
+                printf(format, &arguments, &mut budget).unwrap(),
+                expected,
+                "{format}"
+            );
         }
     }
 }

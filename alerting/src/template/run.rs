@@ -1,41 +1,16 @@
 //! Runs templates.
 
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
+use super::budget::{Budget, Failure, shown};
+use super::builtin::Escaper;
+use super::html::Html;
+use super::library::Library;
+use super::methods::Methods;
 use super::tree::{Block, Command, Node, Operand, Pipeline};
-use super::value::{List, ListKind, MapKind, Value};
-use super::{Bounds, Functions, TemplateError, Templates, builtin, methods};
-
-/// How deep templates may call each other.
-const MAX_CALLS: usize = 100;
-
-/// Where a run writes.
-pub(super) trait Out {
-    /// Text of the template itself.
-    fn text(&mut self, text: &str);
-    /// A value.
-    fn value(&mut self, value: &Value);
-    /// Bytes so far.
-    fn len(&self) -> usize;
-}
-
-/// Writes everything as it is.
-#[derive(Default)]
-pub(super) struct TextOut(pub(super) String);
-
-impl Out for TextOut {
-    fn text(&mut self, text: &str) {
-        self.0.push_str(text);
-    }
-
-    fn value(&mut self, value: &Value) {
-        self.0.push_str(&value.to_string());
-    }
-
-    fn len(&self) -> usize {
-        self.0.len()
-    }
-}
+use super::value::{ListKind, MapKind, Value};
+use super::{Bounds, Functions, Templates, builtin, url};
 
 /// What `break` and `continue` leave.
 enum Leave {
@@ -43,100 +18,79 @@ enum Leave {
     Continue,
 }
 
-type Flow = Result<ControlFlow<Leave>, TemplateError>;
+type Flow = Result<ControlFlow<Leave>, Failure>;
+
+/// How values are escaped.
+pub(super) enum Format {
+    Text,
+    Html(Html),
+    Url,
+}
 
 pub(super) struct Run<'a> {
-    name: &'a str,
     /// Those of the template first.
     templates: [&'a Templates; 2],
     functions: &'a dyn Functions,
-    bounds: Bounds,
-    out: &'a mut dyn Out,
-    variables: Vec<(String, Value)>,
-    line: u32,
-    steps: u32,
-    calls: usize,
+    budget: Budget,
+    library: Library,
+    methods: Methods,
+    format: Format,
+    variables: Vec<(&'a str, Value)>,
+    pub(super) written: String,
+    pub(super) line: u32,
 }
 
 impl<'a> Run<'a> {
     pub(super) fn new(
-        name: &'a str,
         templates: [&'a Templates; 2],
         functions: &'a dyn Functions,
         bounds: Bounds,
-        out: &'a mut dyn Out,
+        format: Format,
     ) -> Run<'a> {
         Run {
-            name,
             templates,
             functions,
-            bounds,
-            out,
+            budget: Budget::new(bounds),
+            library: Library::default(),
+            methods: Methods::default(),
+            format,
             variables: Vec::new(),
+            written: String::new(),
             line: 1,
-            steps: 0,
-            calls: 0,
         }
     }
 
     pub(super) fn start(
         &mut self,
-        block: &Block,
+        block: &'a Block,
         data: &Value,
-        variables: &[(&str, Value)],
-    ) -> Result<(), TemplateError> {
-        self.variables.push(("$".to_owned(), data.clone()));
-        let given = variables
-            .iter()
-            .map(|(name, value)| ((*name).to_owned(), value.clone()));
-        self.variables.extend(given);
+        variables: &[(&'a str, Value)],
+    ) -> Result<(), Failure> {
+        self.variables.push(("$", data.clone()));
+        self.variables.extend_from_slice(variables);
         self.block(block, data).map(drop)
     }
 
-    fn error(&self, what: impl std::fmt::Display) -> TemplateError {
-        TemplateError::at(self.name, self.line, format!("executing {:?}: {what}", self.name))
-    }
-
-    fn over_budget(&self, what: String) -> TemplateError {
-        TemplateError {
-            over_budget: true,
-            ..self.error(what)
-        }
-    }
-
-    fn step(&mut self) -> Result<(), TemplateError> {
-        self.steps += 1;
-        if self.steps > self.bounds.steps {
-            return Err(self.over_budget(format!("it takes more than {} steps", self.bounds.steps)));
-        }
-        if self.out.len() > self.bounds.output_bytes {
-            return Err(self.over_budget(format!("it writes more than {} bytes", self.bounds.output_bytes)));
-        }
-        Ok(())
-    }
-
-    fn block(&mut self, block: &Block, dot: &Value) -> Flow {
+    fn block(&mut self, block: &'a Block, dot: &Value) -> Flow {
+        self.budget.enter()?;
         let known = self.variables.len();
+        let mut flow = ControlFlow::Continue(());
         for node in block.iter() {
-            self.step()?;
-            if let ControlFlow::Break(leave) = self.node(node, dot)? {
-                self.variables.truncate(known);
-                return Ok(ControlFlow::Break(leave));
+            self.budget.steps(1)?;
+            flow = self.node(node, dot)?;
+            if flow.is_break() {
+                break;
             }
         }
         self.variables.truncate(known);
-        Ok(ControlFlow::Continue(()))
+        self.budget.leave();
+        Ok(flow)
     }
 
-    fn node(&mut self, node: &Node, dot: &Value) -> Flow {
-        match node {
-            Node::Text(text) => self.out.text(text),
-            Node::Action(pipeline) => {
-                let value = self.pipeline(pipeline, dot)?;
-                if pipeline.variables.is_empty() {
-                    self.out.value(&value);
-                }
-            }
+    fn node(&mut self, node: &'a Node, dot: &Value) -> Flow {
+        let ran = match node {
+            Node::Text(text) => self.text(text),
+            Node::Action(pipeline) => self.action(pipeline, dot),
             Node::Choice {
                 condition,
                 is_with,
@@ -158,31 +112,96 @@ impl<'a> Run<'a> {
                 body,
                 otherwise,
             } => return self.repeat(over, body, otherwise, dot),
-            Node::Call { name, data, line } => self.call_template(name, data.as_ref(), *line, dot)?,
+            Node::Call { name, data, line } => self.call_template(name, data.as_ref(), *line, dot),
             Node::Break => return Ok(ControlFlow::Break(Leave::Break)),
             Node::Continue => return Ok(ControlFlow::Break(Leave::Continue)),
-        }
-        Ok(ControlFlow::Continue(()))
+        };
+        ran.map(ControlFlow::Continue)
     }
 
-    fn repeat(&mut self, over: &Pipeline, body: &Block, otherwise: &Block, dot: &Value) -> Flow {
+    fn write(&mut self, text: &str) -> Result<(), Failure> {
+        self.budget.room_in_output(self.written.len() + text.len())?;
+        self.written.push_str(text);
+        Ok(())
+    }
+
+    fn text(&mut self, text: &str) -> Result<(), Failure> {
+        let Format::Html(html) = &mut self.format else {
+            return self.write(text);
+        };
+        let kept = html.text(text);
+        // What is written is bounded by the output. What is left out, as comments are, was read all the same.
+        self.budget.work(text.len().saturating_sub(kept.len()))?;
+        self.write(&kept)
+    }
+
+    fn action(&mut self, pipeline: &'a Pipeline, dot: &Value) -> Result<(), Failure> {
+        if !pipeline.variables.is_empty() {
+            return match pipeline.as_append() {
+                Some((variable, more)) => self.append(pipeline.line, variable, more, dot),
+                None => self.pipeline(pipeline, dot).map(drop),
+            };
+        }
+        // HTML needs to know of an escaper at the end, so that nothing is escaped twice.
+        let (value, escaper) = match pipeline
+            .as_escaped()
+            .filter(|_| matches!(self.format, Format::Html(_)))
+        {
+            Some((commands, escaper, operands)) => {
+                let last = self.commands(pipeline.line, commands, dot)?;
+                let arguments = self.arguments(operands, last, dot)?;
+                (
+                    builtin::print(&arguments, &mut self.budget)?.into(),
+                    Some(escaper),
+                )
+            }
+            None => (self.pipeline(pipeline, dot)?, None),
+        };
+        self.value(&value, escaper)
+    }
+
+    fn value(&mut self, value: &Value, escaper: Option<Escaper>) -> Result<(), Failure> {
+        let text = match (&mut self.format, value.as_text()) {
+            (Format::Url, _) => url::escaped(value, &self.written, &mut self.budget)?,
+            (Format::Html(html), _) => html.value(value, escaper, &mut self.budget)?,
+            (Format::Text, Some(text)) => return self.write(text),
+            (Format::Text, None) => shown(value, &mut self.budget)?,
+        };
+        self.write(&text)
+    }
+
+    /// `$list = append $list …`. A copy in each turn would make a loop over alerts quadratic, which it isn't in Go.
+    fn append(&mut self, line: u32, variable: &str, more: &'a [Operand], dot: &Value) -> Result<(), Failure> {
+        self.line = line;
+        let mut arguments = self.arguments(more, None, dot)?;
+        let at = self.find(variable)?;
+        if let Value::List(list) = &mut self.variables[at].1
+            && list.kind == ListKind::Plain
+            && self.budget.extend_in_place(list, &arguments)?
+        {
+            return Ok(());
+        }
+        arguments.insert(0, self.variables[at].1.clone());
+        self.variables[at].1 = self.call("append", &arguments)?;
+        Ok(())
+    }
+
+    fn repeat(&mut self, over: &'a Pipeline, body: &'a Block, otherwise: &'a Block, dot: &Value) -> Flow {
         let known = self.variables.len();
         // The variables take the items, not the whole.
-        let whole = self.commands(over, dot)?;
-        let items = self.items(&whole)?;
-        if items.is_empty() {
-            return self.block(otherwise, dot);
+        let whole = self
+            .commands(over.line, &over.commands, dot)?
+            .unwrap_or(Value::Nil);
+        let mut items = items_of(&whole)?.peekable();
+        if items.peek().is_none() {
+            self.bind_all(over, &whole)?;
+            let flow = self.block(otherwise, dot);
+            self.variables.truncate(known);
+            return flow;
         }
+        let mark = self.variables.len();
         for (key, item) in items {
-            self.step()?;
-            let mark = self.variables.len();
-            let values = match over.variables.len() {
-                2 => vec![key, item.clone()],
-                _ => vec![item.clone()],
-            };
-            for (variable, value) in over.variables.iter().zip(values) {
-                self.bind(variable, value, over.assigns);
-            }
+            self.bind_item(over, key, &item)?;
             let flow = self.block(body, &item)?;
             self.variables.truncate(mark);
             if matches!(flow, ControlFlow::Break(Leave::Break)) {
@@ -193,180 +212,178 @@ impl<'a> Run<'a> {
         Ok(ControlFlow::Continue(()))
     }
 
-    fn items(&self, whole: &Value) -> Result<Vec<(Value, Value)>, TemplateError> {
-        Ok(match whole {
-            Value::Nil => Vec::new(),
-            Value::List(list) => (0..).map(Value::Int).zip(list.items.iter().cloned()).collect(),
-            Value::Map(map) if !matches!(map.kind, MapKind::Struct(_)) => {
-                let entries = map.entries.iter();
-                entries
-                    .map(|(name, value)| (Value::from(name.as_str()), value.clone()))
-                    .collect()
+    fn bind_item(&mut self, over: &'a Pipeline, key: Value, item: &Value) -> Result<(), Failure> {
+        self.budget.steps(1)?;
+        let key = self.budget.adopt(key)?;
+        match over.variables.as_slice() {
+            [first, second] => {
+                self.bind(first, key, over.assigns)?;
+                self.bind(second, item.clone(), over.assigns)
             }
-            Value::Int(count) => {
-                let count = (*count).min(i64::from(self.bounds.steps) + 1);
-                (0..count)
-                    .map(|number| (Value::Int(number), Value::Int(number)))
-                    .collect()
-            }
-            other => return Err(self.error(format!("range can't iterate over {other}"))),
-        })
+            _ => self.bind_all(over, item),
+        }
     }
 
     fn call_template(
         &mut self,
         name: &str,
-        data: Option<&Pipeline>,
+        data: Option<&'a Pipeline>,
         line: u32,
         dot: &Value,
-    ) -> Result<(), TemplateError> {
+    ) -> Result<(), Failure> {
         let data = match data {
             Some(pipeline) => self.pipeline(pipeline, dot)?,
             None => Value::Nil,
         };
         self.line = line;
-        let found = self.templates.iter().find_map(|templates| templates.0.get(name));
-        let Some(block) = found.cloned() else {
-            return Err(self.error(format!("template {name:?} not defined")));
+        self.budget.work(name.len())?;
+        let Some(block) = self.templates.iter().find_map(|templates| templates.0.get(name)) else {
+            return Err(format!("template {name:?} not defined").into());
         };
-        self.calls += 1;
-        if self.calls > MAX_CALLS {
-            return Err(self.error(format!("templates call each other more than {MAX_CALLS} deep")));
-        }
-        let outer = std::mem::replace(&mut self.variables, vec![("$".to_owned(), data.clone())]);
-        let ran = self.block(&block, &data);
-        self.variables = outer;
-        self.calls -= 1;
+        // The parser has seen to it that the block names no variable of its caller.
+        let known = self.variables.len();
+        self.variables.push(("$", data.clone()));
+        let ran = self.block(block, &data);
+        self.variables.truncate(known);
         ran.map(drop)
     }
 
-    fn bind(&mut self, variable: &str, value: Value, assigns: bool) {
-        let known = self.variables.iter_mut().rev().find(|(name, _)| name == variable);
-        match known {
-            Some((_, place)) if assigns => *place = value,
-            _ => self.variables.push((variable.to_owned(), value)),
-        }
+    /// Where the innermost variable of this name is.
+    fn find(&mut self, name: &str) -> Result<usize, Failure> {
+        let found = self.variables.iter().rposition(|(known, _)| *known == name);
+        let at = found.ok_or_else(|| format!("undefined variable {name:?}"))?;
+        self.budget.work((self.variables.len() - at) * name.len())?;
+        Ok(at)
     }
 
-    fn pipeline(&mut self, pipeline: &Pipeline, dot: &Value) -> Result<Value, TemplateError> {
-        let value = self.commands(pipeline, dot)?;
-        for variable in &pipeline.variables {
-            self.bind(variable, value.clone(), pipeline.assigns);
+    fn bind(&mut self, variable: &'a str, value: Value, assigns: bool) -> Result<(), Failure> {
+        if assigns {
+            let at = self.find(variable)?;
+            self.variables[at].1 = value;
+        } else {
+            self.budget.room_for_items(2 * self.variables.len())?;
+            self.variables.push((variable, value));
+        }
+        Ok(())
+    }
+
+    fn bind_all(&mut self, pipeline: &'a Pipeline, value: &Value) -> Result<(), Failure> {
+        let mut variables = pipeline.variables.iter();
+        variables.try_for_each(|variable| self.bind(variable, value.clone(), pipeline.assigns))
+    }
+
+    fn pipeline(&mut self, pipeline: &'a Pipeline, dot: &Value) -> Result<Value, Failure> {
+        let value = self.commands(pipeline.line, &pipeline.commands, dot)?;
+        let value = value.unwrap_or(Value::Nil);
+        self.bind_all(pipeline, &value).map(|()| value)
+    }
+
+    fn commands(
+        &mut self,
+        line: u32,
+        commands: &'a [Command],
+        dot: &Value,
+    ) -> Result<Option<Value>, Failure> {
+        self.line = line;
+        let mut value = None;
+        for command in commands {
+            self.budget.steps(1)?;
+            value = Some(self.command(command, value, dot)?);
         }
         Ok(value)
     }
 
-    fn commands(&mut self, pipeline: &Pipeline, dot: &Value) -> Result<Value, TemplateError> {
-        self.line = pipeline.line;
-        let mut value = None;
-        for command in &pipeline.commands {
-            self.step()?;
-            value = Some(self.command(command, value, dot)?);
-        }
-        Ok(value.unwrap_or(Value::Nil))
-    }
-
-    fn command(
-        &mut self,
-        command: &Command,
-        last: Option<Value>,
-        dot: &Value,
-    ) -> Result<Value, TemplateError> {
-        let Some((first, rest)) = command.0.split_first() else {
-            return Ok(Value::Nil);
-        };
-        if let Operand::Function(name) = first {
-            if name == "and" || name == "or" {
-                return self.first_that_decides(name == "or", rest, last, dot);
+    fn command(&mut self, command: &'a Command, last: Option<Value>, dot: &Value) -> Result<Value, Failure> {
+        match command.0.as_slice() {
+            [] => Ok(Value::Nil),
+            [Operand::Function(name), rest @ ..] if name == "and" || name == "or" => {
+                self.first_that_decides(name == "or", rest, last, dot)
             }
-            let arguments = self.arguments(rest, last, dot)?;
-            return self.call(name, &arguments);
+            [first, rest @ ..] => {
+                let arguments = self.arguments(rest, last, dot)?;
+                self.operand(first, &arguments, dot)
+            }
         }
-        let arguments = self.arguments(rest, last, dot)?;
-        let (receiver, fields): (Value, &[String]) = match first {
-            Operand::Field(fields) => (dot.clone(), fields),
-            Operand::Variable(name, fields) => (self.variable(name), fields),
-            Operand::Nested(pipeline, fields) => (self.pipeline(pipeline, dot)?, fields),
-            Operand::Constant(value) => (value.clone(), &[]),
-            Operand::Dot | Operand::Function(_) => (dot.clone(), &[]),
-        };
-        if fields.is_empty() && !arguments.is_empty() {
-            return Err(self.error(format!("can't give argument to non-function {receiver}")));
-        }
-        self.members(receiver, fields, &arguments)
     }
 
     /// `and` and `or` look at no more arguments than they need.
     fn first_that_decides(
         &mut self,
         decides: bool,
-        operands: &[Operand],
+        operands: &'a [Operand],
         last: Option<Value>,
         dot: &Value,
-    ) -> Result<Value, TemplateError> {
+    ) -> Result<Value, Failure> {
         let mut value = None;
         for operand in operands {
-            let next = self.operand(operand, dot)?;
+            let next = self.operand(operand, &[], dot)?;
             if next.is_true() == decides {
                 return Ok(next);
             }
             value = Some(next);
         }
-        match last.or(value) {
-            Some(value) => Ok(value),
-            None => Err(self.error("wrong number of args: want at least 1 got 0")),
-        }
+        last.or(value)
+            .ok_or_else(|| "wrong number of args: want at least 1 got 0".into())
     }
 
     fn arguments(
         &mut self,
-        operands: &[Operand],
+        operands: &'a [Operand],
         last: Option<Value>,
         dot: &Value,
-    ) -> Result<Vec<Value>, TemplateError> {
-        let mut arguments = Vec::with_capacity(operands.len() + 1);
+    ) -> Result<Vec<Value>, Failure> {
+        let mut arguments = Vec::new();
         for operand in operands {
-            arguments.push(self.operand(operand, dot)?);
+            arguments.push(self.operand(operand, &[], dot)?);
         }
         arguments.extend(last);
         Ok(arguments)
     }
 
-    /// The value of an argument.
-    fn operand(&mut self, operand: &Operand, dot: &Value) -> Result<Value, TemplateError> {
-        match operand {
-            Operand::Dot => Ok(dot.clone()),
-            Operand::Constant(value) => Ok(value.clone()),
-            Operand::Field(fields) => self.members(dot.clone(), fields, &[]),
-            Operand::Variable(name, fields) => self.members(self.variable(name), fields, &[]),
-            Operand::Function(name) => self.call(name, &[]),
-            Operand::Nested(pipeline, fields) => {
-                let value = self.pipeline(pipeline, dot)?;
-                self.members(value, fields, &[])
+    fn operand(&mut self, operand: &'a Operand, arguments: &[Value], dot: &Value) -> Result<Value, Failure> {
+        self.budget.items(1)?;
+        let (receiver, fields): (Value, &[String]) = match operand {
+            Operand::Function(name) => return self.call(name, arguments),
+            Operand::Dot => (dot.clone(), &[]),
+            Operand::Constant(value) => (value.clone(), &[]),
+            Operand::Field(fields) => (dot.clone(), fields),
+            Operand::Variable(name, fields) => {
+                let at = self.find(name)?;
+                (self.variables[at].1.clone(), fields)
             }
-        }
-    }
-
-    fn variable(&self, name: &str) -> Value {
-        let known = self.variables.iter().rev().find(|(known, _)| known == name);
-        known.map_or(Value::Nil, |(_, value)| value.clone())
-    }
-
-    fn call(&mut self, name: &str, arguments: &[Value]) -> Result<Value, TemplateError> {
-        let called = match builtin::call(name, arguments) {
-            Some(called) => called,
-            None => self.functions.call(name, arguments),
+            Operand::Nested(pipeline, fields) => {
+                self.budget.enter()?;
+                let value = self.pipeline(pipeline, dot)?;
+                self.budget.leave();
+                (value, fields)
+            }
         };
-        called.map_err(|what| self.error(format!("error calling {name}: {what}")))
+        self.members(receiver, fields, arguments)
+    }
+
+    fn call(&mut self, name: &str, arguments: &[Value]) -> Result<Value, Failure> {
+        let budget = &mut self.budget;
+        budget.work(16 * name.len())?;
+        let called = builtin::call(name, arguments, budget)
+            .or_else(|| self.library.call(name, arguments, budget))
+            .unwrap_or_else(|| self.functions.call_within(name, arguments, budget));
+        budget.adopt(called.map_err(|failure| calling(name, failure))?)
     }
 
     /// Follows fields and methods; only the last one gets the arguments.
     fn members(
-        &self,
+        &mut self,
         mut value: Value,
         fields: &[String],
         arguments: &[Value],
-    ) -> Result<Value, TemplateError> {
+    ) -> Result<Value, Failure> {
+        if fields.is_empty() && !arguments.is_empty() {
+            return Err(format!(
+                "can't give argument to non-function of type {}",
+                value.type_name()
+            )
+            .into());
+        }
         for (at, field) in fields.iter().enumerate() {
             let arguments = if at + 1 == fields.len() { arguments } else { &[] };
             value = self.member(&value, field, arguments)?;
@@ -374,40 +391,47 @@ impl<'a> Run<'a> {
         Ok(value)
     }
 
-    fn member(&self, value: &Value, name: &str, arguments: &[Value]) -> Result<Value, TemplateError> {
-        if let Some(called) = methods::call(value, name, arguments) {
-            return called.map_err(|what| self.error(format!("error calling {name}: {what}")));
+    fn member(&mut self, value: &Value, name: &str, arguments: &[Value]) -> Result<Value, Failure> {
+        self.budget.work(8 + name.len())?;
+        if let Some(called) = self.methods.call(value, name, arguments, &mut self.budget) {
+            return self
+                .budget
+                .adopt(called.map_err(|failure| calling(name, failure))?);
         }
         let found = match value {
-            Value::Nil => Err(format!("nil data; no entry for key {name:?}")),
-            Value::Map(map) => match (map.entries.get(name), map.kind) {
-                (Some(found), _) => Ok(found.clone()),
-                (None, MapKind::Texts | MapKind::Labels) => Ok(Value::from("")),
-                (None, MapKind::Any) => Ok(Value::Nil),
-                (None, MapKind::Struct(_)) => Err(format!("can't evaluate field {name} in type struct")),
-            },
-            other => Err(format!(
-                "can't evaluate field {name} in type {}",
-                other.type_name()
-            )),
+            Value::Nil => Some(Value::Nil),
+            Value::Map(map) => map.entries.get(name).cloned().or_else(|| map.kind.absent()),
+            _ => None,
         };
         match found {
-            Ok(_) if !arguments.is_empty() => {
-                Err(self.error(format!("{name} has arguments but cannot be invoked as function")))
+            None => Err(format!("can't evaluate field {name} in type {}", value.type_name()).into()),
+            Some(_) if !arguments.is_empty() => {
+                Err(format!("{name} has arguments but cannot be invoked as function").into())
             }
-            Ok(found) => Ok(found),
-            Err(what) => Err(self.error(what)),
+            Some(found) => Ok(found),
         }
     }
 }
 
-/// Items as a list without methods.
-pub(super) fn plain_list(items: Vec<Value>) -> Value {
-    Value::List(
-        List {
-            kind: ListKind::Plain,
-            items,
+fn calling(name: &str, failure: Failure) -> Failure {
+    match failure {
+        Failure::Wrong(what) => Failure::Wrong(format!("error calling {name}: {what}")),
+        over_budget => over_budget,
+    }
+}
+
+/// Keys and items, one at a time: a loop that ends early pays for no more.
+fn items_of(whole: &Value) -> Result<Box<dyn Iterator<Item = (Value, Value)> + '_>, Failure> {
+    Ok(match whole {
+        Value::Nil => Box::new(std::iter::empty()),
+        Value::List(list) => Box::new((0..).map(Value::Int).zip(list.items.iter().cloned())),
+        Value::Map(map) if !matches!(map.kind, MapKind::Struct(_)) => {
+            let entries = map.entries.iter();
+            Box::new(entries.map(|(name, value)| (Value::Text(Arc::from(name.as_str())), value.clone())))
         }
-        .into(),
-    )
+        Value::Int(count) => Box::new((0..*count).map(|number| (Value::Int(number), Value::Int(number)))),
+        other => {
+            return Err(format!("range can't iterate over a value of type {}", other.type_name()).into());
+        }
+    })
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::builtin::Escaper;
 use super::value::Value;
 
 /// Nodes in a row.
@@ -48,6 +49,33 @@ pub(super) struct Pipeline {
     /// Whether they are there already.
     pub(super) assigns: bool,
     pub(super) commands: Vec<Command>,
+}
+
+impl Pipeline {
+    /// The variable and the new items of `$list = append $list …`.
+    pub(super) fn as_append(&self) -> Option<(&str, &[Operand])> {
+        let ([target], [Command(operands)]) = (self.variables.as_slice(), self.commands.as_slice()) else {
+            return None;
+        };
+        let [
+            Operand::Function(name),
+            Operand::Variable(source, fields),
+            more @ ..,
+        ] = operands.as_slice()
+        else {
+            return None;
+        };
+        (self.assigns && name == "append" && source == target && fields.is_empty()).then_some((target, more))
+    }
+
+    /// If the last command is `html` or `urlquery`: the commands before it, which one it is, and its operands.
+    pub(super) fn as_escaped(&self) -> Option<(&[Command], Escaper, &[Operand])> {
+        let (Command(last), before) = self.commands.split_last()?;
+        let [Operand::Function(name), operands @ ..] = last.as_slice() else {
+            return None;
+        };
+        Some((before, Escaper::named(name)?, operands))
+    }
 }
 
 /// A function, method or value, and its arguments.

@@ -1,6 +1,7 @@
 //! Writes addresses, in which a label's value can't name another host, path or parameter.
 
-use super::run::Out;
+use super::budget::{Budget, Failure, shown};
+use super::run::{Format, Run};
 use super::{Bounds, Functions, Template, TemplateError, Templates, Value};
 
 impl Template {
@@ -13,41 +14,34 @@ impl Template {
         functions: &dyn Functions,
         bounds: Bounds,
     ) -> Result<String, TemplateError> {
-        let mut out = UrlOut(String::new());
-        self.run(templates, data, &[], functions, bounds, &mut out)?;
-        Ok(out.0)
+        let run = Run::new([&self.defined, templates], functions, bounds, Format::Url);
+        self.finish(run, data, &[])
     }
 }
 
-struct UrlOut(String);
-
-impl Out for UrlOut {
-    fn text(&mut self, text: &str) {
-        self.0.push_str(text);
-    }
-
-    fn value(&mut self, value: &Value) {
-        let is_trusted = self.0.trim_start().is_empty() || matches!(value, Value::Html(_));
-        let text = value.to_string();
-        let bytes = text.as_bytes();
-        for (at, byte) in bytes.iter().copied().enumerate() {
-            let stays = match byte {
-                // What `urlquery` has encoded isn't encoded again.
-                b'%' => bytes
-                    .get(at + 1..at + 3)
-                    .is_some_and(|code| code.iter().all(u8::is_ascii_hexdigit)),
-                b'/' | b'?' | b'#' | b'@' | b'&' | b'[' | b']' => is_trusted,
-                _ => byte.is_ascii_alphanumeric() || b"-_.~!$'()*+,;=:".contains(&byte),
-            };
-            if stays {
-                self.0.push(char::from(byte));
-            } else {
-                self.0.push_str(&format!("%{byte:02X}"));
-            }
+/// What is written for a value behind what is `written` of the address.
+pub(super) fn escaped(value: &Value, written: &str, budget: &mut Budget) -> Result<String, Failure> {
+    // Spaces at the beginning are read again for each value.
+    budget.work(written.len() - written.trim_start().len())?;
+    let is_trusted = written.trim_start().is_empty() || matches!(value, Value::Url(_));
+    let text = shown(value, budget)?;
+    budget.room_for(3 * text.len())?;
+    let bytes = text.as_bytes();
+    let mut out = String::with_capacity(bytes.len());
+    for (at, byte) in bytes.iter().copied().enumerate() {
+        let stays = match byte {
+            // What `urlquery` has encoded isn't encoded again.
+            b'%' => bytes
+                .get(at + 1..at + 3)
+                .is_some_and(|code| code.iter().all(u8::is_ascii_hexdigit)),
+            b'/' | b'?' | b'#' | b'@' | b'&' | b'[' | b']' => is_trusted,
+            _ => byte.is_ascii_alphanumeric() || b"-_.~!$'()*+,;=:".contains(&byte),
+        };
+        if stays {
+            out.push(char::from(byte));
+        } else {
+            out.push_str(&format!("%{byte:02X}"));
         }
     }
-
-    fn len(&self) -> usize {
-        self.0.len()
-    }
+    Ok(out)
 }

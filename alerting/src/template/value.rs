@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use jiff::Zoned;
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, Zoned};
 
-use crate::go::{format_duration_ns, format_float, show_time};
+use super::methods::field;
+use crate::go::{format_duration_ns, format_float, month_name, show_time, weekday_name, zone_name};
 
 /// A value of a template.
 #[derive(Clone, Debug)]
@@ -23,10 +25,18 @@ pub enum Value {
     Text(Arc<str>),
     /// A text that is written into HTML as it is.
     Html(Arc<str>),
+    /// A text that is taken as an address in HTML, whatever its scheme.
+    Url(Arc<str>),
     /// A moment, with the zone it is shown in.
     Time(Arc<Zoned>),
     /// A length of time, nanoseconds.
     Duration(i64),
+    /// A month, from 1. It compares as a number and shows its name.
+    Month(i64),
+    /// A day of the week, from 0 for Sunday. It compares as a number and shows its name.
+    Weekday(i64),
+    /// A time zone.
+    Zone(TimeZone),
     /// A list.
     List(Arc<List>),
     /// Values by name.
@@ -47,6 +57,8 @@ pub struct List {
 pub enum ListKind {
     /// Any other.
     Plain,
+    /// Texts: `Join`.
+    Strings,
     /// Names and values: `Names`, `Values`.
     Pairs,
     /// Alerts: `Firing`, `Resolved`.
@@ -73,6 +85,39 @@ pub enum MapKind {
     Any,
     /// A structure with these fields, in this order. It has no others.
     Struct(&'static [&'static str]),
+}
+
+impl MapKind {
+    /// What a name that isn't there gives; `None` if that is a mistake.
+    pub(super) fn absent(self) -> Option<Value> {
+        match self {
+            MapKind::Texts | MapKind::Labels => Some(Value::from("")),
+            MapKind::Any => Some(Value::Nil),
+            MapKind::Struct(_) => None,
+        }
+    }
+}
+
+impl Map {
+    /// The fields of a structure as they were declared, and other entries by name.
+    pub(super) fn in_order(&self) -> Box<dyn Iterator<Item = (&str, &Value)> + '_> {
+        match self.kind {
+            MapKind::Struct(fields) => Box::new(
+                fields
+                    .iter()
+                    .map(|name| (*name, self.entries.get(*name).unwrap_or(&Value::Nil))),
+            ),
+            _ => Box::new(self.entries.iter().map(|(name, value)| (name.as_str(), value))),
+        }
+    }
+
+    /// By name, but the name of the alert comes first.
+    pub(super) fn sorted_pairs(&self) -> impl Iterator<Item = (&str, &Value)> {
+        const FIRST: &str = "alertname";
+        let others = self.entries.iter().filter(|(name, _)| *name != FIRST);
+        let all = self.entries.get_key_value(FIRST).into_iter().chain(others);
+        all.map(|(name, value)| (name.as_str(), value))
+    }
 }
 
 impl Value {
@@ -104,10 +149,15 @@ impl Value {
         Value::List(Arc::new(List { kind, items }))
     }
 
-    /// A moment in UTC.
+    /// A moment in UTC. One beyond the years -9999 to 9999 becomes the nearest within them.
     pub fn time_ms(timestamp_ms: i64) -> Value {
-        let moment = jiff::Timestamp::from_millisecond(timestamp_ms).unwrap_or_default();
-        Value::Time(Arc::new(moment.to_zoned(jiff::tz::TimeZone::UTC)))
+        let nearest = if timestamp_ms < 0 {
+            Timestamp::MIN
+        } else {
+            Timestamp::MAX
+        };
+        let moment = Timestamp::from_millisecond(timestamp_ms).unwrap_or(nearest);
+        moment.to_zoned(TimeZone::UTC).into()
     }
 
     /// What `if` asks.
@@ -115,10 +165,12 @@ impl Value {
         match self {
             Value::Nil => false,
             Value::Bool(truth) => *truth,
-            Value::Int(number) | Value::Duration(number) => *number != 0,
+            Value::Int(number) | Value::Duration(number) | Value::Month(number) | Value::Weekday(number) => {
+                *number != 0
+            }
             Value::Float(number) => *number != 0.0,
-            Value::Text(text) | Value::Html(text) => !text.is_empty(),
-            Value::Time(_) => true,
+            Value::Text(text) | Value::Html(text) | Value::Url(text) => !text.is_empty(),
+            Value::Time(_) | Value::Zone(_) => true,
             Value::List(list) => !list.items.is_empty(),
             Value::Map(map) => matches!(map.kind, MapKind::Struct(_)) || !map.entries.is_empty(),
         }
@@ -133,10 +185,15 @@ impl Value {
             Value::Float(_) => "float64",
             Value::Text(_) => "string",
             Value::Html(_) => "template.HTML",
+            Value::Url(_) => "template.URL",
+            Value::Month(_) => "time.Month",
+            Value::Weekday(_) => "time.Weekday",
+            Value::Zone(_) => "*time.Location",
             Value::Time(_) => "time.Time",
             Value::Duration(_) => "time.Duration",
             Value::List(list) => match list.kind {
                 ListKind::Plain => "[]interface {}",
+                ListKind::Strings => "template.Strings",
                 ListKind::Pairs => "template.Pairs",
                 ListKind::Alerts => "template.Alerts",
             },
@@ -149,10 +206,32 @@ impl Value {
         }
     }
 
+    /// Whether Go shows it by its method `String`, not by what it is made of.
+    pub(super) fn has_string_method(&self) -> bool {
+        match self {
+            Value::Time(_) | Value::Duration(_) | Value::Month(_) | Value::Weekday(_) | Value::Zone(_) => {
+                true
+            }
+            Value::List(list) => list.kind == ListKind::Pairs,
+            Value::Map(map) => map.kind == MapKind::Labels,
+            _ => false,
+        }
+    }
+
+    /// The number, if it is of a type that Go makes of an integer.
+    pub(super) fn as_integer(&self) -> Option<i64> {
+        match self {
+            Value::Int(number) | Value::Duration(number) | Value::Month(number) | Value::Weekday(number) => {
+                Some(*number)
+            }
+            _ => None,
+        }
+    }
+
     /// The text, if it is one.
     pub(crate) fn as_text(&self) -> Option<&str> {
         match self {
-            Value::Text(text) | Value::Html(text) => Some(text),
+            Value::Text(text) | Value::Html(text) | Value::Url(text) => Some(text),
             _ => None,
         }
     }
@@ -170,42 +249,84 @@ impl From<String> for Value {
     }
 }
 
-/// As Go's `fmt.Print` shows it.
+impl From<Zoned> for Value {
+    fn from(time: Zoned) -> Value {
+        Value::Time(Arc::new(time))
+    }
+}
+
+/// As Go's `fmt.Print` shows it, and nothing as a template shows it.
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Value::Nil => f.write_str("<no value>"),
-            Value::Bool(truth) => truth.fmt(f),
-            Value::Int(number) => number.fmt(f),
-            Value::Float(number) => f.write_str(&format_float(*number)),
-            Value::Text(text) | Value::Html(text) => f.write_str(text),
-            Value::Time(time) => f.write_str(&show_time(time)),
-            Value::Duration(nanoseconds) => f.write_str(&format_duration_ns(*nanoseconds)),
-            Value::List(list) => {
-                f.write_str("[")?;
-                for (at, item) in list.items.iter().enumerate() {
-                    f.write_str(if at == 0 { "" } else { " " })?;
-                    item.fmt(f)?;
-                }
-                f.write_str("]")
-            }
-            Value::Map(map) => match map.kind {
-                MapKind::Struct(fields) => {
-                    f.write_str("{")?;
-                    for (at, field) in fields.iter().enumerate() {
-                        f.write_str(if at == 0 { "" } else { " " })?;
-                        map.entries.get(*field).unwrap_or(&Value::Nil).fmt(f)?;
-                    }
-                    f.write_str("}")
-                }
-                _ => {
-                    f.write_str("map[")?;
-                    for (at, (name, value)) in map.entries.iter().enumerate() {
-                        write!(f, "{}{name}:{value}", if at == 0 { "" } else { " " })?;
-                    }
-                    f.write_str("]")
-                }
-            },
+            _ => self.show(f),
         }
     }
+}
+
+impl Value {
+    fn show(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Value::List(list) => list.show(f),
+            Value::Map(map) => map.show(f),
+            Value::Nil => f.write_str("<nil>"),
+            Value::Bool(truth) => fmt::Display::fmt(truth, f),
+            Value::Int(number) => fmt::Display::fmt(number, f),
+            Value::Float(number) => f.write_str(&format_float(*number)),
+            Value::Text(text) | Value::Html(text) | Value::Url(text) => f.write_str(text),
+            Value::Time(time) => f.write_str(&show_time(time)),
+            Value::Duration(nanoseconds) => f.write_str(&format_duration_ns(*nanoseconds)),
+            Value::Month(month) => f.write_str(month_name(*month)),
+            Value::Weekday(day) => f.write_str(weekday_name(*day)),
+            Value::Zone(zone) => f.write_str(zone_name(zone)),
+        }
+    }
+}
+
+impl List {
+    fn show(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.kind == ListKind::Pairs {
+            let pairs = self.items.iter();
+            return show_pairs(
+                pairs.filter_map(|pair| Some((field(pair, "Name")?.as_text()?, field(pair, "Value")?))),
+                f,
+            );
+        }
+        f.write_str("[")?;
+        for (at, item) in self.items.iter().enumerate() {
+            f.write_str(if at == 0 { "" } else { " " })?;
+            item.show(f)?;
+        }
+        f.write_str("]")
+    }
+}
+
+impl Map {
+    fn show(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.kind == MapKind::Labels {
+            return show_pairs(self.sorted_pairs(), f);
+        }
+        let is_struct = matches!(self.kind, MapKind::Struct(_));
+        f.write_str(if is_struct { "{" } else { "map[" })?;
+        for (at, (name, value)) in self.in_order().enumerate() {
+            f.write_str(if at == 0 { "" } else { " " })?;
+            if !is_struct {
+                write!(f, "{name}:")?;
+            }
+            value.show(f)?;
+        }
+        f.write_str(if is_struct { "}" } else { "]" })
+    }
+}
+
+/// As Alertmanager shows labels: `alertname=Up, job=node`.
+fn show_pairs<'v>(
+    pairs: impl Iterator<Item = (&'v str, &'v Value)>,
+    f: &mut fmt::Formatter<'_>,
+) -> fmt::Result {
+    for (at, (name, value)) in pairs.enumerate() {
+        write!(f, "{}{name}={value}", if at == 0 { "" } else { ", " })?;
+    }
+    Ok(())
 }

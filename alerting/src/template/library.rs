@@ -1,0 +1,86 @@
+//! The functions of Prometheus and Alertmanager whose cost isn't in proportion to their arguments, so that they need
+//! the budget. A template may call one if its [`Functions`](super::Functions) know the name.
+
+use std::collections::BTreeMap;
+
+use super::budget::{Budget, Failure, Writer};
+use super::regex::Searches;
+use super::value::{List, ListKind, Map, MapKind, Value};
+use super::{json, times};
+
+/// What looking for a time zone costs: it may read a file.
+const ZONE_STEPS: usize = 10;
+
+/// Calls these functions for one run.
+#[derive(Default)]
+pub(super) struct Library {
+    searches: Searches,
+}
+
+impl Library {
+    /// `None` if it isn't one of these.
+    pub(super) fn call(
+        &mut self,
+        name: &str,
+        arguments: &[Value],
+        budget: &mut Budget,
+    ) -> Option<Result<Value, Failure>> {
+        use Value::{Text, Time};
+        Some(match (name, arguments) {
+            ("match", [Text(pattern), Text(text)]) => self.searches.is_match(pattern, text, budget),
+            ("match", _) => Err("expected a regular expression and a text".into()),
+            ("reReplaceAll", [Text(pattern), Text(replacement), Text(text)]) => {
+                self.searches.replace_all(pattern, replacement, text, budget)
+            }
+            ("reReplaceAll", _) => Err("expected a regular expression, a replacement and a text".into()),
+            ("list", items) => list(ListKind::Plain, &[], items, budget),
+            ("stringSlice", items) => list(ListKind::Strings, &[], items, budget),
+            ("append", [Value::List(old), more @ ..]) => list(ListKind::Plain, &old.items, more, budget),
+            ("append", _) => Err("expected a list and its new items".into()),
+            ("dict", pairs) => dict(pairs, budget),
+            ("join", [Text(between), Value::List(list)]) => join(between, list, budget),
+            ("join", _) => Err("expected a separator and a list".into()),
+            ("toJson", [value]) => json::to_json(value, budget).map(Value::from),
+            ("toJson", _) => Err("expected one value".into()),
+            ("date", [Text(layout), Time(time)]) => times::format(time, layout, budget),
+            ("date", _) => Err("expected a layout and a time".into()),
+            ("tz", [Text(name), Time(time)]) => budget
+                .steps(ZONE_STEPS)
+                .and_then(|()| times::zone(name))
+                .map(|zone| time.with_time_zone(zone).into()),
+            ("tz", _) => Err("expected the name of a time zone and a time".into()),
+            _ => return None,
+        })
+    }
+}
+
+fn list(kind: ListKind, old: &[Value], more: &[Value], budget: &mut Budget) -> Result<Value, Failure> {
+    budget.room_for_items(old.len() + more.len())?;
+    Ok(Value::list(kind, [old, more].concat()))
+}
+
+fn dict(arguments: &[Value], budget: &mut Budget) -> Result<Value, Failure> {
+    let (pairs, []) = arguments.as_chunks::<2>() else {
+        return Err("dict requires an even number of arguments".into());
+    };
+    let mut entries = BTreeMap::new();
+    let mut name_bytes = 0;
+    for [name, value] in pairs {
+        let name = name.as_text().ok_or("dict keys must be strings")?;
+        name_bytes += name.len();
+        budget.work(name.len())?;
+        budget.room_for_maps(1, entries.len() + 1, name_bytes)?;
+        entries.insert(name.to_owned(), value.clone());
+    }
+    let kind = MapKind::Any;
+    Ok(Value::Map(Map { kind, entries }.into()))
+}
+
+pub(super) fn join(between: &str, list: &List, budget: &mut Budget) -> Result<Value, Failure> {
+    let mut out = Writer::new(budget);
+    for (at, item) in list.items.iter().enumerate() {
+        out.push(if at == 0 { "" } else { between })?;
+        out.show(item)?;
+    }
+    Ok(out.finish().into())
+}
