@@ -175,11 +175,6 @@ fn read_receivers(
                 node,
                 format!("the label `name` of receiver {name:?} has to be its name"),
             );
-        } else if labels.keys().any(|label| label != "name") {
-            findings.warnings.at(
-                node,
-                "`labels` of a receiver have no effect: the API doesn't filter by them",
-            );
         }
         let integrations = Integration::read_all(&mut receiver, globals, findings);
         receiver.finish();

@@ -15,6 +15,9 @@ const MAX_DEPTH: usize = 50;
 /// How many labels a route may have, with those that it inherits. Each is rendered for each notification.
 const MAX_LABELS: usize = 100;
 
+/// A route copies what it inherits, so a small file could take much memory. This is for all routes together.
+const MAX_TREE_BYTES: usize = 128 << 20;
+
 /// What the rest of the file defines for routes.
 pub(super) struct Names<'a> {
     pub(super) receivers: BTreeSet<&'a str>,
@@ -104,7 +107,7 @@ impl Routes {
             goes_on: false,
             routes: Vec::new(),
         };
-        routes.add(node, &top, names, mistakes, 0);
+        routes.add(node, &top, names, mistakes, 0, &mut 0);
         if let Some(root) = routes.0.first() {
             for (what, is_wrong) in [
                 (
@@ -138,6 +141,7 @@ impl Routes {
         names: &Names<'_>,
         mistakes: &Mistakes,
         depth: usize,
+        tree_bytes: &mut usize,
     ) -> usize {
         let mut fields = Fields::of(node, mistakes);
         let interval = |fields: &mut Fields<'_>, name: &str| fields.read(name, parse_duration);
@@ -186,13 +190,21 @@ impl Routes {
         }
         let at = self.0.len();
         self.0.push(route.clone());
+        *tree_bytes += route.inherited_bytes();
+        if *tree_bytes > MAX_TREE_BYTES {
+            mistakes.at(
+                node,
+                format!("with all that they inherit, the routes have more than {MAX_TREE_BYTES} bytes"),
+            );
+        }
         let children = fields.list("routes");
         if depth == MAX_DEPTH && !children.is_empty() {
             mistakes.at(node, format!("routes nest more than {MAX_DEPTH} deep"));
         } else {
-            let children = children
-                .iter()
-                .map(|child| self.add(child, &route, names, mistakes, depth + 1));
+            let children = children.iter().map_while(|child| {
+                (*tree_bytes <= MAX_TREE_BYTES)
+                    .then(|| self.add(child, &route, names, mistakes, depth + 1, tree_bytes))
+            });
             let children: Vec<usize> = children.collect();
             if let Some(route) = self.0.get_mut(at) {
                 route.routes = children;
@@ -248,6 +260,12 @@ fn read_group_by(fields: &mut Fields<'_>) -> Option<Option<BTreeSet<String>>> {
 }
 
 impl Route {
+    fn inherited_bytes(&self) -> usize {
+        let names = self.group_by.iter().flatten().chain(self.labels.keys());
+        let names: usize = names.map(|name| name.len() + size_of::<(String, Text)>()).sum();
+        self.key.len() + self.receiver.len() + names
+    }
+
     /// The labels that an alert's group has here.
     pub fn group_labels(&self, labels: &Labels) -> Labels {
         let mut group = LabelsBuilder::from(labels);

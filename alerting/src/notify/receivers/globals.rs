@@ -1,21 +1,27 @@
 //! The section `global`: what integrations use where they say nothing themselves.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use quorate_http_config::{HttpConfig, TlsConfig};
 use quorate_query::parse::parse_duration;
-use quorate_yaml::{Mistakes, Node};
+use quorate_yaml::{Mistake, Mistakes, Node, Value};
 
 use super::keys::{Findings, Keys, Secret};
 use crate::notify::render::Text;
 
+/// Each integration copies what it uses of `global`. These bound the memory of all of them, and allow 10,000 beside a
+/// `global` of 8 KiB.
+const MAX_INTEGRATIONS_BYTES: usize = 256 << 20;
+const BYTES_PER_INTEGRATION: usize = 16 << 10;
+
 /// The fields have the names of their keys.
 pub(in crate::notify) struct Globals {
     pub(in crate::notify) resolve_timeout_ms: i64,
-    /// `None` if it has a mistake; see [`Keys::inherit`].
-    pub(super) http_config: Option<Arc<HttpConfig>>,
-    /// `None` if it has a mistake; see [`Keys::inherit`].
-    pub(super) smtp_tls_config: Option<TlsConfig>,
+    /// For [`Keys::inherit`].
+    pub(super) http_config: Result<Arc<HttpConfig>, Mistake>,
+    /// For [`Keys::inherit`].
+    pub(super) smtp_tls_config: Result<TlsConfig, Mistake>,
     pub(super) smtp_from: Option<Text>,
     pub(super) smtp_hello: Option<String>,
     pub(super) smtp_smarthost: Option<String>,
@@ -44,6 +50,8 @@ pub(in crate::notify) struct Globals {
     pub(super) rocketchat_token_id: Option<Secret>,
     pub(super) mattermost_webhook_url: Option<Secret>,
     pub(super) jira_api_url: Option<String>,
+    max_integrations: usize,
+    integrations: Cell<usize>,
 }
 
 impl Globals {
@@ -99,6 +107,8 @@ impl Globals {
             rocketchat_token_id: keys.secret("rocketchat_token_id"),
             mattermost_webhook_url: keys.secret_url("mattermost_webhook_url"),
             jira_api_url: keys.url("jira_api_url"),
+            max_integrations: MAX_INTEGRATIONS_BYTES / (BYTES_PER_INTEGRATION + text_bytes(node)),
+            integrations: Cell::new(0),
         };
         if let (Some(url), Some(_)) = (&globals.slack_api_url, &globals.slack_app_token)
             && url
@@ -110,11 +120,43 @@ impl Globals {
         keys.finish();
         globals
     }
+
+    /// Counts an integration, and answers whether it may be read.
+    pub(super) fn admits(&self, integration: &Node, mistakes: &Mistakes) -> bool {
+        let (before, most) = (self.integrations.get(), self.max_integrations);
+        self.integrations.set(before + 1);
+        if before == most {
+            mistakes.at(
+                integration,
+                format!("with a `global` of this size, a configuration has at most {most} integrations"),
+            );
+        }
+        before < most
+    }
+}
+
+fn text_bytes(node: &Node) -> usize {
+    match &node.value {
+        Value::Null => 0,
+        Value::Scalar(text) => text.len(),
+        Value::Sequence(items) => items
+            .iter()
+            .map(|item| size_of::<String>() + text_bytes(item))
+            .sum(),
+        Value::Mapping(entries) => entries
+            .iter()
+            .map(|(key, value)| key.name.len() + text_bytes(value))
+            .sum(),
+    }
 }
 
 /// A section or its default, unless it has a mistake.
-fn sound<T: Default>(node: Option<&Node>, all: &Findings, read: fn(&Node, &Mistakes) -> T) -> Option<T> {
+fn sound<T: Default>(
+    node: Option<&Node>,
+    all: &Findings,
+    read: fn(&Node, &Mistakes) -> T,
+) -> Result<T, Mistake> {
     let own = Findings::default();
     let section = node.map(|node| read(node, &own.mistakes)).unwrap_or_default();
-    all.add(own).is_none().then_some(section)
+    all.add(own).map_or(Ok(section), Err)
 }

@@ -7,6 +7,8 @@ use crate::notify::render::{Limit, Renderer, Text};
 
 /// How deep a rendered text may nest and still count as a structure.
 const MAX_DEPTH: usize = 32;
+/// A longer text counts as a structure only if it is JSON.
+const MAX_YAML_BYTES: usize = 64 << 10;
 
 /// A part of the configuration that becomes JSON, such as the `payload` of a webhook.
 #[derive(Clone)]
@@ -40,7 +42,14 @@ impl JsonTemplate {
         match self {
             JsonTemplate::Null => Json::Null,
             JsonTemplate::Text(text) => match render.data(text, limit) {
-                Ok(rendered) => typed(rendered),
+                Ok(rendered) if render.reserve(parsed_bytes(&rendered)) => typed(rendered),
+                Ok(rendered) => {
+                    render.warn(format!(
+                        "a result in `{}` stays a text, since its structure is too large",
+                        text.key()
+                    ));
+                    rendered.into()
+                }
                 Err(stand_in) => stand_in.into(),
             },
             JsonTemplate::List(items) => items.iter().map(|item| item.render(render, limit)).collect(),
@@ -53,6 +62,18 @@ impl JsonTemplate {
     }
 }
 
+/// About the memory that a text takes as a [`Json`]. A map takes several hundred bytes, however small it is.
+fn parsed_bytes(text: &str) -> usize {
+    let of_byte = |byte| match byte {
+        b'{' => 640,
+        // A map of YAML needs no brace.
+        b'\n' if text.len() <= MAX_YAML_BYTES => 640,
+        b',' | b':' | b'[' => 48,
+        _ => 0,
+    };
+    text.bytes().map(of_byte).sum()
+}
+
 fn typed(text: String) -> Json {
     let read = serde_json::from_str(&text).ok().or_else(|| {
         let options = serde_saphyr::options! {
@@ -62,7 +83,7 @@ fn typed(text: String) -> Json {
             leading_zero_numbers_as_strings: true,
             underscored_numbers_as_strings: true,
         };
-        serde_saphyr::from_str_with_options(&text, options).ok()
+        (text.len() <= MAX_YAML_BYTES).then(|| serde_saphyr::from_str_with_options(&text, options).ok())?
     });
     match read {
         // YAML takes `#ops` for a comment, and the text would be lost.

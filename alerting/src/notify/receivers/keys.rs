@@ -1,5 +1,6 @@
 //! Reads the keys of an integration into typed values.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,13 +25,15 @@ pub(in crate::notify) struct Findings {
     pub(in crate::notify) objections: Mistakes,
     /// What is accepted, but has no effect.
     pub(in crate::notify) warnings: Mistakes,
+    /// A mistake of `global` that an integration inherits. It is listed once, with `global`.
+    inherited: OnceCell<Mistake>,
 }
 
 impl Findings {
     /// Takes over what was found in a part of the file, and returns its first mistake.
     pub(super) fn add(&self, part: Findings) -> Option<Mistake> {
         let mistakes = part.mistakes.into_sorted();
-        let first = mistakes.first().cloned();
+        let first = mistakes.first().cloned().or(part.inherited.into_inner());
         self.mistakes.extend(mistakes);
         self.objections.extend(part.objections.into_sorted());
         self.warnings.extend(part.warnings.into_sorted());
@@ -268,8 +271,12 @@ impl<'a> Keys<'a> {
             match text.split_once("{{") {
                 None if text != MASK => keys.check_url(node, name, text),
                 None => {}
-                Some((start, _)) if start.contains("://") => keys.check_url(node, name, &format!("{start}x")),
-                Some(_) => {}
+                // The rest can be judged only when it is rendered.
+                Some((start, _)) => {
+                    if let Some((scheme, _)) = start.split_once("://") {
+                        keys.check_url(node, name, &format!("{scheme}://host"));
+                    }
+                }
             }
         })
     }
@@ -334,10 +341,13 @@ impl<'a> Keys<'a> {
         Some(TlsConfig::read(node, &self.findings.mistakes))
     }
 
-    /// A section of `global`, which is `None` if it has a mistake.
-    pub(super) fn inherit<T: Clone + Default>(&self, name: &str, section: &Option<T>) -> T {
-        section.clone().unwrap_or_else(|| {
-            self.mistake(format!("it uses `{name}` of `global`, which has a mistake"));
+    /// A section of `global`. If that has a mistake, the integration has it too.
+    pub(super) fn inherit<T: Clone + Default>(&self, name: &str, section: &Result<T, Mistake>) -> T {
+        section.clone().unwrap_or_else(|mistake| {
+            let what = format!("in `{name}` of `global`: {}", mistake.what);
+            self.findings
+                .inherited
+                .get_or_init(|| Mistake { what, ..mistake });
             T::default()
         })
     }
@@ -371,10 +381,16 @@ impl<'a> Keys<'a> {
     }
 }
 
-/// Whether a text has the scheme of HTTP and a host.
+/// Whether a text has the scheme of HTTP, a host, and no port that is no number.
 pub(super) fn is_http_url(text: &str) -> bool {
     text.split_once("://").is_some_and(|(scheme, rest)| {
         let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
-        matches!(scheme, "http" | "https") && !host.is_empty() && !host.contains(char::is_whitespace)
+        let host = host.rsplit('@').next().unwrap_or_default();
+        let (name, port) = host
+            .rsplit_once(':')
+            .filter(|_| !host.ends_with(']'))
+            .unwrap_or((host, ""));
+        let has_host = !name.is_empty() && !name.contains(char::is_whitespace);
+        matches!(scheme, "http" | "https") && has_host && (port.is_empty() || port.parse::<u16>().is_ok())
     })
 }

@@ -202,7 +202,11 @@ fn read_kind<R: Receiver>(fields: &mut Fields<'_>, globals: &Globals, all: &Find
             },
         }
     };
-    fields.list(&section).iter().map(read).collect()
+    let nodes = fields.list(&section).iter();
+    nodes
+        .filter(|node| globals.admits(node, &all.mistakes))
+        .map(read)
+        .collect()
 }
 
 #[cfg(test)]

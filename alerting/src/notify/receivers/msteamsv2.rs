@@ -24,10 +24,8 @@ impl Receiver for TeamsV2 {
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let mut http = keys.http_config(globals);
         // In Alertmanager this kind alone keeps the proxy of `global` beside an `http_config` of its own.
-        if let Some(proxy) = globals
-            .http_config
-            .as_ref()
-            .and_then(|global| global.proxy_url.as_ref())
+        if let Ok(global) = &globals.http_config
+            && let Some(proxy) = &global.proxy_url
             && http.proxy_url.is_none()
             && http.proxy_from_environment != Some(true)
         {

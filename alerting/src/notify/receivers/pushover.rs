@@ -8,11 +8,12 @@ use quorate_http_config::HttpConfig;
 use super::keys::Secret;
 use super::{Globals, Keys, Receiver, Request, Sending, Verdict};
 use crate::notify::render::{Limit, Text};
+use crate::text::cut;
 
 const API_URL: &str = "https://api.pushover.net/1/messages.json";
 const TITLE: Limit = Limit::Chars(250);
 const MESSAGE: Limit = Limit::Chars(1_024);
-const URL: Limit = Limit::Chars(512);
+const MAX_URL_CHARS: usize = 512;
 const URL_TITLE: Limit = Limit::Chars(100);
 
 pub(super) struct Pushover {
@@ -78,7 +79,7 @@ impl Receiver for Pushover {
             ("user", user),
             ("title", render.cut(&self.title, TITLE)),
             ("message", message.unwrap_or("(no details)").to_owned()),
-            ("url", render.cut(&self.url, URL)),
+            ("url", cut(&render.value(&self.url), MAX_URL_CHARS)),
             ("url_title", render.cut(&self.url_title, URL_TITLE)),
             ("priority", render.value(&self.priority)),
             ("retry", self.retry.as_secs().to_string()),

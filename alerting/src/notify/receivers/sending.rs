@@ -126,6 +126,8 @@ impl<'a> Sending<'a> {
                 "`{key}` is no address that begins with http:// or https://"
             )));
         }
+        // Go's client takes a space in a path, and encodes it.
+        let url = url.replace(' ', "%20");
         // A page for status 404 tends to quote the path, which is the secret part.
         let behind_host = format!("/{}", url.splitn(4, '/').nth(3).unwrap_or_default());
         self.hide(&behind_host);

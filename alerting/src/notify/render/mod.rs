@@ -20,6 +20,7 @@ const MAX_TOTAL_BYTES: usize = 64 << 20;
 const MAX_VALUE_BYTES: usize = 64 << 10;
 /// The list of labels that stands for a broken template.
 const MAX_STAND_IN_BYTES: usize = 4_000;
+const MAX_STAND_IN_LABELS: usize = 50;
 const MAX_WARNINGS: usize = 4;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -97,6 +98,13 @@ impl<'a> Renderer<'a> {
         if self.warnings.len() < MAX_WARNINGS && !self.warnings.contains(&what) {
             self.warnings.push(what);
         }
+    }
+
+    /// Counts memory that is made of a rendered text, unless the attempt has too little left.
+    pub(super) fn reserve(&mut self, bytes: usize) -> bool {
+        let has_room = self.total_bytes + bytes <= MAX_TOTAL_BYTES;
+        self.total_bytes += if has_room { bytes } else { 0 };
+        has_room
     }
 
     /// Renders a text that may be discarded. Its warnings count only if `render` returns something.
@@ -228,6 +236,7 @@ impl<'a> Renderer<'a> {
             }
         }
         if let Some(best) = best {
+            self.total_bytes += best.len();
             self.warn(format!("`{key}` has only {fitting} of {all} alerts, to stay within {limit} and the budget of a template"));
             return Ok(best);
         }
@@ -237,6 +246,7 @@ impl<'a> Renderer<'a> {
             (_, Some(whole)) => (whole, 0),
             (first, None) => (first?, 0),
         };
+        self.total_bytes += long.len();
         self.warn(format!("`{key}` was cut to {limit}"));
         let ending = and_more("…".to_owned(), left_out, format);
         Ok(match format {
@@ -254,12 +264,12 @@ impl<'a> Renderer<'a> {
         let alerts = self.message.alerts;
         let mut plain = format!("[{}:{}]", self.message.status().to_uppercase(), alerts.len());
         for (at, alert) in alerts.iter().enumerate() {
-            if plain.len() > MAX_STAND_IN_BYTES {
+            if plain.len() > MAX_STAND_IN_BYTES || self.total_bytes > MAX_TOTAL_BYTES {
                 plain += &format!("; and {} more", alerts.len() - at);
                 break;
             }
             plain += if at == 0 { "" } else { ";" };
-            for (name, value) in alert.labels.iter() {
+            for (name, value) in alert.labels.iter().take(MAX_STAND_IN_LABELS) {
                 plain += &format!(" {name}={}", crate::text::cut(value, 200));
             }
         }
@@ -271,6 +281,7 @@ impl<'a> Renderer<'a> {
                 .replace('<', "&lt;")
                 .replace('>', "&gt;");
         }
+        self.total_bytes += plain.len();
         let ending = "… (the template of this text is broken)";
         match format {
             _ if limit.holds(&plain) => plain,

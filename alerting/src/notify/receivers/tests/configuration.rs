@@ -130,7 +130,7 @@ fn a_wrong_integration_of_a_stored_configuration_fails_alone() {
     let mut config = NotifyConfig::read_stored(text, &[]).unwrap();
     let wrong = Service::default().attempt(&config, &of_team("db"));
     assert!(
-        matches!(&wrong.outcome.verdict, Verdict::Never(why) if why.contains("`http_config` of `global`"))
+        matches!(&wrong.outcome.verdict, Verdict::Never(why) if why.contains("of `global`: `basic_auth`: unknown field `user`"))
     );
     assert!(wrong.requests.is_empty());
     config.receivers.get_mut("r").unwrap().remove(0);
@@ -241,6 +241,41 @@ fn a_route_has_at_most_100_labels() {
     };
     read(&with(100));
     assert!(mistakes(&with(101)).contains("at most 100 labels"));
+}
+
+#[test]
+fn what_is_inherited_is_bounded() {
+    let (large, many) = ("x".repeat(500_000), "{},".repeat(600));
+    let integrations = format!(
+        "global: {{slack_api_url: 'http://h/{large}'}}\nroute: {{receiver: r}}\nreceivers: [{{name: r, slack_configs: [{many}]}}]"
+    );
+    assert!(mistakes(&integrations).ends_with("at most 519 integrations\n"));
+    let routes =
+        format!("receivers: [{{name: r}}]\nroute: {{receiver: r, group_by: [{large}], routes: [{many}]}}");
+    assert_eq!(mistakes(&routes).matches("the routes have more than").count(), 1);
+}
+
+#[test]
+fn addresses_are_checked_as_far_as_they_are_known() {
+    for url in [
+        "h/a",
+        "http://",
+        "http://h:port/",
+        "http://h:99999",
+        "http://a b/",
+        "ftp://{{ .Status }}",
+    ] {
+        assert!(mistakes(&file("webhook", &format!("url: '{url}'"))).contains("`url` takes an address"));
+    }
+    for url in [
+        "http://[::1]",
+        "http://[::1]:1/a b",
+        "https://u:p@h",
+        "http://u:p{{ .Status }}@h",
+        "{{ .Status }}",
+    ] {
+        read(&file("webhook", &format!("url: '{url}'")));
+    }
 }
 
 #[test]

@@ -166,6 +166,16 @@ fn a_storm_is_counted_in_full() {
 }
 
 #[test]
+fn a_structure_that_would_fill_the_memory_stays_a_text() {
+    let maps = format!("[{}1]", r#"{"a":1},"#.repeat(120_000));
+    let sent = send(
+        &usual_file("webhook", "payload: ['{{ .CommonAnnotations.summary }}']"),
+        &storm(1, &maps),
+    );
+    assert!(sent.text("/0") == maps && sent.warning().contains("stays a text"));
+}
+
+#[test]
 fn route_labels_are_inherited_and_may_use_each_other() {
     let route = r#"{receiver: r, labels: {a: 'because {{ routeLabels "why" }}', why: none, circle: '{{ routeLabels "circle" }}'},
         routes: [{labels: {why: '{{ .CommonLabels.team }} is {{ .NotificationReason }}'}}]}"#;
