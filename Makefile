@@ -141,7 +141,7 @@ jepsen: ## Torment real clusters for 90 minutes: make jepsen ARGS="--minutes 10 
 	@exec "$(dir $(QUORATE))jepsen" --out "$(CARGO_TARGET_DIR)/jepsen-runs" $(ARGS)
 
 .PHONY: fuzz
-fuzz: ## Fuzz each decoder for 60 seconds, or some for longer: make fuzz ARGS="3600 influx otlp"
+fuzz: ## Fuzz each target for 60 seconds, or some for longer: make fuzz ARGS="3600 influx rule-file"
 	@scripts/setup.sh build
 	@scripts/fuzz.sh $(or $(ARGS),60)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Fuzzes decoders, one after another: scripts/fuzz.sh SECONDS_FOR_EACH [DECODER...]
+# Fuzzes targets, one after another: scripts/fuzz.sh SECONDS_FOR_EACH [TARGET or FOLDER...]
 #
 # Inputs that reach new code are kept in $CARGO_TARGET_DIR/fuzz/corpus, and the next run goes on from them. An input
 # that fails is put among the seeds, which `make test` runs. FUZZER names a program that is built already.
@@ -7,33 +7,51 @@ set -euo pipefail
 
 seconds="$1"
 shift
-seeds=ingest/fuzz/seeds
 out="$CARGO_TARGET_DIR/fuzz"
+declare -A programs=([ingest]=quorate-fuzz [alerting]=quorate-alerting-fuzz)
+host="$(rustc --print host-tuple)"
 
-if [[ -z "${FUZZER:-}" ]]; then
+build() {
     # With a target named, build scripts don't get the flags.
-    host="$(rustc --print host-tuple)"
-    flags="-Cpasses=sancov-module"
+    local flags="-Cpasses=sancov-module" flag
     for flag in level=4 inline-8bit-counters pc-table trace-compares; do
         flags+=" -Cllvm-args=-sanitizer-coverage-$flag"
     done
-    cp Cargo.lock ingest/fuzz/
-    RUSTFLAGS="$flags" "${CARGO:-scripts/cargo.sh}" build --manifest-path ingest/fuzz/Cargo.toml --target "$host"
-    FUZZER="$CARGO_TARGET_DIR/$host/debug/quorate-fuzz"
-fi
+    cp Cargo.lock "$1/fuzz/"
+    RUSTFLAGS="$flags" "${CARGO:-scripts/cargo.sh}" build --manifest-path "$1/fuzz/Cargo.toml" --target "$host"
+}
 
-(($#)) || set -- "$seeds"/*
+(($#)) || set -- "${!programs[@]}"
+all_seeds=()
+for name in "${@##*/}"; do
+    found=(*/fuzz/seeds/"$name")
+    [[ -d "$name/fuzz/seeds" ]] && found=("$name"/fuzz/seeds/*)
+    if [[ ! -d "${found[0]}" ]]; then
+        echo "there is no target $name; the targets are the folders in */fuzz/seeds" >&2
+        exit 2
+    fi
+    all_seeds+=("${found[@]}")
+done
+
 status=0
-for decoder in "${@##*/}"; do
-    mkdir -p "$out/corpus/$decoder"
-    log="$out/$decoder.log"
+built=
+for seeds in "${all_seeds[@]}"; do
+    folder="${seeds%%/*}" target="${seeds##*/}"
+    if [[ -z "${FUZZER:-}" && "$built" != "$folder" ]]; then
+        build "$folder"
+        built="$folder"
+    fi
+    fuzzer="${FUZZER:-$CARGO_TARGET_DIR/$host/debug/${programs[$folder]}}"
+    mkdir -p "$out/corpus/$target"
+    log="$out/$target.log"
     TIMEFORMAT="cpu: %0U s"
-    if { time DECODER="$decoder" "$FUZZER" -max_total_time="$seconds" -max_len=32768 -len_control=20 \
-        -timeout="${FUZZ_TIMEOUT_S:-10}" -report_slow_units=3600 -artifact_prefix="$seeds/$decoder/" \
-        "$out/corpus/$decoder" "$seeds/$decoder"; } 2>"$log"; then
-        printf '%-18s %s, %s\n' "$decoder" "$(grep -a '^Done' "$log")" "$(tail -n 1 "$log")"
+    # The stack is that of a node's threads.
+    if { time (ulimit -s 2048 && TARGET="$target" exec "$fuzzer" -max_total_time="$seconds" -max_len=32768 \
+        -len_control=20 -timeout="${FUZZ_TIMEOUT_S:-10}" -rss_limit_mb=2048 -report_slow_units=3600 \
+        -artifact_prefix="$seeds/" "$out/corpus/$target" "$seeds"); } 2>"$log"; then
+        printf '%-18s %s, %s\n' "$target" "$(grep -a '^Done' "$log")" "$(tail -n 1 "$log")"
     else
-        printf '%-18s FAILED, see %s\n' "$decoder" "$log"
+        printf '%-18s FAILED, see %s\n' "$target" "$log"
         status=1
     fi
 done

@@ -3,7 +3,12 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
 
 mod budget;
+#[path = "../../fuzz/src/checks.rs"]
+mod checks;
 mod go;
+#[path = "../../../ingest/fuzz/src/memory.rs"]
+mod memory;
+mod seeds;
 
 use quorate_alerting::notify::NotifyFunctions;
 use quorate_alerting::template::{Bounds, ListKind, MapKind, Template, TemplateError, Templates, Value};

@@ -1,4 +1,4 @@
-//! libFuzzer for the decoder that `DECODER` names. `scripts/fuzz.sh` builds and runs it.
+//! libFuzzer for the decoder that `TARGET` names. `scripts/fuzz.sh` builds and runs it.
 
 #![no_main]
 
@@ -8,10 +8,10 @@ mod memory;
 use std::sync::LazyLock;
 
 static DECODER: LazyLock<checks::Decoder> = LazyLock::new(|| {
-    let wanted = std::env::var("DECODER").unwrap_or_default();
+    let wanted = std::env::var("TARGET").unwrap_or_default();
     let found = checks::DECODERS.iter().find(|(name, _)| *name == wanted);
     found
-        .expect("DECODER has to name a folder of ingest/fuzz/seeds")
+        .expect("TARGET has to name a folder of ingest/fuzz/seeds")
         .1
 });
 

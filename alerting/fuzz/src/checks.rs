@@ -1,0 +1,301 @@
+//! What must hold for any bytes that a tenant gives to alerting. The fuzzer and `make test` share it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use quorate_alerting::notify::{
+    Alert, Answer, Mail, Notification, NotifyConfig, NotifyFunctions, Pending, Reason, Request, TemplateFile,
+    Transport, Verdict, all_match, mask_secrets, posted, show_matcher, show_time,
+};
+use quorate_alerting::rules::{
+    Compiled, GroupContext, Reading, RuleFunctions, next_tick, offset_ms, read_rule_group, read_rules,
+    write_rule_group,
+};
+use quorate_alerting::template::{Bounds, Functions, ListKind, MapKind, Template, Templates, Value};
+use quorate_http_config::HttpConfig;
+use quorate_query::Features;
+use quorate_query::value::{Value as QueryValue, VectorSample};
+use quorate_series::Labels;
+
+use crate::memory::peak_of;
+
+const NOW_MS: i64 = 1_772_600_767_089;
+const VARIABLES: [&str; 2] = ["$labels", "$value"];
+const LABELS: [(&str, &str); 3] = [
+    ("alertname", "Cold"),
+    ("instance", "oven:9100"),
+    ("team", "é<&\"'+\n"),
+];
+
+/// A way in for users' bytes.
+pub(crate) struct Target {
+    /// Its folder of seeds.
+    pub(crate) name: &'static str,
+    /// Answers whether the input was accepted.
+    run: fn(&[u8]) -> bool,
+    max_bytes: usize,
+}
+
+pub(crate) static TARGETS: [Target; 5] = [
+    Target {
+        name: "template-parser",
+        run: parse_template,
+        max_bytes: 16 << 20,
+    },
+    // Most of this is for the caches of regular expressions.
+    Target {
+        name: "template-runner",
+        run: run_template,
+        max_bytes: 48 << 20,
+    },
+    Target {
+        name: "rule-file",
+        run: evaluate_rules,
+        max_bytes: 256 << 20,
+    },
+    Target {
+        name: "alerting-config",
+        run: route_and_send,
+        max_bytes: 256 << 20,
+    },
+    Target {
+        name: "silence-api",
+        run: post,
+        max_bytes: 256 << 20,
+    },
+];
+
+impl Target {
+    /// Panics if the input breaks something. Answers whether it was accepted.
+    pub(crate) fn check(&self, input: &[u8]) -> bool {
+        let (accepted, bytes) = peak_of(|| (self.run)(input));
+        assert!(bytes <= self.max_bytes, "{} took {bytes} bytes", self.name);
+        accepted
+    }
+}
+
+fn labels() -> Labels {
+    Labels::from_pairs(LABELS).expect("the names differ")
+}
+
+fn samples(_query: &str) -> Result<Vec<VectorSample>, String> {
+    let sample = |labels, value| VectorSample {
+        labels,
+        timestamp_ms: NOW_MS,
+        value,
+        histogram: None,
+    };
+    Ok(vec![sample(labels(), 1_234.5), sample(Labels::empty(), f64::NAN)])
+}
+
+fn parse_template(input: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(input);
+    let as_rule = Template::parse("t", &text, &VARIABLES, &RuleFunctions::for_reading());
+    let as_file = Templates::default().define("t", &text, &NotifyFunctions { now_ms: NOW_MS });
+    as_rule.is_ok() || as_file.is_ok()
+}
+
+fn run_template(input: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(input);
+    let labels = Value::texts(MapKind::Labels, LABELS);
+    let alert = |(status, time_ms): (&str, i64)| {
+        Value::structure(
+            &["Status", "Labels", "StartsAt"],
+            [status.into(), labels.clone(), Value::time_ms(time_ms)],
+        )
+    };
+    let alerts = [("firing", NOW_MS), ("firing", i64::MIN), ("resolved", i64::MAX)].map(alert);
+    let alerts = Value::list(ListKind::Alerts, alerts.into());
+    let data = Value::structure(&["Alerts", "CommonLabels"], [alerts, labels.clone()]);
+    let variables = [(VARIABLES[0], labels), (VARIABLES[1], Value::Float(1_234.5))];
+    // Narrow bounds are reached sooner, and leave a value that escapes them no room to hide in.
+    let bounds = Bounds {
+        steps: 20_000,
+        output_bytes: 64 << 10,
+        value_bytes: 256 << 10,
+    };
+    let of_rules = RuleFunctions {
+        ask: &samples,
+        time_ms: NOW_MS,
+        external_url: "http://quorate.test/a",
+    };
+    let mut accepted = false;
+    for functions in [&of_rules as &dyn Functions, &NotifyFunctions { now_ms: NOW_MS }] {
+        let Ok(template) = Template::parse("t", &text, &VARIABLES, functions) else {
+            continue;
+        };
+        let none = Templates::default();
+        let results = [
+            template.text(&none, &data, &variables, functions, bounds),
+            template.html(&none, &data, functions, bounds),
+            template.url(&none, &data, functions, bounds),
+        ];
+        for written in results.into_iter().flatten() {
+            assert!(written.len() <= bounds.output_bytes);
+            accepted = true;
+        }
+    }
+    accepted
+}
+
+fn evaluate_rules(input: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(input);
+    let reading = Reading {
+        features: Features::ALL,
+        ignores_unknown_keys: false,
+    };
+    let groups =
+        read_rules(&text, reading).or_else(|_| read_rule_group(&text, reading).map(|group| vec![group]));
+    let external_labels = BTreeMap::from([("site".to_owned(), "north".to_owned())]);
+    let context = GroupContext {
+        external_labels: Some(&external_labels),
+        external_url: "http://quorate.test",
+    };
+    for group in groups.iter().flatten() {
+        let written = write_rule_group(group, 0);
+        // Aliases may make a group larger than a file may be.
+        if written.len() < 1 << 20 {
+            assert_eq!(
+                read_rule_group(&written, reading).as_ref(),
+                Ok(group),
+                "{written}"
+            );
+        }
+        let interval_ms = group.interval_ms.max(1);
+        let tick_ms = next_tick(NOW_MS, interval_ms, offset_ms(&group.name, interval_ms));
+        for rule in group.rules.iter().take(4) {
+            let compiled = Compiled::new(group, rule);
+            let mut alerts = Vec::new();
+            for (time_ms, result) in [(NOW_MS, samples("").unwrap_or_default()), (tick_ms, Vec::new())] {
+                let evaluated =
+                    compiled.evaluate(time_ms, QueryValue::Vector(result), &alerts, &samples, context);
+                alerts = evaluated.map(|evaluated| evaluated.alerts).unwrap_or_default();
+            }
+        }
+    }
+    groups.is_ok()
+}
+
+/// Takes every request and opens no connection.
+struct Nowhere;
+
+impl Transport for Nowhere {
+    fn http<'a>(&'a self, _: &'a HttpConfig, _: Request) -> Pending<'a, Result<Answer, Verdict>> {
+        let body = r#"{"ok":true,"access_token":"t","issues":[]}"#.to_owned();
+        Box::pin(async {
+            Ok(Answer {
+                status: 200,
+                body,
+                is_cut: false,
+                retry_after: String::new(),
+            })
+        })
+    }
+
+    fn mail(&self, _: Mail) -> Pending<'_, Verdict> {
+        Box::pin(async { Verdict::Never("no mail is sent".to_owned()) })
+    }
+
+    fn read_file<'a>(&'a self, _: &'a str) -> Pending<'a, Result<String, Verdict>> {
+        Box::pin(async { Ok("https://file.test/secret".to_owned()) })
+    }
+
+    fn cached_token(&self, _: &str) -> Option<String> {
+        None
+    }
+
+    fn cache_token(&self, _: &str, _: &str) {}
+
+    fn may_render(&self) -> bool {
+        true
+    }
+}
+
+/// What follows a zero byte is a template file.
+fn route_and_send(input: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(input);
+    let (text, file) = text.split_once('\0').unwrap_or((&text, ""));
+    let files = [TemplateFile {
+        name: "a.tmpl".to_owned(),
+        text: file.to_owned(),
+    }];
+    mask_secrets(text);
+    // This reading lets the most through.
+    let Ok(config) = NotifyConfig::read_stored(text, &files) else {
+        return false;
+    };
+    for interval in config.intervals.values().flatten() {
+        for time_ms in [0, NOW_MS] {
+            interval.contains(time_ms);
+        }
+    }
+    let alerts = [0, NOW_MS - 1].map(|ends_at_ms| {
+        Arc::new(Alert {
+            labels: labels(),
+            annotations: Arc::new([("summary".to_owned(), "free < 10%".to_owned())].into()),
+            starts_at_ms: NOW_MS - 60_000,
+            ends_at_ms,
+            updated_at_ms: NOW_MS,
+            generator_url: "http://quorate.test/graph".into(),
+        })
+    });
+    for at in config.routes.of(&labels()).into_iter().take(2) {
+        let route = config.routes.get(at).expect("it was just found");
+        let notification = Notification {
+            id: "1".to_owned(),
+            receiver: route.receiver.clone(),
+            route: at,
+            group_key: route.key.clone(),
+            group_labels: route.group_labels(&labels()),
+            alerts: alerts.to_vec(),
+            reason: Reason::First,
+            external_url: "http://quorate.test".into(),
+            decided_at_ms: NOW_MS,
+            receipt: None,
+        };
+        let _ = config.render(
+            r#"{{ template "__subject" . }}{{ .RouteLabels }}"#,
+            true,
+            &notification,
+        );
+        for integration in config
+            .receivers
+            .get(&route.receiver)
+            .into_iter()
+            .flatten()
+            .take(4)
+        {
+            let sending = std::pin::pin!(integration.send(&config, &notification, NOW_MS, &Nowhere));
+            let sent = sending.poll(&mut Context::from_waker(Waker::noop()));
+            assert!(
+                matches!(sent, Poll::Ready(_)),
+                "a receiver waits for nothing but its transport"
+            );
+        }
+    }
+    NotifyConfig::read(text, &files).is_ok()
+}
+
+fn post(body: &[u8]) -> bool {
+    let alerts = posted::read_alerts(body, NOW_MS).map(|posted| posted.alerts);
+    for alert in alerts.iter().flatten() {
+        assert!(!alert.labels.is_empty());
+        alert.fingerprint();
+        show_time(alert.starts_at_ms);
+        show_time(alert.ends_at_ms);
+    }
+    let Ok(posted::PostedSilence { silence, .. }) = posted::read_silence(body) else {
+        return alerts.is_ok();
+    };
+    silence.state(NOW_MS);
+    show_time(silence.ends_at_ms);
+    let Ok(matchers) = silence.check() else {
+        return false;
+    };
+    for matcher in &matchers {
+        show_matcher(matcher);
+    }
+    all_match(&matchers, &labels());
+    true
+}

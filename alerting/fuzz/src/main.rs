@@ -1,0 +1,19 @@
+//! libFuzzer for the target that `TARGET` names. `scripts/fuzz.sh` builds and runs it.
+
+#![no_main]
+
+mod checks;
+#[path = "../../../ingest/fuzz/src/memory.rs"]
+mod memory;
+
+use std::sync::LazyLock;
+
+static TARGET: LazyLock<&checks::Target> = LazyLock::new(|| {
+    let wanted = std::env::var("TARGET").unwrap_or_default();
+    let found = checks::TARGETS.iter().find(|target| target.name == wanted);
+    found.expect("TARGET has to name a folder of alerting/fuzz/seeds")
+});
+
+libfuzzer_sys::fuzz_target!(|input: &[u8]| {
+    TARGET.check(input);
+});
