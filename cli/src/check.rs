@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use quorate_config::{self as config, Config, Loaded, Sources};
 
-use crate::files::seed;
+use crate::files::read_seed;
 use crate::print;
 
 /// Flags of `quorate check`.
@@ -59,7 +59,8 @@ pub async fn run(args: CheckArgs) -> anyhow::Result<()> {
             };
             let loaded =
                 config::load(&sources).map_err(|mistakes| anyhow::anyhow!(config::report(&mistakes)))?;
-            seed(&loaded.config)?;
+            let (_, warnings) = read_seed(&loaded.config)?;
+            print::warnings(&warnings);
             print::text(summary(&loaded))
         }
     }

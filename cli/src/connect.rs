@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{bail, ensure};
 use clap::Args;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use quorate_client::{Client, ReadLevel, TlsConfig};
+use quorate_client::{Client, ClientError, ReadLevel, TlsConfig};
 use quorate_config::Config;
 use quorate_config::duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -222,6 +222,14 @@ impl ReadArgs {
             Some(Level::Local) => ReadLevel::Local,
         }
     }
+}
+
+/// The error, in plain words if the node is too old to do `what`.
+pub(super) fn needs_newer_node(error: ClientError, what: &str) -> anyhow::Error {
+    if error.is_unknown_method() {
+        return anyhow::anyhow!("the node runs an older version, which can't {what}");
+    }
+    error.into()
 }
 
 /// For clap: a duration as Prometheus writes it.

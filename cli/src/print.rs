@@ -1,13 +1,21 @@
 //! What commands print. `println!` ends the process with a panic when nobody reads on, as in `quorate … | head`.
 
 use std::fmt::Display;
-use std::io::{self, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 
-/// Prints a text as it is.
+/// Prints a text. A terminal gets its control characters escaped, since they may come from anybody who sends data.
 ///
 /// # Errors
 /// When it can't be written, as on a full disk; see [`printed`].
 pub fn text(text: impl Display) -> anyhow::Result<()> {
+    if io::stdout().is_terminal() {
+        return styled(escaped(&text.to_string()));
+    }
+    styled(text)
+}
+
+/// Prints a text with its colours. What users wrote in it must have gone through [`one_line`].
+pub(crate) fn styled(text: impl Display) -> anyhow::Result<()> {
     let mut out = io::stdout().lock();
     printed(write!(out, "{text}").and_then(|()| out.flush()))
 }
@@ -32,5 +40,45 @@ pub fn printed(result: io::Result<()>) -> anyhow::Result<()> {
 
 /// Writes a line to stderr, for everything that isn't output. A closed stderr is no error.
 pub fn note(line: impl Display) {
-    let _unread = writeln!(io::stderr(), "{line}");
+    let _unread = writeln!(io::stderr(), "{}", escaped(&line.to_string()));
+}
+
+/// Writes each warning to stderr.
+pub(crate) fn warnings(warnings: &[String]) {
+    for warning in warnings {
+        note(format_args!("warning: {warning}"));
+    }
+}
+
+/// A user's text for a cell or a line: it can neither steer the terminal nor begin a line of its own.
+pub(crate) fn one_line(text: &str) -> String {
+    escaped(text).replace('\n', "\\n").replace('\t', "\\t")
+}
+
+/// Escapes control characters other than line breaks and tabs, and those that turn the direction of text. The escapes
+/// are JSON's, so JSON means the same afterwards.
+fn escaped(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for character in text.chars() {
+        let turns = matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        if turns || (character.is_control() && !matches!(character, '\n' | '\t')) {
+            out.push_str(&format!("\\u{:04x}", u32::from(character)));
+        } else {
+            out.push(character);
+        }
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_control_character_is_left() {
+        let text = "é\x1b[2J\r\n\u{9b}\x7f\u{202e}";
+        assert_eq!(one_line(text), r"é\u001b[2J\u000d\n\u009b\u007f\u202e");
+        let json = escaped(&serde_json::to_string(text).unwrap());
+        assert_eq!(serde_json::from_str::<String>(&json).unwrap(), text);
+    }
 }

@@ -195,7 +195,7 @@ fn print_range(answer: &SeriesAnswer, window: RangeWindow) -> anyhow::Result<()>
         let [min, mean, max, last] = summary(series).map(table::show_rounded);
         rows.add_row([
             legend_mark(at, color),
-            series.labels.to_string(),
+            print::one_line(&series.labels.to_string()),
             min,
             mean,
             max,
@@ -209,7 +209,7 @@ fn print_range(answer: &SeriesAnswer, window: RangeWindow) -> anyhow::Result<()>
             "{histograms} points are native histograms, which chart and table leave out; --json has them\n"
         );
     }
-    print::line(text + &table::show_report(&answer.report))
+    print::styled(text + &table::show_report(&answer.report) + "\n")
 }
 
 fn show_table(rows: &comfy_table::Table, count: usize) -> String {

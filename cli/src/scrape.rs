@@ -12,7 +12,8 @@ use quorate_scrape::{Reading, ScrapeConfig, ScrapeOptions};
 use serde_json::{Value, json};
 
 use super::connect::ConnectArgs;
-use super::files::{matching, wrong};
+use super::files::wrong;
+use super::patterns::matching;
 use super::time::show_time;
 use super::{print, table};
 
@@ -132,7 +133,14 @@ pub(crate) fn read(file: &Path) -> anyhow::Result<(String, ScrapeConfig)> {
     let mut config = ScrapeConfig::read(&text, &reading).map_err(|mistakes| wrong(file, &mistakes))?;
     warn(file, &mut config);
     for pattern in config.includes.clone() {
-        for file in matching(&reading.folder.join(pattern))? {
+        let found = matching(&reading.folder, Path::new(&pattern))?;
+        if found.is_empty() {
+            print::note(format_args!(
+                "warning: {}: no file matches {pattern}",
+                file.display()
+            ));
+        }
+        for file in found {
             let text = quorate_config::read_file(&file)?;
             config = config
                 .include(&text, &reading)

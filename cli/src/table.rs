@@ -29,6 +29,25 @@ pub(super) fn terminal_width() -> usize {
     usize::from(Table::new().width().unwrap_or(DEFAULT_WIDTH)).clamp(40, 400)
 }
 
+/// A number with its noun: "1 rule", "2 rules".
+pub(super) fn counted(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Labels for a cell, sorted: `job=node path="/a b"`.
+pub(super) fn show_labels<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+    let mut labels: Vec<_> = labels.into_iter().collect();
+    labels.sort_unstable();
+    let shown = labels.into_iter().map(|(name, value)| {
+        if value.contains([' ', '"']) {
+            format!("{name}={value:?}")
+        } else {
+            format!("{name}={value}")
+        }
+    });
+    print::one_line(&shown.collect::<Vec<_>>().join(" "))
+}
+
 /// A value as Prometheus prints it: the shortest decimal that reads back as the same.
 pub(super) fn show_value(value: f64) -> String {
     if value.is_nan() {

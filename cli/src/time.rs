@@ -31,6 +31,27 @@ pub(super) fn parse_time(text: &str) -> Result<i64, String> {
         .map_err(|_| expected())
 }
 
+/// For clap: a time as [`parse_time`] reads it, `now`, or a duration from now with its sign, such as `-7d`.
+pub(super) fn parse_moment(text: &str) -> Result<i64, String> {
+    let duration = |sign| parse_duration(text.strip_prefix(sign)?).ok().map(millis);
+    match (text, duration('-'), duration('+')) {
+        ("now", ..) => Ok(now_ms()),
+        (_, Some(before_ms), _) => Ok(now_ms().saturating_sub(before_ms)),
+        (_, _, Some(after_ms)) => Ok(now_ms().saturating_add(after_ms)),
+        _ => parse_time(text).map_err(|expected| format!("{expected}, or one from now like -7d or +2h")),
+    }
+}
+
+/// A duration in milliseconds, or the longest that there is.
+pub(super) fn millis(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+}
+
+/// Date and time in the machine's time zone, to the second.
+pub(super) fn show_second(timestamp_ms: i64) -> String {
+    show_time(timestamp_ms.saturating_sub(timestamp_ms.rem_euclid(1_000)), true)
+}
+
 /// A time in the machine's time zone, with what is needed of it: the date when `with_date`, the
 /// milliseconds when there are any.
 pub(super) fn show_time(timestamp_ms: i64, with_date: bool) -> String {
@@ -64,8 +85,7 @@ impl SpanArgs {
     /// Start and end in milliseconds since the Unix epoch.
     pub(super) fn span(&self, now_ms: i64) -> (i64, i64) {
         let end = self.end.unwrap_or(now_ms);
-        let before =
-            |range: Duration| end.saturating_sub(i64::try_from(range.as_millis()).unwrap_or(i64::MAX));
+        let before = |range| end.saturating_sub(millis(range));
         let start = self.start.or_else(|| self.range.map(before)).unwrap_or(0);
         (start, end)
     }

@@ -33,6 +33,88 @@ impl Client {
         apply_config(ApplyConfigRequest) -> ApplyConfigResponse;
         list_alert_events(ListAlertEventsRequest) -> ListAlertEventsResponse;
         test_receiver(TestReceiverRequest) -> TestReceiverResponse;
+        apply_rule_files(ApplyRuleFilesRequest) -> ApplyRuleFilesResponse;
+        apply_config_files(ApplyConfigFilesRequest) -> ApplyConfigResponse;
+        find_routes(FindRoutesRequest) -> FindRoutesResponse;
+        render_template(RenderTemplateRequest) -> RenderTemplateResponse;
+    }
+
+    /// Gives each of several namespaces the groups of a rule file: all of them, or none.
+    pub async fn set_rule_files(
+        &self,
+        request: &v1::ApplyRuleFilesRequest,
+    ) -> Result<v1::ApplyRuleFilesResponse, ClientError> {
+        self.apply_rule_files(request.clone()).await
+    }
+
+    /// The rule groups that match. Unlike those of [`Client::rules`], they needn't fit into one message.
+    pub async fn search_rules(
+        &self,
+        wanted: &v1::SearchRulesRequest,
+    ) -> Result<Vec<v1::RuleGroupStatus>, ClientError> {
+        self.call(Patience::WholeCall, async |attempt| {
+            let request = self.request(wanted.clone(), Some(attempt.timeout));
+            let failed = |status| attempt.error(&status);
+            let mut stream = attempt
+                .alerts()
+                .search_rules(request)
+                .await
+                .map_err(failed)?
+                .into_inner();
+            let mut groups = Vec::new();
+            while let Some(message) = stream.message().await.map_err(failed)? {
+                groups.extend(message.groups);
+            }
+            Ok(groups)
+        })
+        .await
+    }
+
+    /// The alerts that match with the state of their notifications, and how many match.
+    pub async fn search_alerts(
+        &self,
+        wanted: &v1::SearchAlertsRequest,
+    ) -> Result<(Vec<v1::AlertStatus>, v1::AlertCounts), ClientError> {
+        self.call(Patience::WholeCall, async |attempt| {
+            let request = self.request(wanted.clone(), Some(attempt.timeout));
+            let failed = |status| attempt.error(&status);
+            let mut stream = attempt
+                .alerts()
+                .search_alerts(request)
+                .await
+                .map_err(failed)?
+                .into_inner();
+            let (mut alerts, mut counts) = (Vec::new(), None);
+            while let Some(message) = stream.message().await.map_err(failed)? {
+                alerts.extend(message.alerts);
+                counts = counts.or(message.counts);
+            }
+            Ok((alerts, counts.unwrap_or_default()))
+        })
+        .await
+    }
+
+    /// As [`Client::set_notify_config`]. Of two templates with one name, that of the later file counts.
+    pub async fn set_notify_files(
+        &self,
+        text: &str,
+        templates: Vec<v1::TemplateFile>,
+    ) -> Result<(), ClientError> {
+        let message = v1::ApplyConfigFilesRequest {
+            text: text.to_owned(),
+            templates,
+        };
+        self.apply_config_files(message).await.map(drop)
+    }
+
+    /// The routes that would take an alert.
+    pub async fn routes(&self, request: &v1::FindRoutesRequest) -> Result<Vec<v1::FoundRoute>, ClientError> {
+        Ok(self.find_routes(request.clone()).await?.routes)
+    }
+
+    /// Renders a text with the templates in force. Nothing is sent.
+    pub async fn render(&self, request: &v1::RenderTemplateRequest) -> Result<String, ClientError> {
+        Ok(self.render_template(request.clone()).await?.text)
     }
 
     /// All rule groups of the tenant, and how they are.

@@ -90,6 +90,16 @@ impl ClientError {
         }
     }
 
+    /// Whether the node doesn't have the method, because it runs an older version.
+    pub fn is_unknown_method(&self) -> bool {
+        let unimplemented = Self::status_prefix(Code::Unimplemented);
+        matches!(self, ClientError::Protocol { message, .. } if message.starts_with(&unimplemented))
+    }
+
+    fn status_prefix(code: Code) -> String {
+        format!("gRPC status {code:?}: ")
+    }
+
     /// How long the cluster asks to wait before a retry.
     pub(crate) fn retry_after(&self) -> Option<Duration> {
         match self {
@@ -147,7 +157,7 @@ impl ClientError {
             let message = describe(status);
             return ClientError::Transport { endpoint, message };
         }
-        let message = format!("gRPC status {:?}: {}", status.code(), status.message());
+        let message = Self::status_prefix(status.code()) + status.message();
         ClientError::Protocol { endpoint, message }
     }
 
@@ -242,6 +252,7 @@ mod tests {
         assert!(late.is_retryable() && late.blames_endpoint());
         let unimplemented = ClientError::from_status(&endpoint(), &Status::unimplemented("no such method"));
         assert!(!unimplemented.is_retryable());
+        assert!(unimplemented.is_unknown_method() && !unavailable.is_unknown_method());
         assert!(matches!(unimplemented, ClientError::Protocol { .. }));
     }
 

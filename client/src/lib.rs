@@ -44,6 +44,11 @@ pub use query::{Answer, LabelOptions, QueryOptions, RangeWindow, ReadLevel, Stri
 pub use quorate_outgoing::TlsConfig;
 pub use quorate_proto::ErrorCode;
 pub use quorate_proto::v1::{
+    AlertCounts, AlertStatus, ApplyRuleFilesRequest, ApplyRuleFilesResponse, Delivery, ExampleAlert,
+    FindRoutesRequest, FoundRoute, RenderTemplateRequest, RuleFile, RuleGroupChange, SearchAlertsRequest,
+    SearchRulesRequest, TemplateFile, rule_group_change,
+};
+pub use quorate_proto::v1::{
     AlertEvent, BucketSpan, CardinalityResponse, Change, ChecksumResponse, ChunkStats, Churn, CodecStats,
     Exemplar, GroupChecksum, GroupStatus, Histogram, Label, LimitValue, LimitsResponse, MetricMetadata,
     NamedCount, NodeStatus, Percentiles, ReplicaStatus, RuleGroupStatus, SeriesMemory, Silence, SpanChurn,

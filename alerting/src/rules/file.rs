@@ -13,6 +13,23 @@ use crate::template::Template;
 /// Variables that templates of rules may use.
 pub(super) const VARIABLES: [&str; 4] = ["$labels", "$externalLabels", "$externalURL", "$value"];
 
+/// Most bytes of a rule file, and of all files of one change. 10,000 rules with long annotations have about 10 MB.
+pub const MAX_RULE_BYTES: usize = 16 << 20;
+
+/// Keys that groups have in Thanos and Mimir, and what happens here instead.
+const KEYS_OF_OTHER_RULERS: [(&str, &str); 4] = [
+    (
+        "partial_response_strategy",
+        "a rule is never evaluated over a part of the data",
+    ),
+    ("source_tenants", "a rule reads only the series of its own tenant"),
+    (
+        "align_evaluation_time_on_interval",
+        "groups are spread over their interval",
+    ),
+    ("remote_write", "a rule writes only to this cluster"),
+];
+
 /// Rules that are evaluated together, one after the other.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RuleGroup {
@@ -68,66 +85,147 @@ pub struct Reading {
     pub ignores_unknown_keys: bool,
 }
 
-/// Reads a rule file. The mistakes are all that are in it.
+/// Reads a rule file of Prometheus. The mistakes are all that are in it.
 pub fn read_rules(text: &str, reading: Reading) -> Result<Vec<RuleGroup>, Vec<Mistake>> {
-    Mistakes::gather(text, |root, mistakes| {
-        let mut file = Fields::of(root, mistakes);
-        let mut groups = Vec::new();
-        let mut names = BTreeSet::new();
-        for node in file.list("groups") {
-            let group = read_group(node, mistakes, reading);
-            if !names.insert(group.name.clone()) {
-                mistakes.at(
-                    node,
-                    format!("groupname: {:?} is repeated in the same file", group.name),
-                );
-            }
-            groups.push(group);
+    gather(text, |roots, mistakes| {
+        if let Some(second) = roots.get(1) {
+            mistakes.at(
+                second,
+                "a second YAML document begins here; `quorate rules apply` takes such files",
+            );
         }
-        end(file, reading);
-        groups
+        let mut reader = Reader::strict(mistakes, reading);
+        let groups = roots
+            .first()
+            .map(|root| reader.groups(Fields::of(root, mistakes)));
+        groups.unwrap_or_default()
     })
 }
 
 /// Reads one group that stands alone, as in the ruler's HTTP API.
 pub fn read_rule_group(text: &str, reading: Reading) -> Result<RuleGroup, Vec<Mistake>> {
-    Mistakes::gather(text, |root, mistakes| read_group(root, mistakes, reading))
+    Mistakes::gather(text, |root, mistakes| {
+        Reader::strict(mistakes, reading).group(root)
+    })
 }
 
-fn end(fields: Fields<'_>, reading: Reading) {
-    if !reading.ignores_unknown_keys {
-        fields.finish();
-    }
+/// Has the documents of a rule file read. Fails with all mistakes, in order of their places.
+pub(super) fn gather<T>(text: &str, read: impl FnOnce(&[Node], &Mistakes) -> T) -> Result<T, Vec<Mistake>> {
+    let roots = Node::parse_all(text).map_err(|error| {
+        vec![Mistake {
+            line: error.line,
+            column: error.column,
+            what: error.message,
+        }]
+    })?;
+    // The documents are parsed already, so only the collecting of mistakes is wanted here.
+    Mistakes::gather("", |_, mistakes| read(&roots, mistakes))
 }
 
-fn read_group(node: &Node, mistakes: &Mistakes, reading: Reading) -> RuleGroup {
-    let mut fields = Fields::of(node, mistakes);
-    let group = RuleGroup {
-        name: fields.text("name"),
-        interval_ms: fields.read("interval", parse_duration).unwrap_or_default(),
-        query_offset_ms: fields.read("query_offset", parse_duration),
-        limit: fields.read("limit", str::parse).unwrap_or_default(),
-        labels: fields.map("labels"),
-        rules: {
-            let rules = fields.list("rules").iter().enumerate();
-            rules
-                .map(|(at, rule)| read_rule(rule, at + 1, mistakes, reading))
-                .collect()
-        },
-    };
-    if group.name.is_empty() {
-        mistakes.at(node, "Groupname must not be empty");
-    }
-    for name in group.labels.keys() {
-        if !is_label_name(name) {
-            mistakes.at(node, format!("invalid label name: {name}"));
+/// Reads groups, and notes what is wrong in them.
+pub(super) struct Reader<'a> {
+    pub(super) mistakes: &'a Mistakes,
+    reading: Reading,
+    /// `None` where nobody would see a warning: keys that have no effect are mistakes then.
+    warnings: Option<Vec<Mistake>>,
+}
+
+impl<'a> Reader<'a> {
+    fn strict(mistakes: &'a Mistakes, reading: Reading) -> Reader<'a> {
+        Reader {
+            mistakes,
+            reading,
+            warnings: None,
         }
     }
-    end(fields, reading);
-    group
+
+    /// A reader that warns of the keys of other rulers.
+    pub(super) fn lenient(mistakes: &'a Mistakes, reading: Reading) -> Reader<'a> {
+        Reader {
+            mistakes,
+            reading,
+            warnings: Some(Vec::new()),
+        }
+    }
+
+    pub(super) fn into_warnings(self) -> Vec<Mistake> {
+        let mut warnings = self.warnings.unwrap_or_default();
+        warnings.sort();
+        warnings
+    }
+
+    pub(super) fn end(&self, fields: Fields<'_>) {
+        if !self.reading.ignores_unknown_keys {
+            fields.finish();
+        }
+    }
+
+    /// Reads the key `groups`, which is the last one that `file` may have.
+    pub(super) fn groups(&mut self, mut file: Fields<'_>) -> Vec<RuleGroup> {
+        let mut groups = Vec::new();
+        let mut names = BTreeSet::new();
+        for node in file.list("groups") {
+            let group = self.group(node);
+            if !names.insert(group.name.clone()) {
+                let what = format!("groupname: {:?} is repeated in the same file", group.name);
+                self.mistakes.at(node, what);
+            }
+            groups.push(group);
+        }
+        self.end(file);
+        groups
+    }
+
+    fn group(&mut self, node: &Node) -> RuleGroup {
+        let mistakes = self.mistakes;
+        let mut fields = Fields::of(node, mistakes);
+        let query_offset_ms = fields.read("query_offset", parse_duration);
+        // Mimir had this name for it first.
+        let delay_ms = fields.read("evaluation_delay", parse_duration);
+        if query_offset_ms
+            .zip(delay_ms)
+            .is_some_and(|(offset_ms, delay_ms)| offset_ms != delay_ms)
+        {
+            mistakes.at(
+                node,
+                "`evaluation_delay` is an older name of `query_offset`; keep one of them",
+            );
+        }
+        let group = RuleGroup {
+            name: fields.text("name"),
+            interval_ms: fields.read("interval", parse_duration).unwrap_or_default(),
+            query_offset_ms: query_offset_ms.or(delay_ms),
+            limit: fields.read("limit", str::parse).unwrap_or_default(),
+            labels: fields.map("labels"),
+            rules: {
+                let rules = fields.list("rules").iter().enumerate();
+                rules.map(|(at, rule)| read_rule(rule, at + 1, self)).collect()
+            },
+        };
+        if group.name.is_empty() {
+            mistakes.at(node, "Groupname must not be empty");
+        }
+        for name in group.labels.keys() {
+            if !is_label_name(name) {
+                mistakes.at(node, format!("invalid label name: {name}"));
+            }
+        }
+        if let Some(warnings) = &mut self.warnings {
+            for (key, instead) in KEYS_OF_OTHER_RULERS {
+                warnings.extend(fields.section(key).map(|value| Mistake {
+                    line: value.line,
+                    column: value.column,
+                    what: format!("`{key}` has no effect: {instead}"),
+                }));
+            }
+        }
+        self.end(fields);
+        group
+    }
 }
 
-fn read_rule(node: &Node, number: usize, mistakes: &Mistakes, reading: Reading) -> Rule {
+fn read_rule(node: &Node, number: usize, reader: &Reader<'_>) -> Rule {
+    let mistakes = reader.mistakes;
     let mut fields = Fields::of(node, mistakes);
     let record = fields.scalar("record").filter(|(_, name)| !name.is_empty());
     let alert = fields.scalar("alert").filter(|(_, name)| !name.is_empty());
@@ -145,7 +243,7 @@ fn read_rule(node: &Node, number: usize, mistakes: &Mistakes, reading: Reading) 
         labels: fields.map("labels"),
         annotations: fields.map("annotations"),
     };
-    end(fields, reading);
+    reader.end(fields);
     let wrong = |at: &Node, what: String| mistakes.at(at, format!("rule {number}, {name:?}: {what}"));
     match (record, alert) {
         (Some(_), Some(_)) => wrong(place, "only one of 'record' and 'alert' must be set".to_owned()),
@@ -155,7 +253,7 @@ fn read_rule(node: &Node, number: usize, mistakes: &Mistakes, reading: Reading) 
     match expr {
         None => wrong(place, "field 'expr' must be set in rule".to_owned()),
         Some((at, expr)) => {
-            if let Err(error) = parse_with(expr, reading.features) {
+            if let Err(error) = parse_with(expr, reader.reading.features) {
                 wrong(at, format!("could not parse expression: {error}"));
             }
         }
@@ -220,10 +318,10 @@ fn is_label_name(name: &str) -> bool {
 
 /// Rules that make the same: those of one name and the same labels, as `promtool` warns of them.
 pub fn duplicates(groups: &[RuleGroup]) -> Vec<(&str, &BTreeMap<String, String>)> {
-    let mut seen = BTreeSet::new();
+    let (mut seen, mut named) = (BTreeSet::new(), BTreeSet::new());
     let mut found = Vec::new();
     for rule in groups.iter().flat_map(|group| &group.rules) {
-        if !seen.insert((&rule.name, &rule.labels)) && !found.contains(&(rule.name.as_str(), &rule.labels)) {
+        if !seen.insert((&rule.name, &rule.labels)) && named.insert((&rule.name, &rule.labels)) {
             found.push((rule.name.as_str(), &rule.labels));
         }
     }

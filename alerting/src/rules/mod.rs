@@ -1,19 +1,23 @@
 //! Rules: reading them, and what their evaluation makes.
 
+mod difference;
+mod documents;
 mod evaluate;
 mod file;
 mod functions;
 mod schedule;
 mod write;
 
+pub use difference::difference;
+pub use documents::{RuleDocument, RuleFile, read_rule_file};
 pub use evaluate::{
     ActiveAlert, AlertState, Compiled, Evaluation, GroupContext, RuleError, RuleResult, STALE,
     series_of_alerts,
 };
-pub use file::{Reading, Rule, RuleGroup, RuleKind, duplicates, read_rule_group, read_rules};
+pub use file::{MAX_RULE_BYTES, Reading, Rule, RuleGroup, RuleKind, duplicates, read_rule_group, read_rules};
 pub use functions::{Ask, RuleFunctions};
 pub use schedule::{next_tick, offset_ms};
-pub use write::write_rule_group;
+pub use write::{write_rule_group, write_rules};
 
 #[cfg(test)]
 mod tests;

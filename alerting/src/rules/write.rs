@@ -1,61 +1,80 @@
 //! Rule groups as YAML, as the ruler's HTTP API gives them back.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use quorate_query::parse::format_duration;
 use quorate_yaml::scalar;
 
-use super::file::{RuleGroup, RuleKind};
+use super::file::{Rule, RuleGroup, RuleKind};
 
-/// The group with this indentation, as an item of a list.
-pub fn write_rule_group(group: &RuleGroup, indent: usize) -> String {
-    let mut out = String::new();
-    let pad = " ".repeat(indent);
-    let mut line = |text: String| {
-        // Writing to a string can't fail.
-        let _ = writeln!(out, "{pad}{text}");
-    };
-    line(format!("name: {}", scalar(&group.name)));
-    if group.interval_ms != 0 {
-        line(format!("interval: {}", format_duration(group.interval_ms)));
-    }
-    if let Some(offset_ms) = group.query_offset_ms {
-        line(format!("query_offset: {}", format_duration(offset_ms)));
-    }
-    if group.limit != 0 {
-        line(format!("limit: {}", group.limit));
-    }
-    map(&mut line, "", "labels", &group.labels);
-    if group.rules.is_empty() {
-        line("rules: []".to_owned());
-    } else {
-        line("rules:".to_owned());
-    }
-    for rule in &group.rules {
-        let kind = match rule.kind {
-            RuleKind::Recording => "record",
-            RuleKind::Alerting => "alert",
-        };
-        line(format!("  - {kind}: {}", scalar(&rule.name)));
-        line(format!("    expr: {}", scalar(&rule.expr)));
-        for (name, duration_ms) in [("for", rule.for_ms), ("keep_firing_for", rule.keep_firing_for_ms)] {
-            if duration_ms != 0 {
-                line(format!("    {name}: {}", format_duration(duration_ms)));
-            }
-        }
-        map(&mut line, "    ", "labels", &rule.labels);
-        map(&mut line, "    ", "annotations", &rule.annotations);
+/// The groups as a rule file.
+pub fn write_rules(groups: &[RuleGroup]) -> String {
+    let mut out = String::from("groups:\n");
+    for group in groups {
+        out.push_str("- ");
+        out.push_str(write_rule_group(group, 2).trim_start());
     }
     out
 }
 
-fn map(line: &mut impl FnMut(String), pad: &str, name: &str, texts: &BTreeMap<String, String>) {
+/// The group with this indentation, as an item of a list.
+pub fn write_rule_group(group: &RuleGroup, indent: usize) -> String {
+    let mut lines = group_lines(group);
+    lines.push(
+        if group.rules.is_empty() {
+            "rules: []"
+        } else {
+            "rules:"
+        }
+        .to_owned(),
+    );
+    lines.extend(group.rules.iter().flat_map(rule_lines));
+    let pad = " ".repeat(indent);
+    lines.iter().flat_map(|line| [&pad, line, "\n"]).collect()
+}
+
+/// The name and the settings of a group.
+pub(super) fn group_lines(group: &RuleGroup) -> Vec<String> {
+    let mut lines = vec![format!("name: {}", scalar(&group.name))];
+    if group.interval_ms != 0 {
+        lines.push(format!("interval: {}", format_duration(group.interval_ms)));
+    }
+    if let Some(offset_ms) = group.query_offset_ms {
+        lines.push(format!("query_offset: {}", format_duration(offset_ms)));
+    }
+    if group.limit != 0 {
+        lines.push(format!("limit: {}", group.limit));
+    }
+    map(&mut lines, "", "labels", &group.labels);
+    lines
+}
+
+/// A rule as an item of `rules`.
+pub(super) fn rule_lines(rule: &Rule) -> Vec<String> {
+    let kind = match rule.kind {
+        RuleKind::Recording => "record",
+        RuleKind::Alerting => "alert",
+    };
+    let mut lines = vec![
+        format!("  - {kind}: {}", scalar(&rule.name)),
+        format!("    expr: {}", scalar(&rule.expr)),
+    ];
+    for (name, duration_ms) in [("for", rule.for_ms), ("keep_firing_for", rule.keep_firing_for_ms)] {
+        if duration_ms != 0 {
+            lines.push(format!("    {name}: {}", format_duration(duration_ms)));
+        }
+    }
+    map(&mut lines, "    ", "labels", &rule.labels);
+    map(&mut lines, "    ", "annotations", &rule.annotations);
+    lines
+}
+
+fn map(lines: &mut Vec<String>, pad: &str, name: &str, texts: &BTreeMap<String, String>) {
     if texts.is_empty() {
         return;
     }
-    line(format!("{pad}{name}:"));
+    lines.push(format!("{pad}{name}:"));
     for (name, text) in texts {
-        line(format!("{pad}  {}: {}", scalar(name), scalar(text)));
+        lines.push(format!("{pad}  {}: {}", scalar(name), scalar(text)));
     }
 }

@@ -6,8 +6,8 @@ mod blocks;
 mod bytes;
 mod histogram;
 mod openmetrics;
-mod progress;
-mod send;
+pub(crate) mod progress;
+pub(crate) mod send;
 mod state;
 mod xor;
 
@@ -112,9 +112,9 @@ pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
             true => "goes on from there",
             false => "begins again, which changes nothing that is stored",
         };
-        bail!("{error:#}\n{}; the same command {again}", describe(totals));
+        bail!("{error:#}\n{}; the same command {again}", totals.describe());
     }
-    print::line(describe(totals))?;
+    print::line(totals.describe())?;
     // A finished import may be run again as a whole, which is harmless.
     import.keeper.forget();
     judge(totals)
@@ -245,18 +245,6 @@ impl Import {
         self.saved = self.sender.totals.answered();
         self.keeper.save(&self.state)
     }
-}
-
-/// What became of all samples, with the first refused one of each reason.
-fn describe(totals: &Totals) -> String {
-    let mut text = format!(
-        "{} samples are stored, {} were there already",
-        totals.stored, totals.duplicates
-    );
-    for (reason, (samples, first)) in &totals.refused {
-        text.push_str(&format!("; {samples} were refused as {reason}, first: {first}"));
-    }
-    text
 }
 
 #[cfg(test)]

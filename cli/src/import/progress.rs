@@ -10,18 +10,18 @@ use crate::print;
 const PROGRESS: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));
 
 /// Progress on stderr: a line that is rewritten on a terminal, a line now and then elsewhere.
-pub(super) struct Progress {
+pub(crate) struct Progress {
     /// Samples that there are, 0 when not known.
-    pub(super) all: u64,
+    pub(crate) all: u64,
     /// Of those, imported by an earlier run.
-    pub(super) left_out: u64,
+    pub(crate) left_out: u64,
     started: Instant,
     shown: Instant,
     on_terminal: bool,
 }
 
 impl Progress {
-    pub(super) fn new() -> Progress {
+    pub(crate) fn new() -> Progress {
         let now = Instant::now();
         Progress {
             all: 0,
@@ -32,7 +32,7 @@ impl Progress {
         }
     }
 
-    pub(super) fn show(&mut self, totals: &Totals) {
+    pub(crate) fn show(&mut self, totals: &Totals) {
         let pause = if self.on_terminal { PROGRESS.0 } else { PROGRESS.1 };
         if self.shown.elapsed() < pause {
             return;
@@ -57,7 +57,7 @@ impl Progress {
         }
     }
 
-    pub(super) fn end(&self) {
+    pub(crate) fn end(&self) {
         if self.on_terminal && self.shown > self.started {
             print::note("");
         }

@@ -15,22 +15,34 @@ const IN_FLIGHT: usize = 8;
 
 /// What became of what was sent.
 #[derive(Debug, Default)]
-pub(super) struct Totals {
-    pub(super) stored: u64,
-    pub(super) duplicates: u64,
+pub(crate) struct Totals {
+    pub(crate) stored: u64,
+    pub(crate) duplicates: u64,
     /// By reason: how many, and the first.
-    pub(super) refused: BTreeMap<String, (u64, String)>,
+    pub(crate) refused: BTreeMap<String, (u64, String)>,
 }
 
 impl Totals {
     /// Samples that have been answered.
-    pub(super) fn answered(&self) -> u64 {
+    pub(crate) fn answered(&self) -> u64 {
         self.stored + self.duplicates + self.refused()
     }
 
     /// Samples that were refused.
-    pub(super) fn refused(&self) -> u64 {
+    pub(crate) fn refused(&self) -> u64 {
         self.refused.values().map(|(samples, _)| samples).sum()
+    }
+
+    /// What became of all samples, with the first refused one of each reason.
+    pub(crate) fn describe(&self) -> String {
+        let mut text = format!(
+            "{} samples are stored, {} were there already",
+            self.stored, self.duplicates
+        );
+        for (reason, (samples, first)) in &self.refused {
+            text.push_str(&format!("; {samples} were refused as {reason}, first: {first}"));
+        }
+        text
     }
 
     fn add(&mut self, result: WriteResult) {
@@ -45,7 +57,7 @@ impl Totals {
 
 /// Messages of a stream may be applied in any order, and a series takes samples in order of time alone.
 /// So no two messages that hold the same series are ever under way at once.
-pub(super) struct Sender {
+pub(crate) struct Sender {
     stream: WriteStream,
     message: Vec<Series>,
     /// How much is in it: a number counts once, a histogram more.
@@ -53,11 +65,11 @@ pub(super) struct Sender {
     /// The series in `message`, by hash.
     gathered: HashSet<u64>,
     waiting: VecDeque<(PendingWrite, HashSet<u64>)>,
-    pub(super) totals: Totals,
+    pub(crate) totals: Totals,
 }
 
 impl Sender {
-    pub(super) fn new(client: &Client) -> Sender {
+    pub(crate) fn new(client: &Client) -> Sender {
         Sender {
             stream: client.write_stream(IN_FLIGHT),
             message: Vec::new(),
@@ -69,7 +81,7 @@ impl Sender {
     }
 
     /// Adds samples of a series, in time order and later than those added before.
-    pub(super) async fn add(
+    pub(crate) async fn add(
         &mut self,
         labels: &[(String, String)],
         samples: &[(i64, u64)],
@@ -81,7 +93,7 @@ impl Sender {
     }
 
     /// Adds native histograms of a series, under the same rule.
-    pub(super) async fn add_histograms(
+    pub(crate) async fn add_histograms(
         &mut self,
         labels: &[(String, String)],
         histograms: &[Histogram],
@@ -91,7 +103,7 @@ impl Sender {
     }
 
     /// Adds exemplars of a series, after the samples they stand behind.
-    pub(super) async fn add_exemplars(
+    pub(crate) async fn add_exemplars(
         &mut self,
         labels: &[(String, String)],
         exemplars: &[Exemplar],
@@ -161,7 +173,7 @@ impl Sender {
     }
 
     /// Sends what is gathered and waits until everything is answered.
-    pub(super) async fn drain(&mut self) -> anyhow::Result<()> {
+    pub(crate) async fn drain(&mut self) -> anyhow::Result<()> {
         self.send().await?;
         self.answered_all().await
     }

@@ -3,6 +3,7 @@
 
 mod access;
 mod admin;
+pub mod alert_preview;
 mod apis;
 mod batches;
 mod caller;

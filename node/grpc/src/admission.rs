@@ -27,10 +27,15 @@ fn need(path: &str) -> Option<Need> {
             "SetLimits" | "TransferLeader" | "Finalize" | "CreateToken" | "ListTokens" | "RevokeToken"
             | "ListChanges" | "ListRefusals" | "AddUser" | "ListUsers" | "RemoveUser",
         ) => Need::Cluster(Role::Admin),
-        ("quorate.v1.Alerts", "ListRules" | "ListAlerts" | "ListSilences" | "ListAlertEvents") => {
-            Need::Tenant(Role::Read)
-        }
-        ("quorate.v1.Alerts", _) => Need::Tenant(Role::Rules),
+        (
+            "quorate.v1.Alerts",
+            "ListRules" | "ListAlerts" | "ListSilences" | "ListAlertEvents" | "SearchRules" | "SearchAlerts",
+        ) => Need::Tenant(Role::Read),
+        (
+            "quorate.v1.Alerts",
+            "ApplyRules" | "ApplyRuleFiles" | "PutSilence" | "ExpireSilence" | "GetConfig" | "ApplyConfig"
+            | "ApplyConfigFiles" | "TestReceiver" | "FindRoutes" | "RenderTemplate",
+        ) => Need::Tenant(Role::Rules),
         ("quorate.v1.Cleaning", "GetCleaning") => Need::Tenant(Role::Admin),
         // Rules spend the time and memory of nodes, which all tenants share.
         ("quorate.v1.Cleaning", "ApplyCleaning") => Need::Cluster(Role::Admin),

@@ -78,6 +78,7 @@ impl Frontend {
     /// `quorate.v1.Alerts`.
     pub fn alerts(&self) -> AlertsServer<impl Alerts + use<>> {
         AlertsServer::new(alerts::AlertsService(self.clone()))
+            .max_decoding_message_size(alerts::MAX_REQUEST_BYTES)
     }
 
     /// `quorate.v1.Cleaning`.

@@ -1,0 +1,228 @@
+//! Rule files as repositories have them: several documents, manifests of Kubernetes, and the keys of other rulers.
+
+use quorate_yaml::{Fields, Mistake, Mistakes, Node, Value};
+
+use super::file::{Reader, Reading, RuleGroup, gather};
+
+/// What a file holds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RuleFile {
+    /// Its documents that have rules, in order.
+    pub documents: Vec<RuleDocument>,
+    /// Keys that have no effect.
+    pub warnings: Vec<Mistake>,
+    /// Documents that are something else, such as another manifest or tests of rules.
+    pub skipped: Vec<Mistake>,
+    /// Whether it is a file of Prometheus, which [`read_rules`](super::read_rules) reads alike.
+    pub is_plain: bool,
+}
+
+/// The rules of one YAML document, or of one item of a `List`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RuleDocument {
+    /// The namespace that it names: mimirtool's key, or `NAMESPACE/NAME` of a manifest.
+    pub namespace: Option<String>,
+    /// Its groups.
+    pub groups: Vec<RuleGroup>,
+}
+
+/// Reads a file of Prometheus, Thanos or mimirtool, or `PrometheusRule` manifests. The mistakes are all that are in it.
+pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Mistake>> {
+    gather(text, |roots, mistakes| {
+        let mut reader = Reader::lenient(mistakes, reading);
+        let mut file = RuleFile {
+            is_plain: true,
+            ..RuleFile::default()
+        };
+        for root in roots {
+            file.add(root, &mut reader, None);
+        }
+        if file.documents.is_empty() && roots.is_empty() {
+            file.documents.push(RuleDocument {
+                namespace: None,
+                groups: Vec::new(),
+            });
+        }
+        file.warnings = reader.into_warnings();
+        file.is_plain &= roots.len() <= 1 && file.warnings.is_empty();
+        file
+    })
+}
+
+impl RuleFile {
+    /// Adds a document. Items of a `PrometheusRuleList` may leave their kind out, so they have an `implied_kind`.
+    fn add(&mut self, node: &Node, reader: &mut Reader<'_>, implied_kind: Option<&str>) {
+        let mistakes = reader.mistakes;
+        let entry = |name| entry(node, name);
+        let kind = entry("kind").and_then(Node::text).or(implied_kind);
+        // A misspelt rule file must be a mistake, or `--prune` would delete its rules.
+        let has_groups = entry("groups").is_some();
+        self.is_plain &= kind.is_none() && entry("namespace").is_none();
+        match kind.filter(|_| !has_groups) {
+            Some("PrometheusRule") => self.documents.push(manifest(node, reader)),
+            Some(list @ ("List" | "PrometheusRuleList")) => {
+                let implied_kind = list.strip_suffix("List").filter(|kind| !kind.is_empty());
+                for item in Fields::of(node, mistakes).list("items") {
+                    self.add(item, reader, implied_kind);
+                }
+            }
+            Some(kind)
+                if entry("spec")
+                    .and_then(|spec| self::entry(spec, "groups"))
+                    .is_some() =>
+            {
+                mistakes.at(
+                    node,
+                    format!("a manifest with rule groups has the kind PrometheusRule, not {kind:?}"),
+                );
+            }
+            Some(kind) => self.skip(node, format!("a {kind} is no PrometheusRule")),
+            None if !has_groups && entry("tests").is_some() => {
+                self.skip(node, "these are tests, for `quorate rules test`".to_owned());
+            }
+            None => {
+                let mut fields = Fields::of(node, mistakes);
+                let namespace = Some(fields.text("namespace")).filter(|name| !name.is_empty());
+                let groups = reader.groups(fields);
+                self.documents.push(RuleDocument { namespace, groups });
+            }
+        }
+    }
+
+    fn skip(&mut self, node: &Node, what: String) {
+        self.is_plain = false;
+        self.skipped.push(Mistake {
+            line: node.line,
+            column: node.column,
+            what,
+        });
+    }
+}
+
+fn entry<'a>(node: &'a Node, name: &str) -> Option<&'a Node> {
+    let Value::Mapping(entries) = &node.value else {
+        return None;
+    };
+    let found = entries.iter().find(|(key, _)| key.name == name);
+    found.map(|(_, value)| value)
+}
+
+fn manifest(node: &Node, reader: &mut Reader<'_>) -> RuleDocument {
+    let mistakes = reader.mistakes;
+    let mut fields = Fields::of(node, mistakes);
+    let namespace = manifest_name(fields.take("metadata"), mistakes);
+    if namespace.is_none() {
+        mistakes.at(node, "a PrometheusRule needs `metadata.name`");
+    }
+    let groups = match fields.take("spec") {
+        Some(spec) => reader.groups(Fields::of(spec, mistakes)),
+        None => {
+            mistakes.at(node, "a PrometheusRule needs `spec`");
+            Vec::new()
+        }
+    };
+    for of_kubernetes in ["apiVersion", "kind", "status"] {
+        fields.take(of_kubernetes);
+    }
+    reader.end(fields);
+    RuleDocument { namespace, groups }
+}
+
+fn manifest_name(metadata: Option<&Node>, mistakes: &Mistakes) -> Option<String> {
+    let mut metadata = Fields::of(metadata?, mistakes);
+    match (metadata.text("namespace"), metadata.text("name")) {
+        (_, name) if name.is_empty() => None,
+        (namespace, name) if namespace.is_empty() => Some(name),
+        (namespace, name) => Some(format!("{namespace}/{name}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_query::Features;
+
+    use super::*;
+    use crate::rules::read_rules;
+
+    const READING: Reading = Reading {
+        features: Features::ALL,
+        ignores_unknown_keys: false,
+    };
+    const GROUPS: &str = "groups: [{name: g, rules: [{alert: A, expr: 1}]}]";
+
+    fn namespaces(text: &str) -> Vec<Option<String>> {
+        let file = read_rule_file(text, READING).unwrap();
+        assert!(
+            file.documents
+                .iter()
+                .all(|read| read.groups[0].rules[0].name == "A")
+        );
+        file.documents.into_iter().map(|read| read.namespace).collect()
+    }
+
+    #[test]
+    fn manifests_are_named_as_in_kubernetes() {
+        let rule = |metadata: &str| {
+            format!("{{kind: PrometheusRule, metadata: {{{metadata}}}, spec: {{{GROUPS}}}}}")
+        };
+        let text = format!(
+            "---\n{}\n---\nkind: Secret\n---\nkind: List\nitems: [{}]\n---\n\
+             kind: PrometheusRuleList\nitems: [{{metadata: {{name: c}}, spec: {{{GROUPS}}}}}]\n---\n",
+            rule("name: a, namespace: db, labels: {team: x}"),
+            rule("name: b"),
+        );
+        assert_eq!(
+            namespaces(&text),
+            ["db/a", "b", "c"].map(|name| Some(name.to_owned()))
+        );
+        let skipped = read_rule_file(&text, READING).unwrap().skipped;
+        assert_eq!(skipped[0].to_string(), "4:1: a Secret is no PrometheusRule");
+    }
+
+    #[test]
+    fn what_may_be_a_misspelt_rule_file_is_never_skipped() {
+        for (text, expected) in [
+            ("group: []".to_owned(), "unknown key `group`"),
+            (format!("kind: x\n{GROUPS}"), "unknown key `kind`"),
+            (
+                format!("kind: PrometheusRules\nspec: {{{GROUPS}}}"),
+                "not \"PrometheusRules\"",
+            ),
+            (
+                format!("kind: PrometheusRule\nspec: {{{GROUPS}}}"),
+                "needs `metadata.name`",
+            ),
+            (
+                "kind: PrometheusRule\nmetadata: {name: a}".to_owned(),
+                "needs `spec`",
+            ),
+        ] {
+            let mistakes = read_rule_file(&text, READING).unwrap_err();
+            assert!(mistakes[0].what.contains(expected), "{text}: {mistakes:?}");
+        }
+    }
+
+    #[test]
+    fn keys_of_other_rulers_are_used_or_named() {
+        let text = "namespace: team\ngroups:\n- name: g\n  evaluation_delay: 1m\n  partial_response_strategy: warn\n  \
+                    source_tenants: [a]\n  rules: [{alert: A, expr: 1}]\n";
+        assert_eq!(namespaces(text), [Some("team".to_owned())]);
+        let file = read_rule_file(text, READING).unwrap();
+        assert_eq!(file.documents[0].groups[0].query_offset_ms, Some(60_000));
+        let lines: Vec<u64> = file.warnings.iter().map(|warning| warning.line).collect();
+        assert_eq!((lines, file.is_plain), (vec![5, 6], false));
+        // Whoever can't show a warning refuses them.
+        assert_eq!(read_rules(text, READING).unwrap_err().len(), 3);
+    }
+
+    #[test]
+    fn a_closing_separator_is_no_document() {
+        let text = format!("{GROUPS}\n---\n");
+        assert!(read_rule_file(&text, READING).unwrap().is_plain);
+        assert_eq!(read_rules(&text, READING).unwrap().len(), 1);
+        assert_eq!(
+            read_rule_file("# none\n", READING).unwrap().documents[0].groups,
+            []
+        );
+    }
+}

@@ -1,0 +1,93 @@
+//! `quorate alerts config`: Alertmanager's configuration.
+
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+
+use clap::Subcommand;
+use quorate_client::TemplateFile;
+
+use crate::connect::ConnectArgs;
+use crate::files::read_notify_file;
+use crate::print;
+
+#[derive(Debug, Subcommand)]
+pub(super) enum ConfigCommand {
+    /// Check a configuration and its templates, and report every mistake with its line.
+    Check {
+        /// The file, such as alertmanager.yml.
+        file: PathBuf,
+    },
+    /// Give a configuration to the cluster, with the templates that it names.
+    Apply {
+        /// The file, such as alertmanager.yml.
+        file: PathBuf,
+        #[command(flatten)]
+        connect: ConnectArgs,
+    },
+    /// Print the configuration in force, without secrets.
+    Show {
+        #[command(flatten)]
+        connect: ConnectArgs,
+    },
+    /// Tell nobody any more.
+    Delete {
+        #[command(flatten)]
+        connect: ConnectArgs,
+    },
+}
+
+pub(super) async fn run(command: ConfigCommand) -> anyhow::Result<()> {
+    match command {
+        ConfigCommand::Check { file } => check(&file),
+        ConfigCommand::Apply { file, connect } => apply(&file, &connect).await,
+        ConfigCommand::Show { connect } => {
+            let config = connect.client().await?.notify_config().await?;
+            if config.text.is_empty() {
+                print::note("nobody is told of alerts; `quorate alerts config apply FILE` changes that");
+            }
+            print::text(config.text)
+        }
+        ConfigCommand::Delete { connect } => {
+            let client = connect.client().await?;
+            client.set_notify_config("", HashMap::new()).await?;
+            print::line("nobody is told of alerts any more")
+        }
+    }
+}
+
+fn check(path: &Path) -> anyhow::Result<()> {
+    let file = read_notify_file(path)?;
+    print::warnings(&file.warnings);
+    print::line(format!(
+        "{}: {} receivers, {} routes, {} inhibition rules, {} template files",
+        path.display(),
+        file.config.receivers.len(),
+        file.config.routes.iter().count(),
+        file.config.inhibit_rules.len(),
+        file.source.templates.len()
+    ))
+}
+
+async fn apply(path: &Path, connect: &ConnectArgs) -> anyhow::Result<()> {
+    let file = read_notify_file(path)?;
+    print::warnings(&file.warnings);
+    let (text, templates) = (&file.source.text, file.source.templates.into_iter());
+    let templates: Vec<_> = templates
+        .map(|file| TemplateFile {
+            name: file.name,
+            text: file.text,
+        })
+        .collect();
+    let client = connect.client().await?;
+    match client.set_notify_files(text, templates.clone()).await {
+        Err(error) if error.is_unknown_method() => {
+            let by_name = templates.into_iter().map(|file| (file.name, file.text));
+            client.set_notify_config(text, by_name.collect()).await?;
+        }
+        applied => applied?,
+    }
+    print::line(format!(
+        "{} receivers are told of alerts now",
+        file.config.receivers.len()
+    ))
+}

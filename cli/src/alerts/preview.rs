@@ -1,0 +1,309 @@
+//! `quorate alerts route` and `render`: what a configuration would do with an alert.
+
+use std::collections::HashMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, anyhow, ensure};
+use clap::Args;
+use quorate_alerting::notify::NotifyConfig;
+use quorate_api::alert_preview;
+use quorate_client::{ExampleAlert, FindRoutesRequest, FoundRoute, RenderTemplateRequest};
+use quorate_config::text_input::read_text;
+use quorate_query::parse::{format_duration, quote};
+use quorate_series::MatchOp;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::history::in_braces;
+use super::matchers;
+use crate::connect::{ConnectArgs, needs_newer_node};
+use crate::files::read_notify_file;
+use crate::print::{self, one_line};
+use crate::table::show_labels;
+use crate::time::{now_ms, parse_moment, parse_time};
+
+/// Most bytes of a file with alerts.
+const MAX_ALERTS_BYTES: u64 = 16 << 20;
+/// For how long an example alert has been firing.
+const EXAMPLE_AGE_MS: i64 = 10 * 60_000;
+
+/// Flags of `quorate alerts route`.
+#[derive(Debug, Args)]
+pub(super) struct RouteArgs {
+    /// The labels of the alert, such as DiskFull severity=page.
+    #[arg(required = true)]
+    labels: Vec<String>,
+    /// A configuration file. Default: the configuration in force.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// The time for time intervals: RFC 3339, Unix seconds, or from now, such as +8h. Default: now.
+    #[arg(long, value_parser = parse_moment, allow_hyphen_values = true, value_name = "TIME")]
+    time: Option<i64>,
+    /// Fail unless the routes have exactly these receivers, in order and separated by commas.
+    #[arg(long, value_delimiter = ',', value_name = "RECEIVER")]
+    expect: Vec<String>,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+/// Flags of `quorate alerts render`.
+#[derive(Debug, Args)]
+pub(super) struct RenderArgs {
+    /// The name of a template, such as slack.default.title, or a text with {{ }} in it.
+    template: String,
+    /// The labels of one alert, such as DiskFull severity=page. Default: two example alerts.
+    labels: Vec<String>,
+    /// An annotation of the alerts. May be repeated.
+    #[arg(long = "annotation", value_name = "NAME=TEXT")]
+    annotations: Vec<String>,
+    /// A file with alerts in JSON: from `quorate alerts --json`, Alertmanager's API, or the body of a webhook.
+    #[arg(long, value_name = "FILE", conflicts_with = "labels")]
+    alerts: Option<PathBuf>,
+    /// Take the alerts as resolved.
+    #[arg(long)]
+    resolved: bool,
+    /// Escape values as in the HTML of a mail.
+    #[arg(long)]
+    html: bool,
+    /// A configuration file, with the templates that it names. Default: the configuration in force.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// What the template sees as .ExternalURL.
+    #[arg(long, default_value = "https://quorate.example.org", value_name = "URL")]
+    external_url: String,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+fn read_config(path: &Path) -> anyhow::Result<NotifyConfig> {
+    let file = read_notify_file(path)?;
+    print::warnings(&file.warnings);
+    Ok(file.config)
+}
+
+fn labels(arguments: &[String]) -> anyhow::Result<HashMap<String, String>> {
+    let mut labels = HashMap::new();
+    for matcher in matchers::parse(arguments)? {
+        let name = matcher.name();
+        ensure!(
+            matcher.op() == MatchOp::Eq,
+            "an alert has labels, not matchers: write {name}=VALUE"
+        );
+        let known = labels.insert(name.to_owned(), matcher.value().to_owned());
+        ensure!(known.is_none(), "the label {name} is given twice");
+    }
+    Ok(labels)
+}
+
+pub(super) async fn route(args: RouteArgs) -> anyhow::Result<()> {
+    let request = FindRoutesRequest {
+        labels: labels(&args.labels)?,
+        time_ms: args.time,
+    };
+    let routes = match &args.config {
+        Some(path) => alert_preview::routes(&read_config(path)?, &request, now_ms())
+            .map_err(|error| anyhow!(error.message))?,
+        None => {
+            let routes = args.connect.client().await?.routes(&request).await;
+            routes.map_err(|error| needs_newer_node(error, "find routes; name a file with --config"))?
+        }
+    };
+    if args.json {
+        print::line(routes.iter().map(route_as_json).collect::<Value>())?;
+    } else {
+        print::text(routes.iter().map(describe_route).collect::<Vec<_>>().join("\n"))?;
+    }
+    let found: Vec<&str> = routes.iter().map(|route| route.receiver.as_str()).collect();
+    let expected = &args.expect;
+    ensure!(
+        expected.is_empty() || *expected == found,
+        "expected the receivers {}, found {}",
+        expected.join(","),
+        found.join(",")
+    );
+    Ok(())
+}
+
+fn describe_route(route: &FoundRoute) -> String {
+    let steps = in_braces(&route.key).into_iter().skip(1);
+    let steps = steps.map(|matchers| {
+        if matchers.is_empty() {
+            "any alert"
+        } else {
+            matchers
+        }
+    });
+    let path: Vec<&str> = ["root"].into_iter().chain(steps).collect();
+    let integrations = match route.integrations.as_slice() {
+        [] => "it has no integration, so nothing is sent".to_owned(),
+        kinds => kinds.join(", "),
+    };
+    let group = show_labels(
+        route
+            .group_labels
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str())),
+    );
+    let [wait, interval, repeat] = [
+        route.group_wait_ms,
+        route.group_interval_ms,
+        route.repeat_interval_ms,
+    ]
+    .map(format_duration);
+    let lines = [
+        ("receiver", format!("{} ({integrations})", route.receiver)),
+        ("route", path.join(" > ")),
+        (
+            "group",
+            if group.is_empty() {
+                "all alerts of the route".to_owned()
+            } else {
+                group
+            },
+        ),
+        (
+            "timing",
+            format!("group_wait {wait}, group_interval {interval}, repeat_interval {repeat}"),
+        ),
+        ("muted", route.muted.clone()),
+    ];
+    let lines = lines.into_iter().filter(|(_, text)| !text.is_empty());
+    lines
+        .map(|(name, text)| format!("{name:<9} {}\n", one_line(&text)))
+        .collect()
+}
+
+fn route_as_json(route: &FoundRoute) -> Value {
+    json!({
+        "receiver": route.receiver,
+        "integrations": route.integrations,
+        "route": route.key,
+        "groupLabels": route.group_labels,
+        "groupWaitMs": route.group_wait_ms,
+        "groupIntervalMs": route.group_interval_ms,
+        "repeatIntervalMs": route.repeat_interval_ms,
+        "muted": route.muted,
+    })
+}
+
+pub(super) async fn render(args: RenderArgs) -> anyhow::Result<()> {
+    let text = if args.template.contains("{{") {
+        args.template.clone()
+    } else {
+        format!("{{{{ template {} . }}}}", quote(args.template.as_bytes()))
+    };
+    let request = RenderTemplateRequest {
+        text,
+        is_html: args.html,
+        alerts: alerts(&args)?,
+        external_url: args.external_url,
+    };
+    let text = match &args.config {
+        Some(path) => alert_preview::render(&read_config(path)?, &request, now_ms())
+            .map_err(|error| anyhow!(error.message))?,
+        None => {
+            let text = args.connect.client().await?.render(&request).await;
+            text.map_err(|error| needs_newer_node(error, "render templates; name a file with --config"))?
+        }
+    };
+    print::line(text.strip_suffix('\n').unwrap_or(&text))
+}
+
+fn alerts(args: &RenderArgs) -> anyhow::Result<Vec<ExampleAlert>> {
+    let mut alerts = match (&args.alerts, args.labels.as_slice()) {
+        (Some(path), _) => {
+            read_alerts(path).with_context(|| format!("can't read alerts from {}", path.display()))?
+        }
+        (None, []) => vec![example("db-1:9100"), example("db-2:9100")],
+        (None, arguments) => vec![ExampleAlert {
+            labels: labels(arguments)?,
+            ..ExampleAlert::default()
+        }],
+    };
+    let now_ms = now_ms();
+    for alert in &mut alerts {
+        for annotation in &args.annotations {
+            let (name, text) = annotation
+                .split_once('=')
+                .context("--annotation takes NAME=TEXT")?;
+            alert.annotations.insert(name.to_owned(), text.to_owned());
+        }
+        if alert.starts_at_ms == 0 {
+            alert.starts_at_ms = now_ms - EXAMPLE_AGE_MS;
+        }
+        if args.resolved {
+            // The clock of the node that renders may be behind this one.
+            alert.ends_at_ms = now_ms - EXAMPLE_AGE_MS / 10;
+        }
+    }
+    Ok(alerts)
+}
+
+fn example(instance: &str) -> ExampleAlert {
+    let owned = |(name, text): (&str, &str)| (name.to_owned(), text.to_owned());
+    let labels = [
+        ("alertname", "DiskFull"),
+        ("instance", instance),
+        ("job", "node"),
+        ("severity", "critical"),
+    ];
+    let description = format!("The disk of {instance} has 4% left.");
+    let annotations = [
+        ("summary", "A disk is almost full"),
+        ("description", &description),
+    ];
+    ExampleAlert {
+        labels: labels.map(owned).into(),
+        annotations: annotations.map(owned).into(),
+        generator_url: "https://quorate.example.org/graph".to_owned(),
+        ..ExampleAlert::default()
+    }
+}
+
+/// An alert in any of the forms of JSON that Quorate and Alertmanager write.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct JsonAlert {
+    labels: HashMap<String, String>,
+    annotations: Option<HashMap<String, String>>,
+    starts_at: Option<String>,
+    starts_at_ms: Option<i64>,
+    ends_at: Option<String>,
+    #[serde(rename = "generatorURL")]
+    generator_url: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct WebhookBody {
+    alerts: Vec<JsonAlert>,
+}
+
+fn read_alerts(path: &Path) -> anyhow::Result<Vec<ExampleAlert>> {
+    let text = read_text(File::open(path)?, MAX_ALERTS_BYTES)?;
+    let alerts = if text.trim_start().starts_with('{') {
+        serde_json::from_str::<WebhookBody>(&text)?.alerts
+    } else {
+        serde_json::from_str(&text)?
+    };
+    // Go writes the year 1 for no time.
+    let time_ms = |text: Option<String>| match text {
+        Some(text) => parse_time(&text)
+            .map(|time_ms| time_ms.max(0))
+            .map_err(|error| anyhow!("{text:?}: {error}")),
+        None => Ok(0),
+    };
+    let alerts = alerts.into_iter().map(|alert| {
+        Ok(ExampleAlert {
+            labels: alert.labels,
+            annotations: alert.annotations.unwrap_or_default(),
+            starts_at_ms: alert.starts_at_ms.unwrap_or(time_ms(alert.starts_at)?),
+            ends_at_ms: time_ms(alert.ends_at)?,
+            generator_url: alert.generator_url.unwrap_or_default(),
+        })
+    });
+    alerts.collect()
+}

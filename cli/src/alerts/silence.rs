@@ -1,0 +1,206 @@
+//! `quorate silence`: keeps alerts quiet for a while.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use clap::{Args, Subcommand};
+use quorate_client::{Client, SearchAlertsRequest, Silence};
+use serde_json::{Value, json};
+
+use super::matchers;
+use crate::connect::{ConnectArgs, parse_duration};
+use crate::print::{self, one_line};
+use crate::table::{self, counted};
+use crate::time::{millis, now_ms, parse_moment, show_second};
+
+/// How long the alerts of a new silence are counted. It is in force already, and nobody should wait for a remark.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Flags of `quorate silence`.
+#[derive(Debug, Args)]
+pub struct SilenceArgs {
+    #[command(subcommand)]
+    command: SilenceCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum SilenceCommand {
+    /// Keep alerts quiet for a while. Prints the id of the silence.
+    Add(AddArgs),
+    /// Let a silence end later.
+    Extend {
+        /// Its id, as `list` shows it.
+        id: String,
+        /// By how much.
+        #[arg(long, value_parser = parse_duration, default_value = "1h", value_name = "DURATION")]
+        duration: Duration,
+        /// Until when, instead of --duration.
+        #[arg(long, value_parser = parse_moment, value_name = "TIME", conflicts_with = "duration")]
+        end: Option<i64>,
+        #[command(flatten)]
+        connect: ConnectArgs,
+    },
+    /// List silences.
+    List {
+        /// Those that are over too.
+        #[arg(long)]
+        all: bool,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+        #[command(flatten)]
+        connect: ConnectArgs,
+    },
+    /// End silences now.
+    Expire {
+        /// Their ids, as `list` shows them.
+        #[arg(required = true)]
+        ids: Vec<String>,
+        #[command(flatten)]
+        connect: ConnectArgs,
+    },
+}
+
+#[derive(Debug, Args)]
+struct AddArgs {
+    /// What they have in common, such as DiskFull, severity=page or instance=~"db.*".
+    #[arg(required = true)]
+    matchers: Vec<String>,
+    /// When it begins: RFC 3339, Unix seconds, or from now, such as +2h. Default: now.
+    #[arg(long, value_parser = parse_moment, value_name = "TIME")]
+    start: Option<i64>,
+    /// For how long.
+    #[arg(long, value_parser = parse_duration, default_value = "1h", value_name = "DURATION")]
+    duration: Duration,
+    /// When it ends, instead of --duration.
+    #[arg(long, value_parser = parse_moment, value_name = "TIME", conflicts_with = "duration")]
+    end: Option<i64>,
+    /// Why.
+    #[arg(long, default_value = "", value_name = "TEXT")]
+    comment: String,
+    /// Who wants it.
+    #[arg(long, env = "USER", default_value = "", value_name = "NAME")]
+    author: String,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+/// Runs `quorate silence`.
+pub async fn run_silence(args: SilenceArgs) -> anyhow::Result<()> {
+    match args.command {
+        SilenceCommand::Add(args) => add(args).await,
+        SilenceCommand::Extend {
+            id,
+            duration,
+            end,
+            connect,
+        } => extend(&connect.client().await?, &id, duration, end).await,
+        SilenceCommand::List { all, json, connect } => {
+            let mut silences = connect.client().await?.silences().await?;
+            silences.retain(|silence| all || silence.state != "expired");
+            if json {
+                return print::line(silences.iter().map(as_json).collect::<Value>());
+            }
+            print::line(describe(&silences))
+        }
+        SilenceCommand::Expire { ids, connect } => {
+            let client = connect.client().await?;
+            for id in ids {
+                client.end_silence(&id).await?;
+            }
+            Ok(())
+        }
+    }
+}
+
+async fn add(args: AddArgs) -> anyhow::Result<()> {
+    matchers::parse(&args.matchers)?;
+    let matchers = matchers::spelled_out(&args.matchers);
+    let starts_at_ms = args.start.unwrap_or_else(now_ms);
+    let ends_at_ms = args
+        .end
+        .unwrap_or(starts_at_ms.saturating_add(millis(args.duration)));
+    let silence = Silence {
+        matchers: matchers.clone(),
+        starts_at_ms,
+        ends_at_ms,
+        created_by: args.author,
+        comment: args.comment,
+        ..Silence::default()
+    };
+    let client = args.connect.client().await?;
+    print::line(client.set_silence(silence).await?)?;
+    let wanted = SearchAlertsRequest {
+        matchers,
+        limit: Some(0),
+        ..SearchAlertsRequest::default()
+    };
+    // A token may allow silences and no reading.
+    let matches = match client.with_timeout(COUNT_TIMEOUT).search_alerts(&wanted).await {
+        Ok((_, counts)) => format!("it matches {} now", counted(counts.total.into(), "firing alert")),
+        Err(_) => "the alerts that it matches could not be counted".to_owned(),
+    };
+    let (from, until) = (show_second(starts_at_ms.max(now_ms())), show_second(ends_at_ms));
+    print::note(format_args!("silenced from {from} until {until}; {matches}"));
+    Ok(())
+}
+
+async fn extend(client: &Client, id: &str, duration: Duration, end_ms: Option<i64>) -> anyhow::Result<()> {
+    let silence = client
+        .silences()
+        .await?
+        .into_iter()
+        .find(|silence| silence.id == id);
+    let mut silence =
+        silence.with_context(|| format!("there is no silence {id}; `quorate silence list` shows all"))?;
+    let old_end = show_second(silence.ends_at_ms);
+    ensure!(
+        silence.state != "expired",
+        "the silence ended at {old_end}; `quorate silence add` makes a new one"
+    );
+    let ends_at_ms = end_ms.unwrap_or(silence.ends_at_ms.saturating_add(millis(duration)));
+    ensure!(
+        ends_at_ms >= silence.ends_at_ms,
+        "the silence ends later already, at {old_end}"
+    );
+    silence.ends_at_ms = ends_at_ms;
+    print::line(client.set_silence(silence).await?)?;
+    print::note(format_args!("silenced until {}", show_second(ends_at_ms)));
+    Ok(())
+}
+
+fn describe(silences: &[Silence]) -> String {
+    if silences.is_empty() {
+        return "nothing is silenced".to_owned();
+    }
+    let mut rows = table::table(["id", "matchers", "state", "ends", "by", "why"], &[]);
+    for silence in silences {
+        let state = match silence.state.as_str() {
+            "pending" => format!("begins {}", show_second(silence.starts_at_ms)),
+            state => state.to_owned(),
+        };
+        let (matchers, ends) = (silence.matchers.join(" "), show_second(silence.ends_at_ms));
+        let cells = [
+            &silence.id,
+            &matchers,
+            &state,
+            &ends,
+            &silence.created_by,
+            &silence.comment,
+        ];
+        rows.add_row(cells.map(|cell| one_line(cell)));
+    }
+    rows.to_string()
+}
+
+fn as_json(silence: &Silence) -> Value {
+    json!({
+        "id": silence.id,
+        "matchers": silence.matchers,
+        "startsAtMs": silence.starts_at_ms,
+        "endsAtMs": silence.ends_at_ms,
+        "createdBy": silence.created_by,
+        "comment": silence.comment,
+        "state": silence.state,
+    })
+}

@@ -1,0 +1,120 @@
+//! `quorate rules list`: the rules in force and how they are.
+
+use clap::Args;
+use quorate_client::{RuleGroupStatus, SearchRulesRequest};
+use serde_json::{Value, json};
+
+use crate::connect::ConnectArgs;
+use crate::print::{self, one_line};
+use crate::table::{self, counted};
+use crate::time::show_second;
+
+/// Flags of `quorate rules list`.
+#[derive(Debug, Args)]
+pub(super) struct ListArgs {
+    /// Only the rules of this namespace.
+    #[arg(long, value_name = "NAME")]
+    namespace: Option<String>,
+    /// Only rules that have failed or are suspended. With --json, their whole groups.
+    #[arg(long)]
+    failed: bool,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+pub(super) async fn run(args: ListArgs) -> anyhow::Result<()> {
+    let client = args.connect.client().await?;
+    let wanted = SearchRulesRequest {
+        namespace: args.namespace.clone().unwrap_or_default(),
+        only_failed: args.failed,
+        with_yaml: args.json,
+    };
+    let groups = match client.search_rules(&wanted).await {
+        Err(error) if error.is_unknown_method() => {
+            let mut groups = client.rules().await?;
+            groups.retain(|group| {
+                args.namespace
+                    .as_ref()
+                    .is_none_or(|name| *name == group.namespace)
+            });
+            groups.retain(|group| !args.failed || group.rules.iter().any(|rule| !rule.last_error.is_empty()));
+            groups
+        }
+        groups => groups?,
+    };
+    if args.json {
+        return print::line(groups.iter().map(as_json).collect::<Value>());
+    }
+    match (groups.as_slice(), &args.namespace) {
+        ([], _) if args.failed => print::line("no rule has failed"),
+        ([], Some(name)) => print::line(format!("there are no rules in namespace {name}")),
+        ([], None) => print::line("there are no rules; `quorate rules apply FILE` adds some"),
+        _ => print::line(describe(&groups, args.failed)),
+    }
+}
+
+fn describe(groups: &[RuleGroupStatus], only_failed: bool) -> String {
+    let mut rows = table::table(["namespace", "group", "rule", "state", "last evaluation"], &[]);
+    let (mut all, mut failed) = (0, 0);
+    for group in groups {
+        for rule in group
+            .rules
+            .iter()
+            .filter(|rule| !only_failed || !rule.last_error.is_empty())
+        {
+            all += 1;
+            failed += u64::from(!rule.last_error.is_empty());
+            let state = match (rule.last_error.as_str(), rule.firing, rule.pending) {
+                ("", 0, 0) if group.last_evaluation_ms == 0 => "new".to_owned(),
+                ("", 0, 0) if rule.is_alert => "quiet".to_owned(),
+                ("", 0, 0) => "records".to_owned(),
+                ("", 0, pending) => format!("{pending} pending"),
+                ("", firing, 0) => format!("{firing} firing"),
+                ("", firing, pending) => format!("{firing} firing, {pending} pending"),
+                (error, ..) if error.starts_with("suspended") => error.to_owned(),
+                (error, 0, _) => format!("failed: {error}"),
+                (error, firing, _) => format!("{firing} firing, failed: {error}"),
+            };
+            let last = match group.last_evaluation_ms {
+                0 => "not yet".to_owned(),
+                at_ms => show_second(at_ms),
+            };
+            rows.add_row(
+                [&group.namespace, &group.name, &rule.name, &state, &last].map(|cell| one_line(cell)),
+            );
+        }
+    }
+    let all = format!(
+        "{} in {}",
+        counted(all, "rule"),
+        counted(groups.len() as u64, "group")
+    );
+    match failed {
+        failed if failed == 0 || only_failed => format!("{rows}\n{all}"),
+        failed => format!("{rows}\n{all}; {failed} failed or suspended, which --failed shows alone"),
+    }
+}
+
+fn as_json(group: &RuleGroupStatus) -> Value {
+    let rules = group.rules.iter().map(|rule| {
+        json!({
+            "name": rule.name,
+            "alert": rule.is_alert,
+            "lastError": rule.last_error,
+            "evaluationUs": rule.evaluation_us,
+            "pending": rule.pending,
+            "firing": rule.firing,
+        })
+    });
+    json!({
+        "namespace": group.namespace,
+        "name": group.name,
+        "intervalMs": group.interval_ms,
+        "lastEvaluationMs": group.last_evaluation_ms,
+        "rules": rules.collect::<Vec<_>>(),
+        "yaml": group.yaml,
+    })
+}

@@ -1,0 +1,415 @@
+//! `quorate.v1.Alerts`: rules, alerts, silences, and who is told.
+
+mod rules;
+mod search;
+
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::{self, BoxStream};
+use quorate_alerting::notify::{
+    NotifyConfig, Silence, SilenceMatcher, TemplateFile, file_key, mask_secrets, parse_matchers, show_matcher,
+};
+use quorate_alerting::rules::MAX_RULE_BYTES;
+use quorate_api::{
+    ApiError, Clock as _, NotifySource, SystemClock, ToldAlert, WatchAnswer, WatchRequest, alert_preview,
+    off_worker,
+};
+use quorate_proto::ErrorCode;
+use quorate_proto::v1::alerts_server::Alerts;
+use quorate_proto::v1::{
+    self, AlertEvent, ApplyConfigRequest, ApplyConfigResponse, ApplyRulesRequest, ApplyRulesResponse,
+    ExpireSilenceRequest, ExpireSilenceResponse, GetConfigRequest, GetConfigResponse, IntegrationTest,
+    ListAlertEventsRequest, ListAlertEventsResponse, ListAlertsRequest, ListAlertsResponse, ListRulesRequest,
+    ListRulesResponse, ListSilencesRequest, ListSilencesResponse, PutSilenceRequest, PutSilenceResponse,
+    TestReceiverRequest, TestReceiverResponse,
+};
+use tonic::{Request, Response, Status};
+
+use super::Frontend;
+use super::caller::{caller, grant};
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// The largest request has rule files, and the names of their namespaces.
+pub(super) const MAX_REQUEST_BYTES: usize = MAX_RULE_BYTES + (1 << 20);
+/// A message of a stream is sent once it has this many bytes. Most clients take 4 MiB.
+const BATCH_BYTES: usize = 1 << 20;
+/// Most mistakes of a file that an error names.
+const MAX_MISTAKES: usize = 20;
+/// An error travels in a header, of which clients take 8 KiB, and a byte may take three there.
+const MAX_ERROR_BYTES: usize = 2_000;
+
+type Stream<T> = BoxStream<'static, Result<T, Status>>;
+
+/// The service.
+pub(super) struct AlertsService(pub(super) Frontend);
+
+impl AlertsService {
+    async fn ask<T>(&self, request: &Request<T>, question: WatchRequest) -> Result<WatchAnswer, ApiError> {
+        let tenant = caller(request, TIMEOUT)?.tenant;
+        self.0.apis()?.watch.ask(tenant, question).await
+    }
+
+    /// A change is noted before it is made.
+    async fn change<T>(
+        &self,
+        request: &Request<T>,
+        what: String,
+        change: WatchRequest,
+    ) -> Result<WatchAnswer, ApiError> {
+        let grant = grant(request)?;
+        let what = format!("{what} of tenant {}", grant.tenant);
+        self.0.apis()?.access.record(grant, what).await?;
+        self.ask(request, change).await
+    }
+
+    async fn alerts<T>(&self, request: &Request<T>) -> Result<Vec<ToldAlert>, ApiError> {
+        match self.ask(request, WatchRequest::Alerts).await? {
+            WatchAnswer::Alerts(alerts) => Ok(alerts),
+            _ => Err(unexpected()),
+        }
+    }
+
+    async fn put_config<T>(&self, request: &Request<T>, source: NotifySource) -> Result<(), ApiError> {
+        grant(request)?.check_file_key(file_key(&source.text))?;
+        let what = "change the notification configuration".to_owned();
+        let answer = self.change(request, what, WatchRequest::PutConfig(source)).await;
+        answer.map(drop).map_err(shortened)
+    }
+
+    /// The configuration in force.
+    async fn config<T>(&self, request: &Request<T>) -> Result<NotifyConfig, ApiError> {
+        let WatchAnswer::Config(source) = self.ask(request, WatchRequest::Config).await? else {
+            return Err(unexpected());
+        };
+        let none = "there is no notification configuration; `quorate alerts config apply FILE` adds one";
+        let source = source.ok_or_else(|| ApiError::new(ErrorCode::NotFound, none))?;
+        off_worker(true, || {
+            NotifyConfig::read_stored(&source.text, &source.templates)
+        })
+        .map_err(|_| {
+            ApiError::new(
+                ErrorCode::Internal,
+                "this node can't read the stored notification configuration",
+            )
+        })
+    }
+
+    /// The matchers of a silence. One that is sent back as it was listed keeps its own, since not every value can be
+    /// written in the syntax of matchers.
+    async fn matchers<T>(
+        &self,
+        request: &Request<T>,
+        wanted: &v1::Silence,
+    ) -> Result<Vec<SilenceMatcher>, ApiError> {
+        if !wanted.id.is_empty()
+            && let WatchAnswer::Silences(mut silences) = self.ask(request, WatchRequest::Silences).await?
+            && let Some(known) = silences.remove(&wanted.id)
+            && show_matchers(&known) == wanted.matchers
+        {
+            return Ok(known.matchers);
+        }
+        let mut matchers = Vec::new();
+        for text in &wanted.matchers {
+            matchers.extend(
+                parse_matchers(text)
+                    .map_err(bad)?
+                    .iter()
+                    .map(SilenceMatcher::from),
+            );
+        }
+        Ok(matchers)
+    }
+}
+
+fn bad(what: impl Into<String>) -> ApiError {
+    shortened(ApiError::new(ErrorCode::BadData, what))
+}
+
+fn shortened(mut error: ApiError) -> ApiError {
+    if error.message.len() > MAX_ERROR_BYTES {
+        let end = (0..=MAX_ERROR_BYTES).rfind(|at| error.message.is_char_boundary(*at));
+        error.message.truncate(end.unwrap_or_default());
+        error.message.push('…');
+    }
+    error
+}
+
+fn show_matchers(silence: &Silence) -> Vec<String> {
+    let matchers = silence
+        .matchers
+        .iter()
+        .filter_map(|matcher| matcher.compile().ok());
+    matchers.map(|matcher| show_matcher(&matcher)).collect()
+}
+
+/// Sends items in messages of about [`BATCH_BYTES`].
+fn batches<T: prost::Message + 'static, M: Send + 'static>(
+    mut items: impl Iterator<Item = T> + Send + 'static,
+    message: fn(Vec<T>) -> M,
+) -> Stream<M> {
+    let messages = std::iter::from_fn(move || {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        while bytes < BATCH_BYTES
+            && let Some(item) = items.next()
+        {
+            bytes += item.encoded_len();
+            batch.push(item);
+        }
+        (!batch.is_empty()).then(|| Ok(message(batch)))
+    });
+    stream::iter(messages).boxed()
+}
+
+fn unexpected() -> ApiError {
+    ApiError::new(ErrorCode::Internal, "an unexpected answer about alerts")
+}
+
+#[tonic::async_trait]
+impl Alerts for AlertsService {
+    type SearchRulesStream = Stream<v1::SearchRulesResponse>;
+    type SearchAlertsStream = Stream<v1::SearchAlertsResponse>;
+
+    async fn list_rules(
+        &self,
+        request: Request<ListRulesRequest>,
+    ) -> Result<Response<ListRulesResponse>, Status> {
+        let groups = self.groups(&request).await?.into_iter();
+        Ok(Response::new(ListRulesResponse {
+            groups: groups.map(|group| rules::group_status(group, true)).collect(),
+        }))
+    }
+
+    async fn search_rules(
+        &self,
+        request: Request<v1::SearchRulesRequest>,
+    ) -> Result<Response<Self::SearchRulesStream>, Status> {
+        let groups = self.groups(&request).await?;
+        let groups = off_worker(true, || rules::search(groups, request.get_ref()));
+        Ok(Response::new(batches(groups.into_iter(), |groups| {
+            v1::SearchRulesResponse { groups }
+        })))
+    }
+
+    async fn apply_rule_files(
+        &self,
+        request: Request<v1::ApplyRuleFilesRequest>,
+    ) -> Result<Response<v1::ApplyRuleFilesResponse>, Status> {
+        Ok(Response::new(self.apply_files(&request).await?))
+    }
+
+    async fn apply_rules(
+        &self,
+        request: Request<ApplyRulesRequest>,
+    ) -> Result<Response<ApplyRulesResponse>, Status> {
+        let ApplyRulesRequest { namespace, yaml } = request.get_ref().clone();
+        let groups = self.read("", &yaml)?;
+        let answer = ApplyRulesResponse {
+            groups: count(groups.len()),
+            rules: count(groups.iter().map(|group| group.rules.len()).sum()),
+        };
+        let what = format!(
+            "replace the rules of namespace {namespace:?} by {} groups",
+            answer.groups
+        );
+        let change = WatchRequest::ReplaceRules { namespace, groups };
+        self.change(&request, what, change).await?;
+        Ok(Response::new(answer))
+    }
+
+    async fn list_alerts(
+        &self,
+        request: Request<ListAlertsRequest>,
+    ) -> Result<Response<ListAlertsResponse>, Status> {
+        let alerts = self.alerts(&request).await?.into_iter();
+        Ok(Response::new(ListAlertsResponse {
+            alerts: off_worker(true, || alerts.map(search::message).collect()),
+        }))
+    }
+
+    async fn search_alerts(
+        &self,
+        request: Request<v1::SearchAlertsRequest>,
+    ) -> Result<Response<Self::SearchAlertsStream>, Status> {
+        let alerts = self.alerts(&request).await?;
+        let (found, counts) = off_worker(true, || search::search(alerts, request.get_ref()))?;
+        let first = v1::SearchAlertsResponse {
+            alerts: Vec::new(),
+            counts: Some(counts),
+        };
+        let rest = batches(found.into_iter().map(search::status), |alerts| {
+            v1::SearchAlertsResponse { alerts, counts: None }
+        });
+        Ok(Response::new(stream::iter([Ok(first)]).chain(rest).boxed()))
+    }
+
+    async fn list_silences(
+        &self,
+        request: Request<ListSilencesRequest>,
+    ) -> Result<Response<ListSilencesResponse>, Status> {
+        let WatchAnswer::Silences(silences) = self.ask(&request, WatchRequest::Silences).await? else {
+            return Err(unexpected().into());
+        };
+        let now_ms = SystemClock.now_ms();
+        let silences = silences.into_iter().map(|(id, silence)| v1::Silence {
+            id,
+            state: silence.state(now_ms).as_str().to_owned(),
+            matchers: show_matchers(&silence),
+            starts_at_ms: silence.starts_at_ms,
+            ends_at_ms: silence.ends_at_ms,
+            created_by: silence.created_by,
+            comment: silence.comment,
+        });
+        Ok(Response::new(ListSilencesResponse {
+            silences: silences.collect(),
+        }))
+    }
+
+    async fn put_silence(
+        &self,
+        request: Request<PutSilenceRequest>,
+    ) -> Result<Response<PutSilenceResponse>, Status> {
+        let wanted = request.get_ref().silence.clone().unwrap_or_default();
+        let silence = Silence {
+            matchers: self.matchers(&request, &wanted).await?,
+            starts_at_ms: wanted.starts_at_ms,
+            ends_at_ms: wanted.ends_at_ms,
+            updated_at_ms: 0,
+            created_by: wanted.created_by,
+            comment: wanted.comment,
+        };
+        let what = format!("silence {}", wanted.matchers.join(","));
+        let id = Some(wanted.id).filter(|id| !id.is_empty());
+        let change = WatchRequest::PutSilence { id, silence };
+        match self.change(&request, what, change).await? {
+            WatchAnswer::Silence(id) => Ok(Response::new(PutSilenceResponse { id })),
+            _ => Err(unexpected().into()),
+        }
+    }
+
+    async fn expire_silence(
+        &self,
+        request: Request<ExpireSilenceRequest>,
+    ) -> Result<Response<ExpireSilenceResponse>, Status> {
+        let id = request.get_ref().id.clone();
+        let what = format!("end silence {id}");
+        self.change(&request, what, WatchRequest::ExpireSilence(id))
+            .await?;
+        Ok(Response::new(ExpireSilenceResponse {}))
+    }
+
+    async fn get_config(
+        &self,
+        request: Request<GetConfigRequest>,
+    ) -> Result<Response<GetConfigResponse>, Status> {
+        let WatchAnswer::Config(source) = self.ask(&request, WatchRequest::Config).await? else {
+            return Err(unexpected().into());
+        };
+        let source = source.unwrap_or_default();
+        let templates = source.templates.into_iter();
+        Ok(Response::new(GetConfigResponse {
+            text: mask_secrets(&source.text),
+            templates: templates.map(|file| (file.name, file.text)).collect(),
+        }))
+    }
+
+    async fn apply_config(
+        &self,
+        request: Request<ApplyConfigRequest>,
+    ) -> Result<Response<ApplyConfigResponse>, Status> {
+        let ApplyConfigRequest { text, templates } = request.get_ref().clone();
+        let mut templates: Vec<TemplateFile> = templates
+            .into_iter()
+            .map(|(name, text)| TemplateFile { name, text })
+            .collect();
+        // Of two templates with one name, the later file's counts: always the same one.
+        templates.sort_by(|a, b| a.name.cmp(&b.name));
+        self.put_config(&request, NotifySource { text, templates })
+            .await?;
+        Ok(Response::new(ApplyConfigResponse {}))
+    }
+
+    async fn apply_config_files(
+        &self,
+        request: Request<v1::ApplyConfigFilesRequest>,
+    ) -> Result<Response<ApplyConfigResponse>, Status> {
+        let v1::ApplyConfigFilesRequest { text, templates } = request.get_ref().clone();
+        let templates = templates.into_iter();
+        let templates = templates
+            .map(|v1::TemplateFile { name, text }| TemplateFile { name, text })
+            .collect();
+        self.put_config(&request, NotifySource { text, templates })
+            .await?;
+        Ok(Response::new(ApplyConfigResponse {}))
+    }
+
+    async fn find_routes(
+        &self,
+        request: Request<v1::FindRoutesRequest>,
+    ) -> Result<Response<v1::FindRoutesResponse>, Status> {
+        let config = self.config(&request).await?;
+        let routes = alert_preview::routes(&config, request.get_ref(), SystemClock.now_ms());
+        Ok(Response::new(v1::FindRoutesResponse {
+            routes: routes.map_err(shortened)?,
+        }))
+    }
+
+    async fn render_template(
+        &self,
+        request: Request<v1::RenderTemplateRequest>,
+    ) -> Result<Response<v1::RenderTemplateResponse>, Status> {
+        let config = self.config(&request).await?;
+        let text = off_worker(true, || {
+            alert_preview::render(&config, request.get_ref(), SystemClock.now_ms())
+        });
+        Ok(Response::new(v1::RenderTemplateResponse {
+            text: text.map_err(shortened)?,
+        }))
+    }
+
+    async fn list_alert_events(
+        &self,
+        request: Request<ListAlertEventsRequest>,
+    ) -> Result<Response<ListAlertEventsResponse>, Status> {
+        let WatchAnswer::Events(events) = self.ask(&request, WatchRequest::Events).await? else {
+            return Err(unexpected().into());
+        };
+        let events = events.into_iter().map(|event| AlertEvent {
+            time_ms: event.at_ms,
+            kind: event.kind.as_str().to_owned(),
+            subject: event.subject,
+            receiver: event.receiver,
+            detail: event.detail,
+        });
+        Ok(Response::new(ListAlertEventsResponse {
+            events: events.collect(),
+        }))
+    }
+
+    async fn test_receiver(
+        &self,
+        request: Request<TestReceiverRequest>,
+    ) -> Result<Response<TestReceiverResponse>, Status> {
+        let receiver = request.get_ref().receiver.clone();
+        let what = format!("send a test to receiver {receiver:?}");
+        match self
+            .change(&request, what, WatchRequest::Test { receiver })
+            .await?
+        {
+            WatchAnswer::Tested(tested) => {
+                let tested = tested.into_iter().map(|tested| IntegrationTest {
+                    kind: tested.integration,
+                    error: tested.error.unwrap_or_default(),
+                });
+                Ok(Response::new(TestReceiverResponse {
+                    integrations: tested.collect(),
+                }))
+            }
+            _ => Err(unexpected().into()),
+        }
+    }
+}
+
+fn count(length: usize) -> u32 {
+    u32::try_from(length).unwrap_or(u32::MAX)
+}

@@ -1,0 +1,200 @@
+//! Applying rules and listing them.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_alerting::rules::{
+    AlertState, MAX_RULE_BYTES, Reading, RuleGroup, RuleKind, difference, read_rules, write_rule_group,
+};
+use quorate_api::{ApiError, WatchAnswer, WatchRequest, WatchedGroup, off_worker};
+use quorate_proto::v1::rule_group_change::Kind;
+use quorate_proto::v1::{
+    ApplyRuleFilesRequest, ApplyRuleFilesResponse, RuleGroupChange, RuleGroupStatus, RuleStatus,
+    SearchRulesRequest,
+};
+use tonic::Request;
+
+use super::{AlertsService, MAX_MISTAKES, bad, count, unexpected};
+
+/// How long a change waits for the rules in force, only to say what it replaces. It is made without them too.
+const COMPARE_TIMEOUT: Duration = Duration::from_secs(1);
+
+type Namespaces = BTreeMap<String, Vec<RuleGroup>>;
+
+impl AlertsService {
+    pub(super) async fn groups<T>(&self, request: &Request<T>) -> Result<Vec<WatchedGroup>, ApiError> {
+        match self.ask(request, WatchRequest::Rules).await? {
+            WatchAnswer::Rules(groups) => Ok(groups),
+            _ => Err(unexpected()),
+        }
+    }
+
+    /// Reads a rule file. Each line of the error begins with `prefix`.
+    pub(super) fn read(&self, prefix: &str, yaml: &str) -> Result<Vec<RuleGroup>, ApiError> {
+        let reading = Reading {
+            features: self.0.features,
+            ignores_unknown_keys: false,
+        };
+        off_worker(true, || read_rules(yaml, reading)).map_err(|mistakes| {
+            let lines = mistakes.iter().take(MAX_MISTAKES);
+            let lines: Vec<String> = lines.map(|mistake| format!("{prefix}{mistake}")).collect();
+            bad(lines.join("\n"))
+        })
+    }
+
+    pub(super) async fn apply_files(
+        &self,
+        request: &Request<ApplyRuleFilesRequest>,
+    ) -> Result<ApplyRuleFilesResponse, ApiError> {
+        let ApplyRuleFilesRequest {
+            files,
+            prune,
+            dry_run,
+        } = request.get_ref();
+        let bytes: usize = files.iter().map(|file| file.yaml.len()).sum();
+        if bytes > MAX_RULE_BYTES {
+            return Err(bad(format!(
+                "the rule files have {bytes} bytes, more than {MAX_RULE_BYTES}"
+            )));
+        }
+        let mut namespaces = Namespaces::new();
+        for file in files {
+            if file.namespace.is_empty() {
+                return Err(bad("a rule file needs a namespace"));
+            }
+            let groups = self.read(&format!("{}:", file.namespace), &file.yaml)?;
+            if namespaces.insert(file.namespace.clone(), groups).is_some() {
+                return Err(bad(format!("two files have the namespace {:?}", file.namespace)));
+            }
+        }
+        let in_force = if *dry_run {
+            Some(self.groups(request).await?)
+        } else {
+            let listed = tokio::time::timeout(COMPARE_TIMEOUT, self.groups(request)).await;
+            listed.ok().and_then(Result::ok)
+        };
+        let compare =
+            |in_force: &Vec<_>| off_worker(true, || changes(in_force, &namespaces, *prune, *dry_run));
+        let answer = ApplyRuleFilesResponse {
+            is_compared: in_force.is_some(),
+            changes: in_force.as_ref().map(compare).unwrap_or_default(),
+        };
+        if !dry_run {
+            self.change(request, describe(&namespaces, *prune), change(namespaces, *prune))
+                .await?;
+        }
+        Ok(answer)
+    }
+}
+
+/// For the record of changes.
+fn describe(namespaces: &Namespaces, prune: bool) -> String {
+    const NAMED: usize = 5;
+    let mut names: Vec<String> = namespaces
+        .keys()
+        .take(NAMED)
+        .map(|name| format!("{name:?}"))
+        .collect();
+    if namespaces.len() > NAMED {
+        names.push(format!("and {} more", namespaces.len() - NAMED));
+    }
+    let groups: usize = namespaces.values().map(Vec::len).sum();
+    let pruning = if prune { "delete all other rules and " } else { "" };
+    format!(
+        "{pruning}replace the rules of namespace {} by {groups} groups",
+        names.join(", ")
+    )
+}
+
+fn change(mut namespaces: Namespaces, prune: bool) -> WatchRequest {
+    // During an upgrade, a leader of the last release can still take one namespace.
+    if !prune
+        && namespaces.len() == 1
+        && let Some((namespace, groups)) = namespaces.pop_first()
+    {
+        return WatchRequest::ReplaceRules { namespace, groups };
+    }
+    WatchRequest::ApplyRules { namespaces, prune }
+}
+
+/// The groups that differ, by namespace and name.
+fn changes(
+    in_force: &[WatchedGroup],
+    wanted: &Namespaces,
+    prune: bool,
+    with_lines: bool,
+) -> Vec<RuleGroupChange> {
+    let mut versions: BTreeMap<(&str, &str), [Option<&RuleGroup>; 2]> = BTreeMap::new();
+    for old in in_force
+        .iter()
+        .filter(|old| prune || wanted.contains_key(&old.namespace))
+    {
+        versions.entry((&old.namespace, &old.group.name)).or_default()[0] = Some(&old.group);
+    }
+    for (namespace, groups) in wanted {
+        for new in groups {
+            versions.entry((namespace, &new.name)).or_default()[1] = Some(new);
+        }
+    }
+    let mut room = if with_lines { 2 * MAX_RULE_BYTES } else { 0 };
+    let changed = versions.into_iter().filter(|(_, [old, new])| old != new);
+    changed
+        .map(|((namespace, group), [old, new])| {
+            let kind = match (old, new) {
+                (None, _) => Kind::Added,
+                (_, None) => Kind::Removed,
+                _ => Kind::Changed,
+            };
+            let lines = if room > 0 {
+                difference(old, new)
+            } else {
+                String::new()
+            };
+            room = room.saturating_sub(lines.len());
+            RuleGroupChange {
+                namespace: namespace.to_owned(),
+                group: group.to_owned(),
+                kind: kind.into(),
+                rules: count(new.or(old).map_or(0, |group| group.rules.len())),
+                difference: if room > 0 { lines } else { String::new() },
+            }
+        })
+        .collect()
+}
+
+/// The groups that a search asks for.
+pub(super) fn search(groups: Vec<WatchedGroup>, wanted: &SearchRulesRequest) -> Vec<RuleGroupStatus> {
+    let has_failed = |group: &WatchedGroup| group.rules.iter().any(|rule| !rule.last_error.is_empty());
+    groups
+        .into_iter()
+        .filter(|group| wanted.namespace.is_empty() || group.namespace == wanted.namespace)
+        .filter(|group| !wanted.only_failed || has_failed(group))
+        .map(|group| group_status(group, wanted.with_yaml))
+        .collect()
+}
+
+pub(super) fn group_status(group: WatchedGroup, with_yaml: bool) -> RuleGroupStatus {
+    let rules = group.group.rules.iter().zip(&group.rules).map(|(rule, state)| {
+        let in_state = |wanted| state.alerts.iter().filter(|alert| alert.state == wanted).count();
+        RuleStatus {
+            name: rule.name.clone(),
+            is_alert: rule.kind == RuleKind::Alerting,
+            last_error: state.last_error.clone(),
+            evaluation_us: state.evaluation_us,
+            pending: count(in_state(AlertState::Pending)),
+            firing: count(in_state(AlertState::Firing)),
+        }
+    });
+    RuleGroupStatus {
+        yaml: if with_yaml {
+            write_rule_group(&group.group, 0)
+        } else {
+            String::new()
+        },
+        rules: rules.collect(),
+        namespace: group.namespace,
+        name: group.group.name,
+        interval_ms: group.interval_ms,
+        last_evaluation_ms: group.last_tick_ms,
+    }
+}

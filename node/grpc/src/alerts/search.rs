@@ -1,0 +1,192 @@
+//! Finds alerts by labels, receiver and the state of their notifications.
+
+use quorate_alerting::notify::{DeliveryState, all_match, parse_matchers};
+use quorate_api::{ApiError, ToldAlert};
+use quorate_proto::v1::{self, AlertCounts, AlertStatus, SearchAlertsRequest};
+
+use super::bad;
+
+/// An alert has the first of these states that one of its notifications has. Alerts are listed in this order too.
+const BY_URGENCY: [DeliveryState; 4] = [
+    DeliveryState::Retrying,
+    DeliveryState::Pending,
+    DeliveryState::Delivered,
+    DeliveryState::Muted,
+];
+
+/// The first alerts that match, and how many match.
+pub(super) fn search(
+    alerts: Vec<ToldAlert>,
+    wanted: &SearchAlertsRequest,
+) -> Result<(Vec<ToldAlert>, AlertCounts), ApiError> {
+    let mut matchers = Vec::new();
+    for text in &wanted.matchers {
+        matchers.extend(parse_matchers(text).map_err(bad)?);
+    }
+    let state = BY_URGENCY
+        .into_iter()
+        .find(|state| state.as_str() == wanted.state);
+    if state.is_none() && !wanted.state.is_empty() {
+        let found = &wanted.state;
+        return Err(bad(format!(
+            "the state is pending, delivered, retrying or muted, not {found:?}"
+        )));
+    }
+    let mut found = Vec::new();
+    let mut counts = AlertCounts::default();
+    for mut alert in alerts {
+        if !wanted.receiver.is_empty() {
+            alert.receivers.retain(|(name, _)| *name == wanted.receiver);
+            alert
+                .deliveries
+                .retain(|delivery| delivery.receiver == wanted.receiver);
+        }
+        let has = |state| alert.deliveries.iter().any(|delivery| delivery.state == state);
+        let has_receiver = wanted.receiver.is_empty() || !alert.receivers.is_empty();
+        if !has_receiver || !state.is_none_or(has) || !all_match(&matchers, &alert.alert.labels) {
+            continue;
+        }
+        let rank = BY_URGENCY.into_iter().position(has);
+        counts.total += 1;
+        match rank.and_then(|at| BY_URGENCY.get(at)) {
+            Some(DeliveryState::Retrying) => counts.retrying += 1,
+            Some(DeliveryState::Pending) => counts.pending += 1,
+            Some(DeliveryState::Delivered) => counts.delivered += 1,
+            Some(DeliveryState::Muted) => counts.muted += 1,
+            None => {}
+        }
+        found.push((rank, alert));
+    }
+    found.sort_by(|(rank, one), (other_rank, other)| {
+        let (one, other) = (&one.alert.labels, &other.alert.labels);
+        let by_name = || one.get("alertname").cmp(&other.get("alertname"));
+        rank.cmp(other_rank)
+            .then_with(by_name)
+            .then_with(|| one.cmp(other))
+    });
+    let limit = wanted.limit.map_or(usize::MAX, |limit| limit as usize);
+    Ok((
+        found.into_iter().take(limit).map(|(_, alert)| alert).collect(),
+        counts,
+    ))
+}
+
+/// An alert with the state of its notifications.
+pub(super) fn status(mut alert: ToldAlert) -> AlertStatus {
+    let deliveries = std::mem::take(&mut alert.deliveries).into_iter();
+    let deliveries = deliveries.map(|delivery| v1::Delivery {
+        receiver: delivery.receiver,
+        integration: delivery.integration,
+        state: delivery.state.as_str().to_owned(),
+        detail: delivery.detail,
+        time_ms: delivery.at_ms,
+    });
+    AlertStatus {
+        deliveries: deliveries.collect(),
+        alert: Some(message(alert)),
+    }
+}
+
+/// An alert as `ListAlerts` gives it.
+pub(super) fn message(told: ToldAlert) -> v1::ToldAlert {
+    let labels = told.alert.labels.iter();
+    v1::ToldAlert {
+        labels: labels
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .collect(),
+        annotations: (*told.alert.annotations).clone().into_iter().collect(),
+        starts_at_ms: told.alert.starts_at_ms,
+        receivers: told.receivers.into_iter().map(|(name, _)| name).collect(),
+        silenced_by: told.silenced_by,
+        is_inhibited: told.inhibited_by.is_some(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::StreamExt as _;
+    use prost::Message as _;
+    use quorate_alerting::notify::{Alert, Delivery};
+    use quorate_series::Labels;
+
+    use super::super::{BATCH_BYTES, batches};
+    use super::DeliveryState::{Delivered, Muted, Retrying};
+    use super::*;
+
+    fn alert(name: &str, deliveries: &[(&str, DeliveryState)]) -> ToldAlert {
+        let delivery = |(receiver, state): &(&str, DeliveryState)| Delivery {
+            receiver: (*receiver).to_owned(),
+            integration: "webhook".to_owned(),
+            state: *state,
+            detail: String::new(),
+            at_ms: 0,
+            muted_by: Vec::new(),
+        };
+        ToldAlert {
+            alert: Alert {
+                labels: Labels::from_pairs([("alertname", name)]).unwrap(),
+                annotations: Default::default(),
+                starts_at_ms: 1,
+                ends_at_ms: 0,
+                updated_at_ms: 1,
+                generator_url: "".into(),
+            },
+            receivers: deliveries
+                .iter()
+                .map(|(name, _)| ((*name).to_owned(), Default::default()))
+                .collect(),
+            silenced_by: Vec::new(),
+            inhibited_by: None,
+            deliveries: deliveries.iter().map(delivery).collect(),
+        }
+    }
+
+    #[test]
+    fn failing_alerts_come_first_and_all_that_match_are_counted() {
+        let find = |change: fn(&mut SearchAlertsRequest)| {
+            let alerts = vec![
+                alert("A", &[("chat", Muted)]),
+                alert("B", &[("chat", Delivered)]),
+                alert("C", &[("chat", Delivered), ("pager", Retrying)]),
+            ];
+            let mut wanted = SearchAlertsRequest::default();
+            change(&mut wanted);
+            let (found, counts) = search(alerts, &wanted).ok()?;
+            let names = found
+                .iter()
+                .filter_map(|found| found.alert.labels.get("alertname"));
+            Some((names.collect::<String>(), counts.total, counts.retrying))
+        };
+        assert_eq!(find(|_| {}), Some(("CBA".into(), 3, 1)));
+        assert_eq!(find(|wanted| wanted.limit = Some(1)), Some(("C".into(), 3, 1)));
+        assert_eq!(
+            find(|wanted| wanted.receiver = "chat".into()),
+            Some(("BCA".into(), 3, 0))
+        );
+        assert_eq!(
+            find(|wanted| wanted.receiver = "pager".into()),
+            Some(("C".into(), 1, 1))
+        );
+        assert_eq!(
+            find(|wanted| wanted.state = "muted".into()),
+            Some(("A".into(), 1, 0))
+        );
+        assert_eq!(
+            find(|wanted| wanted.matchers = vec!["alertname!=C".into()]),
+            Some(("BA".into(), 2, 0))
+        );
+        assert_eq!(find(|wanted| wanted.state = "told".into()), None);
+    }
+
+    #[tokio::test]
+    async fn many_alerts_come_in_messages_that_every_client_takes() {
+        let alerts = (0..100_000).map(|_| status(alert("A", &[("chat", Delivered)])));
+        let stream = batches(alerts, |alerts| v1::SearchAlertsResponse { alerts, counts: None });
+        let messages: Vec<_> = stream.map(Result::unwrap).collect().await;
+        assert!(messages.len() > 1 && messages.iter().all(|sent| sent.encoded_len() < 2 * BATCH_BYTES));
+        assert_eq!(
+            messages.iter().map(|sent| sent.alerts.len()).sum::<usize>(),
+            100_000
+        );
+    }
+}

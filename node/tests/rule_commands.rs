@@ -1,0 +1,322 @@
+//! The commands for rules from git, for trying a configuration, and for rules over the past.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod support;
+
+use std::process::Output;
+
+use quorate_proto::v1::{BucketSpan, Histogram, histogram::Count};
+use serde_json::{Value, json};
+use support::{Cluster, agent, data, now_ms, quorate, remote_write, series, wait_for};
+
+/// A node, and a folder in which commands run.
+struct Desk {
+    cluster: Cluster,
+    folder: tempfile::TempDir,
+}
+
+impl Desk {
+    fn start() -> Desk {
+        let folder = tempfile::tempdir().unwrap();
+        let cluster = Cluster::start(&folder.path().join("cluster"), 1);
+        let desk = Desk { cluster, folder };
+        // The group that holds rules is added a moment after the start.
+        wait_for("the rules", || {
+            desk.run("alerts config delete").status.success().then_some(())
+        });
+        desk
+    }
+
+    fn put(&self, name: &str, text: &str) {
+        let path = self.folder.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+    }
+
+    fn run(&self, line: &str) -> Output {
+        let mut command = quorate();
+        command.args(line.split(' ')).current_dir(self.folder.path());
+        command
+            .env("QUORATE_ENDPOINT", self.cluster.grpc(0))
+            .output()
+            .unwrap()
+    }
+
+    /// What a command that succeeds prints, to stdout and to stderr.
+    fn ok(&self, line: &str) -> (String, String) {
+        let output = self.run(line);
+        let [out, notes] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+        assert!(output.status.success(), "{line}: {out}{notes}");
+        (out, notes)
+    }
+
+    /// All that a command that fails prints.
+    fn fails(&self, line: &str) -> String {
+        let output = self.run(line);
+        assert!(!output.status.success(), "{line}");
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    }
+
+    fn json(&self, line: &str) -> Value {
+        serde_json::from_str(&self.ok(line).0).unwrap()
+    }
+
+    /// `NAMESPACE:GROUP` of all groups in force.
+    fn groups(&self) -> String {
+        let groups = self.json("rules list --json");
+        let groups = groups.as_array().unwrap().iter();
+        let name = |group: &Value| {
+            [&group["namespace"], &group["name"]]
+                .map(|part| part.as_str().unwrap())
+                .join(":")
+        };
+        groups.map(name).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Stores `load` with a value for each minute from three hours ago on. Returns the first time, Unix seconds.
+    fn store_load(&self, values: &[u32]) -> i64 {
+        let start = (now_ms() / 60_000 - 180) * 60;
+        let lines = (0..)
+            .zip(values)
+            .map(|(at, value)| format!("load{{host=\"a\"}} {value} {}\n", start + 60 * at));
+        self.put("load.om", &(lines.collect::<String>() + "# EOF\n"));
+        self.ok("import --openmetrics load.om");
+        start
+    }
+}
+
+fn rules(group: &str, expr: &str) -> String {
+    format!("groups: [{{name: {group}, rules: [{{alert: Down, expr: {expr}}}]}}]")
+}
+
+#[test]
+fn a_folder_is_applied_as_a_whole_or_not_at_all() {
+    let desk = Desk::start();
+    desk.put("old.yml", &rules("old", "up"));
+    desk.put("git/db/alerts.yml", &rules("db", "up"));
+    desk.put("git/web/alerts.yml", &rules("web", "up"));
+    let manifest = format!(
+        "kind: PrometheusRule\nmetadata: {{namespace: ops, name: k}}\nspec: {{{}}}",
+        rules("k", "up")
+    );
+    desk.put("git/k.yaml", &manifest);
+    desk.ok("rules apply old.yml");
+
+    assert!(
+        desk.fails("rules apply git/db/alerts.yml git/web/alerts.yml")
+            .contains("--root")
+    );
+    // The command finds the first mistake, and only the node knows of the second.
+    for (expr, place) in [("up ==", "git/z.yml:1:"), ("info(up)", "z.yml:1:")] {
+        desk.put("git/z.yml", &rules("z", expr));
+        assert!(desk.fails("rules apply git --prune").contains(place));
+    }
+    std::fs::remove_file(desk.folder.path().join("git/z.yml")).unwrap();
+    assert!(
+        desk.fails("rules apply git/*.rules --prune")
+            .contains("names no rule file")
+    );
+    let (plan, _) = desk.ok("rules apply git --prune --dry-run");
+    assert!(
+        plan.ends_with("would add 3 groups, change 0 and remove 1; nothing is applied\n"),
+        "{plan}"
+    );
+    assert_eq!(desk.groups(), "old.yml:old");
+
+    let (_, notes) = desk.ok("rules apply git --prune");
+    assert_eq!(notes, "old.yml: removed group old (1 rule)\n");
+    assert_eq!(desk.groups(), "db/alerts.yml:db ops/k:k web/alerts.yml:web");
+    assert_eq!(
+        desk.ok("rules apply git --prune --dry-run").0,
+        "nothing would change\n"
+    );
+    desk.put("git/db/alerts.yml", &rules("db", "down"));
+    let (plan, _) = desk.ok("rules apply --root git git/db/alerts.yml --dry-run");
+    assert!(plan.contains("-     expr: up\n+     expr: down\n"), "{plan}");
+
+    desk.ok("rules apply git/db/alerts.yml");
+    let (_, notes) = desk.ok("rules apply git/web/alerts.yml");
+    assert!(
+        notes.contains("removed group db") && notes.contains("another file of this name"),
+        "{notes}"
+    );
+    desk.ok("rules delete alerts.yml");
+    assert!(
+        desk.fails("rules delete alerts.yml")
+            .contains("there are no rules")
+    );
+}
+
+#[test]
+fn the_past_is_backfilled_and_replayed() {
+    let desk = Desk::start();
+    let start = desk.store_load(&[1, 9, 1, 9, 9, 9, 9, 1, 1, 1, 1, 9]);
+    desk.put(
+        "r.yml",
+        "groups:\n- name: g\n  rules:\n  - {record: doubled, expr: high * 2}\n  - {record: high, expr: load > 5}\n  \
+         - {record: own_time, expr: load @ end()}\n  - {alert: High, expr: high, for: 2m, keep_firing_for: 1m}\n",
+    );
+    let span = format!("r.yml --start {start} --end {}", start + 11 * 60);
+    desk.ok(&format!("rules backfill {span}"));
+    let minutes = |query: &str| {
+        let (first, last) = (start.to_string(), (start + 11 * 60).to_string());
+        let parameters = [
+            ("query", query),
+            ("start", &first),
+            ("end", &last),
+            ("step", "60"),
+        ];
+        let answer = data(desk.cluster.http(0), "/api/v1/query_range", &parameters);
+        let points = answer["result"][0]["values"].as_array().unwrap().iter();
+        points
+            .map(|point| (point[0].as_i64().unwrap() - start) / 60)
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(minutes("doubled == 18"), [1, 3, 4, 5, 6, 11]);
+    assert_eq!(minutes("own_time == load").len(), 12);
+    let (again, _) = desk.ok(&format!("rules backfill {span}"));
+    assert!(
+        again.starts_with("high: 0 samples are stored, 8 were there already\n"),
+        "{again}"
+    );
+
+    let (replayed, _) = desk.ok(&format!("rules replay {span} --json"));
+    let episodes = replayed.lines().map(|line| {
+        let episode: Value = serde_json::from_str(line).unwrap();
+        ["activeAtMs", "firedAtMs", "endedAtMs"]
+            .map(|key| episode[key].as_i64().map(|ms| (ms / 1_000 - start) / 60))
+    });
+    let expected = [
+        [Some(1), None, Some(2)],
+        [Some(3), Some(5), Some(8)],
+        [Some(11), None, None],
+    ];
+    assert_eq!(episodes.collect::<Vec<_>>(), expected);
+    assert_eq!(desk.ok("alerts history --json").0, "");
+
+    // One series has a recent sample, and the other rule fails while the load is high.
+    desk.put(
+        "live.om",
+        &format!("live{{host=\"a\"}} 1 {}\n# EOF\n", now_ms() / 1_000),
+    );
+    desk.ok("import --openmetrics live.om");
+    desk.put(
+        "r.yml",
+        "groups:\n- name: g\n  rules:\n  - {record: live, expr: load}\n  \
+         - {record: clash, expr: 'load + on() {__name__=~\"load|high\"}'}\n",
+    );
+    let said = desk.fails(&format!("rules backfill {span}"));
+    for part in [
+        "12 were refused as out_of_order",
+        "ooo_window",
+        "6 evaluations failed",
+    ] {
+        assert!(said.contains(part), "{said}");
+    }
+    assert_eq!(minutes("timestamp(clash) == time()"), [0, 2, 7, 8, 9, 10]);
+    desk.ok("cluster limits set ooo_window=1d");
+    desk.ok(&format!("rules backfill {span} --rule live"));
+    assert_eq!(minutes("live == load").len(), 12);
+}
+
+#[test]
+fn histograms_are_backfilled_as_histograms() {
+    let desk = Desk::start();
+    let start = (now_ms() / 60_000 - 180) * 60;
+    let histogram = Histogram {
+        timestamp: start * 1_000,
+        count: Some(Count::CountFloat(4.0)),
+        sum: Some(6.0),
+        positive_spans: vec![BucketSpan { offset: 1, length: 1 }],
+        positive_counts: vec![4.0],
+        ..Histogram::default()
+    };
+    let latency = series(&[("__name__", "latency")], Vec::new(), vec![histogram]);
+    assert_eq!(remote_write(desk.cluster.http(0), vec![latency]).0, 204);
+    desk.put(
+        "r.yml",
+        "groups: [{name: g, rules: [{record: twice, expr: latency * 2}]}]",
+    );
+    desk.ok(&format!("rules backfill r.yml --start {start}"));
+    let count = |minute: i64| {
+        let time = (start + 60 * minute).to_string();
+        let parameters = [("query", "histogram_count(twice)"), ("time", &time)];
+        data(desk.cluster.http(0), "/api/v1/query", &parameters)["result"][0]["value"][1].clone()
+    };
+    assert_eq!([count(4), count(5)], [json!("8"), Value::Null]);
+}
+
+const CONFIG: &str = "templates: [z.tmpl, a.tmpl]\nreceivers: [{name: rest}, {name: db}]\n\
+    time_intervals: [{name: past, time_intervals: [{years: ['2001']}]}]\n\
+    route: {receiver: rest, routes: [{receiver: db, matchers: [team=db], group_by: [team], mute_time_intervals: [past]}]}\n";
+
+#[test]
+fn a_file_and_the_cluster_route_and_render_alike() {
+    let desk = Desk::start();
+    desk.put("am.yml", CONFIG);
+    desk.put("z.tmpl", r#"{{ define "title" }}overridden{{ end }}"#);
+    desk.put("a.tmpl", r#"{{ define "title" }}{{ .Receiver }} {{ .Status }} {{ .GroupLabels.team }} {{ .CommonLabels.x }}{{ end }}"#);
+    desk.ok("alerts config apply am.yml");
+    for source in ["", " --config am.yml"] {
+        let routes = desk.json(&format!(
+            "alerts route Down team=db --json --time 1000000000{source}"
+        ));
+        assert_eq!(routes[0]["groupLabels"], json!({"team": "db"}));
+        assert_eq!(routes[0]["muted"], "in the time interval past");
+        desk.ok(&format!("alerts route Down team=db --expect db{source}"));
+        assert!(
+            desk.fails(&format!("alerts route Down --expect db{source}"))
+                .contains("found rest")
+        );
+        let render = |rest: &str| {
+            desk.ok(&format!("alerts render title team=db x=<{rest}{source}"))
+                .0
+        };
+        assert_eq!(render(""), "db firing db <\n");
+        assert_eq!(render(" --html --resolved"), "db resolved db &lt;\n");
+        assert!(
+            desk.fails(&format!("alerts render misspelt{source}"))
+                .contains("misspelt")
+        );
+    }
+}
+
+#[test]
+fn alerts_are_filtered_and_silenced() {
+    let desk = Desk::start();
+    let alerts = (0..150).map(|at| json!({"labels": {"alertname": "Many", "at": at.to_string()}}));
+    let odd = json!({"labels": {"alertname": "Odd", "text": "\u{1b}[2J\t"}});
+    let url = format!("http://{}/alertmanager/api/v2/alerts", desk.cluster.http(0));
+    let request = agent().post(url).header("content-type", "application/json");
+    let posted = request.send(alerts.chain([odd]).collect::<Value>().to_string());
+    assert_eq!(posted.unwrap().status(), 200);
+
+    let (all, _) = desk.ok("alerts");
+    assert!(
+        all.contains("151 alerts") && all.contains("the first 100 are shown"),
+        "{all}"
+    );
+    assert_eq!(desk.json("alerts --json").as_array().unwrap().len(), 151);
+    for command in [
+        "alerts Odd",
+        "alerts list alertname=Odd",
+        "alerts history Odd --kind fired",
+    ] {
+        let (shown, _) = desk.ok(command);
+        assert!(
+            shown.contains(r"text=\u001b[2J\t") && !shown.contains("Many"),
+            "{shown}"
+        );
+    }
+
+    let (id, notes) = desk.ok("silence add Many at=~1. text!=\"\ta\" --start +1h --duration 2h");
+    assert!(notes.contains("matches 10 firing alerts"), "{notes}");
+    assert_eq!(
+        desk.ok(&format!("silence extend {} --duration 30m", id.trim())).0,
+        id
+    );
+    let silence = &desk.json("silence list --json")[0];
+    let length_ms = silence["endsAtMs"].as_i64().unwrap() - silence["startsAtMs"].as_i64().unwrap();
+    assert_eq!((length_ms, &silence["state"]), (150 * 60_000, &json!("pending")));
+}
