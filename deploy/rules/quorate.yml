@@ -89,15 +89,28 @@ groups:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind in group {{ $labels.group }}"
 
       - alert: QuorateNotificationsFail
+        # Up to 10 minutes lie between two attempts.
         expr: |
-          sum by (integration) (increase(quorate_notification_attempts_total{outcome="failed"}[5m])) > 0
-            unless sum by (integration) (increase(quorate_notification_attempts_total{outcome="delivered"}[5m])) > 0
+          sum by (integration) (increase(quorate_notification_attempts_total{outcome="failed"}[15m])) > 0
+            unless sum by (integration) (increase(quorate_notification_attempts_total{outcome="delivered"}[15m])) > 0
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: Notifications by {{ $labels.integration }} don't arrive
           description: "`quorate alerts history` says why."
+
+      # One receiver can fail while others of its kind work.
+      - alert: QuorateSomeNotificationsFail
+        expr: |
+          sum by (integration) (increase(quorate_notification_attempts_total{outcome="failed"}[15m])) > 0
+            and sum by (integration) (increase(quorate_notification_attempts_total{outcome="delivered"}[15m])) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Some notifications by {{ $labels.integration }} keep failing
+          description: "`quorate alerts history` says which ones and why."
 
       - alert: QuorateRuleGroupSuspended
         expr: max by (tenant) (quorate_rule_groups_suspended) > 0
@@ -112,8 +125,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Some alerts reach no receiver
-          description: They were left out of routing. See the log, and `quorate rules list`.
+          summary: Some alerts wait to be routed
+          description: A tenant has reached alerting.max_routed. Raise it, or narrow the rules that fire most.
 
       - alert: QuorateRuleSamplesNotStored
         expr: sum(increase(quorate_rule_samples_not_stored_total[5m])) > 0

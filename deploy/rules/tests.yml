@@ -57,6 +57,28 @@ tests:
               summary: Notifications by email don't arrive
               description: "`quorate alerts history` says why."
 
+  - name: one webhook fails every ten minutes while another works, and one message to Slack has failed
+    interval: 1m
+    input_series:
+      - series: quorate_notification_attempts_total{instance="a:7400", integration="webhook", outcome="failed"}
+        values: 0 1x9 2x9 3x9 4x9
+      - series: quorate_notification_attempts_total{instance="a:7400", integration="webhook", outcome="delivered"}
+        values: 0+1x40
+      - series: quorate_notification_attempts_total{instance="a:7400", integration="slack", outcome="failed"}
+        values: 0 1x39
+      - series: quorate_notification_attempts_total{instance="a:7400", integration="slack", outcome="delivered"}
+        values: 0+1x40
+    alert_rule_test:
+      - {eval_time: 35m, alertname: QuorateNotificationsFail}
+      - {eval_time: 25m, alertname: QuorateSomeNotificationsFail}
+      - eval_time: 35m
+        alertname: QuorateSomeNotificationsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, integration: webhook}
+            exp_annotations:
+              summary: Some notifications by webhook keep failing
+              description: "`quorate alerts history` says which ones and why."
+
   - name: the watchdog fires without any data
     interval: 1m
     alert_rule_test:
@@ -113,8 +135,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: Some alerts reach no receiver
-              description: They were left out of routing. See the log, and `quorate rules list`.
+              summary: Some alerts wait to be routed
+              description: A tenant has reached alerting.max_routed. Raise it, or narrow the rules that fire most.
       - {eval_time: 14m, alertname: QuorateAlertsNotRouted}
       - {eval_time: 9m, alertname: QuorateRuleSamplesNotStored}
       - eval_time: 12m

@@ -42,7 +42,11 @@ function deliveryText({ state, detail, time }: api.Delivery): string {
 }
 
 function Deliveries({ routing }: { routing: api.Routing }) {
-  if (routing.receivers.length === 0)
+  // Without a configuration, alerts go to a receiver of this name, which has no integration.
+  const isConfigured =
+    routing.receivers.some((name) => name !== 'nobody') ||
+    routing.deliveries.some(({ integration }) => integration);
+  if (!isConfigured)
     return (
       <p class="faint">
         Nobody is notified. Name receivers with <code>quorate alerts config apply</code>.

@@ -55,13 +55,18 @@ export function NewSilence({ filter, comment, act }: { filter: string; comment: 
             <code>{api.matchersText(matchers)}</code> <bdi class="faint">{comment}</bdi>
           </p>
           <p>
-            Silence alerts that match for <Lengths onChoice={(forMs) => make(matchers, forMs)} />
+            Silence the matching alerts for <Lengths onChoice={(forMs) => make(matchers, forMs)} />
           </p>
         </>
       ) : (
         <p role="alert">
-          The link has no matchers that can be read{filter && <code>{filter}</code>}. Silence an alert below,
-          or use <code>quorate silence add</code>.
+          The link has no matchers that can be read
+          {filter && (
+            <>
+              : <code>{filter}</code>
+            </>
+          )}
+          . Silence an alert below, or use <code>quorate silence add</code>.
         </p>
       )}
     </section>

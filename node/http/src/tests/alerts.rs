@@ -217,6 +217,24 @@ fn grafana_learns_that_it_may_write_the_first_configuration() {
 }
 
 #[test]
+fn an_applied_configuration_is_answered_with_its_warnings() {
+    let server = server();
+    let apply = |more: &str| {
+        let text = format!("route: {{receiver: a}}\nreceivers: [{{name: a}}]\n{more}");
+        let body = json!({"alertmanager_config": text}).to_string();
+        let reply = server.post("/alertmanager/api/v1/alerts", &[], body.as_bytes());
+        assert_eq!(reply.status, 201, "{}", reply.text());
+        serde_json::from_slice::<Value>(&reply.body).unwrap()
+    };
+    assert_eq!(apply(""), json!({"status": "success", "data": null}));
+    let warned = apply("tracing: {endpoint: a}");
+    assert!(
+        each(&warned["warnings"], "")[0].contains("`tracing` has no effect"),
+        "{warned}"
+    );
+}
+
+#[test]
 fn events_are_filtered() {
     let event = |at_ms, kind, subject: &str, receiver: &str| Event {
         at_ms,

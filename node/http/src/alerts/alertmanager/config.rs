@@ -6,8 +6,8 @@ use axum::extract::{Path, Request, State};
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
-use quorate_alerting::notify::{TemplateFile, file_key, mask_secrets};
-use quorate_api::{NotifySource, WatchAnswer, WatchRequest};
+use quorate_alerting::notify::{NotifyConfig, TemplateFile, file_key, mask_secrets};
+use quorate_api::{NotifySource, WatchAnswer, WatchRequest, off_worker};
 use quorate_yaml::{Fields, Mistakes};
 use serde_json::{Value, json};
 
@@ -17,6 +17,9 @@ use crate::{App, query};
 
 /// Grafana takes a 404 for an empty configuration only if it has the words in brackets, which are Mimir's.
 const NO_CONFIG: &str = "there is no notification configuration (alertmanager storage object not found)";
+
+/// An answer names at most this many warnings.
+const MAX_WARNINGS: usize = 100;
 
 /// The configuration and its templates, as Grafana and mimirtool exchange them.
 pub(in crate::alerts) async fn show(State(app): State<App>, request: Request) -> Response {
@@ -68,10 +71,31 @@ pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> 
         }
         asked.grant.check_file_key(file_key(&source.text))?;
         let what = "change the notification configuration".to_owned();
-        asked.change(&app, what, WatchRequest::PutConfig(source)).await?;
-        Ok((StatusCode::CREATED, query::constant("null")).into_response())
+        asked
+            .change(&app, what, WatchRequest::PutConfig(source.clone()))
+            .await?;
+        let warnings = off_worker(true, || warnings(&source));
+        Ok((
+            StatusCode::CREATED,
+            query::with_warnings("null".to_owned(), &warnings),
+        )
+            .into_response())
     };
     answer_yaml(put.await)
+}
+
+/// What has no effect in a configuration that was accepted, perhaps by a leader of an older version.
+fn warnings(source: &NotifySource) -> Vec<String> {
+    let read = NotifyConfig::read_stored(&source.text, &source.templates);
+    let all = read.map_or_else(|mistakes| mistakes, |config| config.warnings);
+    let mut shown: Vec<String> = all.iter().take(MAX_WARNINGS).map(ToString::to_string).collect();
+    if all.len() > MAX_WARNINGS {
+        let more = all.len() - MAX_WARNINGS;
+        shown.push(format!(
+            "and {more} more, which `quorate alerts config check` lists"
+        ));
+    }
+    shown
 }
 
 pub(in crate::alerts) async fn delete(State(app): State<App>, request: Request) -> Response {
