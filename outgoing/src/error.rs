@@ -120,6 +120,11 @@ fn explain_tls(error: &rustls::Error, host: &str) -> String {
         InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => format!(
             "no trusted authority has signed the certificate of {host}; name the right one in tls_config.ca_file"
         ),
+        InvalidCertificate(CertificateError::Other(why))
+            if why.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) =>
+        {
+            format!("{host} has signed its certificate itself; to trust it, name it in tls_config.ca_file")
+        }
         InvalidCertificate(
             CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
         ) => format!(

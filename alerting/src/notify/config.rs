@@ -147,13 +147,8 @@ impl NotifyConfig {
         let used = used.into_iter();
         let kinds = used.flat_map(|name| {
             let all = self.receivers.get(name).into_iter().flatten();
-            let only_read = all.filter(|integration| integration.is_only_read());
-            only_read.map(move |integration| {
-                format!(
-                    "receiver {name:?}: {}_configs can be read, but not sent to yet",
-                    integration.kind()
-                )
-            })
+            let reasons = all.filter_map(Integration::why_unreachable);
+            reasons.map(move |why| format!("receiver {name:?}: {why}"))
         });
         kinds.collect()
     }

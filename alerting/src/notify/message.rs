@@ -242,6 +242,19 @@ pub(super) struct WebhookBody<'a> {
     truncated_alerts: usize,
 }
 
+impl WebhookBody<'_> {
+    pub(super) fn with_version(self, version: &'static str) -> Self {
+        WebhookBody { version, ..self }
+    }
+
+    /// Lists at most `count` alerts. Everything else stays that of all alerts.
+    pub(super) fn listing(mut self, count: usize) -> Self {
+        let all = self.alerts.0.alerts;
+        self.alerts.0.alerts = all.get(..count).unwrap_or(all);
+        self
+    }
+}
+
 struct WebhookAlerts<'a>(Message<'a>);
 
 impl Serialize for WebhookAlerts<'_> {

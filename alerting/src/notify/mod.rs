@@ -26,7 +26,10 @@ pub use group::{Group, GroupId, Told};
 pub use mask::{file_key, mask_secrets};
 pub use matchers::{all_match, parse_matchers, show_matcher};
 pub use notification::{Notification, Reason};
-pub use receivers::{Answer, Integration, Mail, Method, Outcome, Pending, Request, Transport, Verdict};
+pub use receivers::{
+    AddressError, Answer, Integration, Mail, MailEncryption, MailLogin, Mailbox, Method, Outcome, Pending,
+    Request, Transport, Verdict,
+};
 pub use silence::{Silence, SilenceMatcher, SilenceState};
 pub use state::{Context, Event, EventKind, Fate, Intent, Notifications};
 

@@ -1,7 +1,11 @@
 //! Mail.
 
+mod addresses;
+
 use std::collections::BTreeMap;
 
+pub use addresses::{AddressError, Mailbox};
+use jiff::Timestamp;
 use quorate_http_config::TlsConfig;
 
 use super::keys::Secret;
@@ -10,48 +14,89 @@ use crate::notify::render::{Limit, Text};
 
 /// Each part of a mail. Servers commonly take 10 MB, after encoding.
 const PART: Limit = Limit::Bytes(2 << 20);
+/// Each header. Postfix takes 100 KB, after encoding.
+const HEADER: Limit = Limit::Bytes(32 << 10);
+/// The port on which servers expect TLS from the first byte (RFC 8314).
+const IMPLICIT_TLS_PORT: u16 = 465;
 
-/// A mail and how it is sent.
+/// A mail and how it is sent. It has no `Debug`, because it holds secrets.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Mail {
-    /// `host:port` of the server that takes it.
-    pub smarthost: String,
+    /// The name or IP address of the server that takes it.
+    pub host: String,
+    /// The server's port.
+    pub port: u16,
     /// What this side calls itself.
     pub hello: String,
-    /// Sender.
+    /// When the connection is encrypted.
+    pub encryption: MailEncryption,
+    /// Whom to trust, and our own certificate.
+    pub tls_config: TlsConfig,
+    /// It is used if the server offers a login.
+    pub login: Option<MailLogin>,
+    /// The sender's address for the envelope.
     pub from: String,
-    /// Recipients, with commas between them.
-    pub to: String,
-    /// More headers, `Subject` among them.
+    /// The recipients' addresses for the envelope. Headers add none.
+    pub to: Vec<String>,
+    /// All headers but those of MIME, not yet encoded.
     pub headers: BTreeMap<String, String>,
     /// The plain text; empty if there is none.
     pub text: String,
     /// The same as HTML; empty if there is none.
     pub html: String,
-    /// Always the same for one notification, so that a repeated mail is known as such.
-    pub message_id: String,
-    /// User and password, if the server wants them.
-    pub login: Option<(String, String)>,
-    /// Whether the connection is encrypted from its first byte.
-    pub implicit_tls: bool,
-    /// Whether it must be encrypted before anything is told.
-    pub require_tls: bool,
-    /// Certificates and such, in Prometheus's words.
-    pub tls_config: TlsConfig,
+}
+
+/// When the connection to a mail server is encrypted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MailEncryption {
+    /// From its first byte.
+    Implicit,
+    /// After STARTTLS, which the server has to offer.
+    StartTls,
+    /// Only if a password needs it.
+    Optional,
+}
+
+/// The credentials for a mail server. Those that aren't configured are empty.
+#[derive(Clone, PartialEq, Eq)]
+pub struct MailLogin {
+    /// For whom the user acts, in PLAIN.
+    pub identity: String,
+    /// Who logs in.
+    pub username: String,
+    /// For PLAIN and LOGIN.
+    pub password: String,
+    /// For CRAM-MD5.
+    pub secret: String,
 }
 
 pub(super) struct Email {
     to: Text,
     from: Text,
     hello: String,
-    smarthost: String,
-    login: Option<(String, Secret)>,
-    require_tls: bool,
-    implicit_tls: bool,
+    host: String,
+    port: u16,
+    login: Option<Login>,
+    encryption: MailEncryption,
     tls_config: TlsConfig,
     headers: BTreeMap<String, Text>,
+    threading: Option<Threading>,
     html: Text,
     text: Text,
+}
+
+struct Login {
+    identity: String,
+    username: String,
+    password: Secret,
+    secret: Secret,
+}
+
+/// Which mails of a group make one thread.
+#[derive(Clone, Copy)]
+enum Threading {
+    All,
+    Daily,
 }
 
 impl Receiver for Email {
@@ -59,77 +104,101 @@ impl Receiver for Email {
     const SEND_RESOLVED: bool = false;
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
-        let from = keys.optional_template("from").or(globals.smtp_from.clone());
-        let smarthost = keys.string("smarthost").or(globals.smtp_smarthost.clone());
-        let port = smarthost
+        let from = keys.optional_template("from").filter(|from| !from.is_empty());
+        let from = keys.need(from.or(globals.smtp_from.clone()), "from", "smtp_from");
+        let to = keys.needed_template("to");
+        for text in [&from, &to] {
+            if let Some(Err(error)) = text.literal().map(Mailbox::parse_list) {
+                keys.warn(format!("no mail can be sent with this `{}`: {error}", text.key()));
+            }
+        }
+        let (host, port) = read_smarthost(keys, globals);
+        let hello = keys.string("hello").or(globals.smtp_hello.clone());
+        if hello
             .as_ref()
-            .map(|host| host.rsplit_once(':').map(|(_, port)| port.parse::<u16>()));
-        if matches!(port, Some(None | Some(Err(_)))) {
-            keys.mistake("smarthost takes host:port");
+            .is_some_and(|hello| hello.contains(char::is_control))
+        {
+            keys.mistake("`hello` takes the name of a host, without a line break");
         }
-        let smarthost = keys.need(smarthost, "smarthost", "smtp_smarthost");
-        let user = keys
-            .string("auth_username")
-            .or(globals.smtp_auth_username.clone());
-        let password = keys
-            .secret("auth_password")
-            .or(globals.smtp_auth_password.clone());
-        for name in ["auth_secret", "auth_secret_file", "auth_identity", "threading"] {
-            keys.unused(name, "it is not supported");
-        }
-        let headers = keys.template_map("headers").into_iter();
-        let mut headers: BTreeMap<_, _> = headers.map(|(name, text)| (canonical(&name), text)).collect();
-        let subject = || Text::built_in("subject", r#"{{ template "email.default.subject" . }}"#);
-        headers.entry("Subject".to_owned()).or_insert_with(subject);
-        let implicit_tls = keys
+        let is_implicit = keys
             .flag("force_implicit_tls")
             .or(globals.smtp_force_implicit_tls);
+        let is_required = keys.flag("require_tls").or(globals.smtp_require_tls);
         let tls_config = keys.tls_config("tls_config");
+        let threading = keys.section("threading", read_threading).flatten();
+        let own_html = keys.optional_template("html");
+        // A plain part of ours would not say what the user's own HTML says.
+        let text = if own_html.as_ref().is_none_or(Text::is_empty) {
+            r#"{{ template "email.default.text" . }}"#
+        } else {
+            ""
+        };
         Email {
-            to: keys.needed_template("to"),
-            from: keys.need(from, "from", "smtp_from"),
-            hello: keys
-                .string("hello")
-                .or(globals.smtp_hello.clone())
-                .unwrap_or("localhost".to_owned()),
-            login: user.map(|user| (user, password.unwrap_or_default())),
-            require_tls: keys
-                .flag("require_tls")
-                .or(globals.smtp_require_tls)
-                .unwrap_or(true),
-            implicit_tls: implicit_tls.unwrap_or(smarthost.ends_with(":465")),
+            hello: hello.unwrap_or_else(|| "localhost".to_owned()),
+            login: read_login(keys, globals),
+            encryption: if is_implicit.unwrap_or(port == IMPLICIT_TLS_PORT) {
+                MailEncryption::Implicit
+            } else if is_required.unwrap_or(true) {
+                MailEncryption::StartTls
+            } else {
+                MailEncryption::Optional
+            },
             tls_config: tls_config
                 .unwrap_or_else(|| keys.inherit("smtp_tls_config", &globals.smtp_tls_config)),
-            html: keys.template("html", r#"{{ template "email.default.html" . }}"#),
-            text: keys.template("text", ""),
-            smarthost,
-            headers,
+            headers: read_headers(keys, &to, threading.is_some()),
+            html: own_html
+                .unwrap_or_else(|| Text::built_in("html", r#"{{ template "email.default.html" . }}"#)),
+            text: keys.template("text", text),
+            to,
+            from,
+            host,
+            port,
+            threading,
         }
     }
 
     async fn send(&self, sending: &mut Sending<'_>) -> Result<(), Verdict> {
         let login = match &self.login {
-            Some((user, password)) => Some((user.clone(), sending.secret(password).await?)),
+            Some(login) => Some(MailLogin {
+                identity: login.identity.clone(),
+                username: login.username.clone(),
+                password: sending.secret(&login.password).await?,
+                secret: sending.secret(&login.secret).await?,
+            }),
             None => None,
         };
-        let from = sending.required(&self.from)?;
-        let domain = from.rsplit_once('@').map_or("quorate", |(_, domain)| domain);
-        let headers = self.headers.iter();
+        let (shown_from, from) = addresses(sending, &self.from)?;
+        let (shown_to, to) = addresses(sending, &self.to)?;
+        let Ok([from]) = <[String; 1]>::try_from(from) else {
+            return Err(Verdict::Never(
+                "`from` has several addresses, but takes one".to_owned(),
+            ));
+        };
+        let mut headers = self.usual_headers(sending, &from);
+        headers.extend([("From".to_owned(), shown_from), ("To".to_owned(), shown_to)]);
+        for (name, text) in &self.headers {
+            // The labels of a broken template help in a subject, but are no address and no id.
+            let value = if name == "Subject" {
+                sending.render.cut(text, HEADER)
+            } else {
+                sending.render.value(text)
+            };
+            if !value.trim().is_empty() {
+                headers.insert(name.clone(), value);
+            }
+        }
         let mail = Mail {
-            headers: headers
-                .map(|(name, text)| (name.clone(), sending.render.text(text)))
-                .collect(),
-            message_id: format!("<{}@{}>", sending.notification.id, domain.trim_end_matches('>')),
-            smarthost: self.smarthost.clone(),
+            host: self.host.clone(),
+            port: self.port,
             hello: self.hello.clone(),
-            to: sending.required(&self.to)?,
+            encryption: self.encryption,
+            tls_config: self.tls_config.clone(),
             text: sending.render.fit(&self.text, PART),
             html: sending.render.fit_html(&self.html, PART),
-            implicit_tls: self.implicit_tls,
-            require_tls: self.require_tls,
-            tls_config: self.tls_config.clone(),
-            from,
             login,
+            from,
+            to,
+            headers,
         };
         match sending.transport.mail(mail).await {
             Verdict::Delivered => Ok(()),
@@ -138,15 +207,151 @@ impl Receiver for Email {
     }
 }
 
+impl Email {
+    fn usual_headers(&self, sending: &Sending<'_>, from: &str) -> BTreeMap<String, String> {
+        let now = Timestamp::from_millisecond(sending.now_ms).unwrap_or_default();
+        let domain = from.rsplit('@').next().filter(|domain| domain.is_ascii());
+        // Each attempt has the same id, so that a repeated mail is known as such.
+        let id = format!("<{}@{}>", sending.notification.id, domain.unwrap_or("quorate"));
+        let date = now.strftime("%a, %d %b %Y %H:%M:%S +0000").to_string();
+        let mut headers = vec![("Message-Id", id), ("Date", date)];
+        if let Some(threading) = self.threading {
+            let day = match threading {
+                Threading::All => String::new(),
+                Threading::Daily => now.strftime("%Y-%m-%d").to_string(),
+            };
+            // The id is Alertmanager's, so that threads go on after a move.
+            let root = format!("<alert-{:.16}-{day}@alertmanager>", sending.group_hash());
+            headers.extend([("References", root.clone()), ("In-Reply-To", root)]);
+        }
+        headers
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), value))
+            .collect()
+    }
+}
+
+/// A list as it was rendered, and its addresses, of which there is at least one.
+fn addresses(sending: &mut Sending<'_>, text: &Text) -> Result<(String, Vec<String>), Verdict> {
+    let (key, shown) = (text.key(), sending.required(text)?);
+    match Mailbox::parse_list(&shown) {
+        Ok(all) if all.is_empty() => Err(Verdict::Never(format!("`{key}` has no address for these alerts"))),
+        Ok(all) => Ok((shown, all.into_iter().map(|mailbox| mailbox.address).collect())),
+        Err(error) => Err(Verdict::Never(format!("`{key}`: {error}; it reads {shown:?}"))),
+    }
+}
+
+fn read_smarthost(keys: &mut Keys<'_>, globals: &Globals) -> (String, u16) {
+    let smarthost = keys.string("smarthost").or(globals.smtp_smarthost.clone());
+    let parts = smarthost.map(|smarthost| {
+        let parts = smarthost.rsplit_once(':').and_then(|(host, port)| {
+            let port = match port {
+                "smtp" => 25,
+                "smtps" | "submissions" => IMPLICIT_TLS_PORT,
+                "submission" => 587,
+                number => number.parse().ok()?,
+            };
+            let host = if host.is_empty() {
+                "localhost"
+            } else {
+                host.trim_matches(['[', ']'])
+            };
+            Some((host.to_owned(), port))
+        });
+        parts.unwrap_or_else(|| {
+            keys.mistake("smarthost takes host:port, such as smtp.example.org:587");
+            Default::default()
+        })
+    });
+    keys.need(parts, "smarthost", "smtp_smarthost")
+}
+
+fn read_login(keys: &mut Keys<'_>, globals: &Globals) -> Option<Login> {
+    let (password, secret) = (keys.secret("auth_password"), keys.secret("auth_secret"));
+    let identity = keys.string("auth_identity");
+    let Some(username) = keys
+        .string("auth_username")
+        .or(globals.smtp_auth_username.clone())
+    else {
+        if password.is_some() || secret.is_some() || identity.is_some() {
+            keys.warn("without `auth_username` there is no login, and the other `auth_` keys have no effect");
+        }
+        return None;
+    };
+    Some(Login {
+        username,
+        identity: identity
+            .or(globals.smtp_auth_identity.clone())
+            .unwrap_or_default(),
+        password: password
+            .or(globals.smtp_auth_password.clone())
+            .unwrap_or_default(),
+        secret: secret.or(globals.smtp_auth_secret.clone()).unwrap_or_default(),
+    })
+}
+
+fn read_threading(keys: &mut Keys<'_>) -> Option<Threading> {
+    let by_date = keys.string("thread_by_date");
+    if keys.flag("enabled") != Some(true) {
+        return None;
+    }
+    match by_date.as_deref() {
+        Some("none") => return Some(Threading::All),
+        Some("daily") | None => {}
+        Some(other) => keys.object(format!("`thread_by_date` takes none or daily, found {other:?}")),
+    }
+    Some(Threading::Daily)
+}
+
+fn read_headers(keys: &mut Keys<'_>, to: &Text, has_threading: bool) -> BTreeMap<String, Text> {
+    let mut headers = BTreeMap::new();
+    for (name, text) in keys.template_map("headers") {
+        let name = canonical(&name);
+        if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_graphic() && byte != b':') {
+            keys.mistake(format!("{name:?} can't be the name of a header"));
+        }
+        if matches!(name.as_str(), "Cc" | "Bcc") && !are_recipients(&text, to) {
+            keys.warn(format!(
+                "the header {name} adds no recipient; put its addresses into `to` too"
+            ));
+        }
+        match name.as_str() {
+            // Every recipient would see the blind copies.
+            "Bcc" => continue,
+            "Content-Type" | "Content-Transfer-Encoding" | "Mime-Version" => {
+                keys.warn(format!(
+                    "the header {name} has no effect: it follows from `text` and `html`"
+                ));
+                continue;
+            }
+            "References" | "In-Reply-To" if has_threading => {
+                keys.object(format!("`threading` sets the header {name}; keep one of the two"));
+            }
+            _ => {}
+        }
+        if headers.insert(name.clone(), text).is_some() {
+            keys.object(format!("the header {name} stands here twice"));
+        }
+    }
+    let subject = || Text::built_in("subject", r#"{{ template "email.default.subject" . }}"#);
+    headers.entry("Subject".to_owned()).or_insert_with(subject);
+    headers
+}
+
+/// Whether all addresses of a header are known to stand in `to`.
+fn are_recipients(header: &Text, to: &Text) -> bool {
+    let list = |text: &Text| Mailbox::parse_list(text.literal()?).ok();
+    list(header).zip(list(to)).is_some_and(|(named, to)| {
+        let to: std::collections::BTreeSet<_> = to.iter().map(|one| &one.address).collect();
+        named.iter().all(|one| to.contains(&one.address))
+    })
+}
+
 /// `subject` and `SUBJECT` are one header.
 fn canonical(name: &str) -> String {
     let words = name.split('-').map(|word| {
-        let mut letters = word.chars();
-        let first = letters.next().map(|first| first.to_ascii_uppercase());
-        first
-            .into_iter()
-            .chain(letters.map(|c| c.to_ascii_lowercase()))
-            .collect::<String>()
+        let (first, rest) = word.split_at(word.ceil_char_boundary(1));
+        first.to_ascii_uppercase() + &rest.to_ascii_lowercase()
     });
     words.collect::<Vec<_>>().join("-")
 }

@@ -17,6 +17,8 @@ mod dingtalk;
 mod discord;
 mod email;
 mod feishu;
+mod incidentio;
+mod jira;
 mod mattermost;
 mod msteams;
 mod msteamsv2;
@@ -25,9 +27,9 @@ mod pagerduty;
 mod pushover;
 mod rocketchat;
 mod slack;
+mod sns;
 mod telegram;
 mod twilio;
-mod unsupported;
 mod victorops;
 mod webex;
 mod webhook;
@@ -40,7 +42,7 @@ use std::time::Duration;
 
 use quorate_yaml::{Fields, Node};
 
-pub use email::Mail;
+pub use email::{AddressError, Mail, MailEncryption, MailLogin, Mailbox};
 pub use exchange::{Answer, Method, Outcome, Pending, Request, Transport, Verdict};
 pub(super) use globals::Globals;
 pub(super) use keys::Findings;
@@ -71,6 +73,11 @@ trait Receiver: Sized + Send + Sync + 'static {
     fn drops_on_doubt(&self) -> bool {
         false
     }
+
+    /// Why nothing can be sent, if the keys are right for Alertmanager but not enough here.
+    fn why_unreachable(&self) -> Option<&'static str> {
+        None
+    }
 }
 
 type ReadKind = fn(&mut Fields<'_>, &Globals, &Findings) -> Vec<Integration>;
@@ -92,9 +99,9 @@ const KINDS: &[ReadKind] = &[
     read_kind::<webex::Webex>,
     read_kind::<rocketchat::RocketChat>,
     read_kind::<mattermost::Mattermost>,
-    read_kind::<unsupported::Unsupported<0>>,
-    read_kind::<unsupported::Unsupported<1>>,
-    read_kind::<unsupported::Unsupported<2>>,
+    read_kind::<sns::Sns>,
+    read_kind::<jira::Jira>,
+    read_kind::<incidentio::IncidentIo>,
     read_kind::<alertmanager::Alertmanager>,
     read_kind::<wecom_robot::WeComRobot>,
     read_kind::<dingtalk::DingTalk>,
@@ -122,6 +129,7 @@ pub struct Integration {
     kind: &'static str,
     timeout: Option<Duration>,
     drops_on_doubt: bool,
+    why_unreachable: Option<&'static str>,
     /// A stored configuration may hold an integration with a mistake, which is the error here.
     receiver: Result<Arc<dyn AnyReceiver>, Arc<str>>,
 }
@@ -159,9 +167,9 @@ impl Integration {
         self.drops_on_doubt
     }
 
-    /// Whether it can be read, but nothing can be sent to it.
-    pub(super) fn is_only_read(&self) -> bool {
-        unsupported::NAMES.contains(&self.kind)
+    /// Why nothing can be sent to it, although it can be read.
+    pub(super) fn why_unreachable(&self) -> Option<&'static str> {
+        self.why_unreachable
     }
 
     /// Renders a notification and tries once to deliver it. `now_ms` is Unix milliseconds, for signatures.
@@ -196,6 +204,7 @@ fn read_kind<R: Receiver>(fields: &mut Fields<'_>, globals: &Globals, all: &Find
             kind: R::KIND,
             timeout: receiver.timeout(),
             drops_on_doubt: receiver.drops_on_doubt(),
+            why_unreachable: receiver.why_unreachable(),
             receiver: match all.add(own) {
                 None => Ok(Arc::new(receiver)),
                 Some(mistake) => Err(mistake.to_string().into()),

@@ -304,7 +304,7 @@ impl<'a> Renderer<'a> {
         let route_labels = self.render_route_labels();
         let reason = self.message.notification.reason.as_str();
         let dot = self.dot(only, reason, &route_labels);
-        let rendered = self.execute(text, format, &dot, bytes).0?;
+        let rendered = self.execute(text, format, &dot, only, bytes).0?;
         if only.is_none() {
             self.total_bytes += rendered.len();
         }
@@ -322,6 +322,7 @@ impl<'a> Renderer<'a> {
         text: &Text,
         format: Format,
         dot: &Value,
+        only: Option<usize>,
         bytes: usize,
     ) -> (Result<String, Failure>, Option<String>) {
         let Some(template) = text.template() else {
@@ -339,7 +340,18 @@ impl<'a> Renderer<'a> {
             ..Bounds::default()
         };
         let templates = &self.config.templates;
-        let functions = RouteFunctions::new(self.message.notification.decided_at_ms, &self.route_labels);
+        let mut functions = RouteFunctions::new(self.message.notification.decided_at_ms, &self.route_labels);
+        if let Some(shown) = only {
+            let resolved = self
+                .message
+                .alerts
+                .iter()
+                .filter(|alert| self.message.is_resolved(alert))
+                .count();
+            // Firing alerts are the last to be left out.
+            let left_out = alerts.saturating_sub(shown);
+            functions.left_out = [left_out.saturating_sub(resolved), left_out.min(resolved)];
+        }
         let mut rendered = Err(Failure::Exhausted);
         let mut work = || {
             let written = match format {
@@ -383,7 +395,7 @@ impl<'a> Renderer<'a> {
                 let dot = text
                     .template()
                     .map_or(Value::Nil, |_| self.dot(None, "unknown", &sources));
-                match self.execute(text, Format::Plain, &dot, 0) {
+                match self.execute(text, Format::Plain, &dot, None, 0) {
                     (Ok(value), _) => {
                         self.total_bytes += value.len();
                         self.route_labels.insert(name, Some(value));

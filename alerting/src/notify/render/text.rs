@@ -64,6 +64,9 @@ impl Text {
     }
 }
 
+/// These add the firing or the resolved alerts that were left out to a count, so that built-in headings stay true.
+const COUNTS: [&str; 2] = ["__allFiring", "__allResolved"];
+
 /// The functions of notification templates, with `routeLabels`.
 pub(in crate::notify) struct RouteFunctions<'a> {
     others: NotifyFunctions,
@@ -71,6 +74,8 @@ pub(in crate::notify) struct RouteFunctions<'a> {
     labels: &'a BTreeMap<String, Option<String>>,
     /// The label that a template has asked for before it was rendered.
     pub(super) awaited: RefCell<Option<String>>,
+    /// How many firing and how many resolved alerts a shortened text leaves out.
+    pub(super) left_out: [usize; 2],
 }
 
 impl<'a> RouteFunctions<'a> {
@@ -79,16 +84,25 @@ impl<'a> RouteFunctions<'a> {
             others: NotifyFunctions { now_ms },
             labels,
             awaited: RefCell::new(None),
+            left_out: [0; 2],
         }
     }
 }
 
 impl Functions for RouteFunctions<'_> {
     fn knows(&self, name: &str) -> bool {
-        name == "routeLabels" || self.others.knows(name)
+        name == "routeLabels" || COUNTS.contains(&name) || self.others.knows(name)
     }
 
     fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
+        if let Some(at) = COUNTS.iter().position(|count| *count == name) {
+            let [Value::Int(shown)] = arguments else {
+                return Err(format!("{name} takes a number"));
+            };
+            return Ok(Value::Int(
+                shown.saturating_add_unsigned(self.left_out[at] as u64),
+            ));
+        }
         if name != "routeLabels" {
             return self.others.call(name, arguments);
         }

@@ -1,0 +1,152 @@
+//! Random groups of alerts with awkward texts.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_alerting::notify::{Alert, Notification, Reason, show_time};
+use quorate_series::Labels;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
+use serde_json::{Value as Json, json};
+
+pub(crate) const EXTERNAL_URL: &str = "http://alerts.example.test";
+const TEXTS: &[&str] = &[
+    "db-1:9100",
+    "free < 10% & falling",
+    "<b>bold</b> <script>alert(1)</script>",
+    r#"say "when" or 'now'"#,
+    r"C:\temp\new",
+    "*star* _under_ `tick` [link](x) #1",
+    "Größe über 5 €",
+    "磁盘已满",
+    "сбой 🔥",
+    "two\nlines",
+    ".\n.dot\ttab",
+    " padded ",
+    "a+b=c?d&e=%20/f",
+    "{{ .Status }}",
+    "one,two, three",
+    "007",
+    "true",
+];
+
+/// Alerts that share an `alertname`, which is [`Group::name`].
+pub(crate) struct Group {
+    pub(crate) name: String,
+    /// In Alertmanager's order. Those with an end are resolved from the start.
+    alerts: Vec<Alert>,
+    /// Whether all its alerts end after the first notification.
+    pub(crate) ends: bool,
+}
+
+pub(crate) fn random(seed: u64, count: usize) -> Vec<Group> {
+    let mut random = StdRng::seed_from_u64(seed);
+    (0..count)
+        .map(|number| Group::random(format!("Group{number:04}"), &mut random))
+        .collect()
+}
+
+fn text(random: &mut StdRng) -> String {
+    (*TEXTS.choose(random).unwrap()).to_owned()
+}
+
+impl Group {
+    fn random(name: String, random: &mut StdRng) -> Group {
+        let (team, summary) = (text(random), text(random));
+        let severity = *["critical", "warning", "info"].choose(random).unwrap();
+        let mut alerts = Vec::new();
+        for number in 0..random.random_range(1..=4) {
+            let mut labels = BTreeMap::from([("alertname", name.clone()), ("severity", severity.to_owned())]);
+            labels.insert("instance", format!("host-{number}"));
+            labels.insert("team", team.clone());
+            if random.random_bool(0.5) {
+                labels.insert("path", text(random));
+            }
+            let mut annotations = BTreeMap::new();
+            if random.random_bool(0.8) {
+                annotations.insert("summary".to_owned(), summary.clone());
+            }
+            // Alertmanager crashes when it cuts a text for Webex that has too many bytes but few characters, so no
+            // length is near that limit.
+            let chars = match random.random_range(0..20) {
+                0 if number == 0 => 22_000,
+                1 | 2 if number == 0 => 1_100,
+                _ => 0,
+            };
+            // A text that is cut still has to name its group.
+            let mut description = if chars > 0 { name.clone() } else { text(random) };
+            while description.len() < chars {
+                description = format!("{description} {}", text(random));
+            }
+            annotations.insert("description".to_owned(), description);
+            alerts.push(Alert {
+                labels: Labels::from_pairs(labels).unwrap(),
+                annotations: Arc::new(annotations),
+                starts_at_ms: 0,
+                ends_at_ms: i64::from(number > 0 && random.random_bool(0.3)),
+                updated_at_ms: 0,
+                generator_url: format!(
+                    "http://prometheus.example.test/graph?g0.expr=up+%3D%3D+{number}&g0.tab=1"
+                )
+                .into(),
+            });
+        }
+        Group {
+            name,
+            alerts,
+            ends: random.random_bool(0.35),
+        }
+    }
+
+    /// Lets the alerts begin just now: Alertmanager doesn't wait for the rest of a group whose first alert is old.
+    pub(crate) fn begin(&mut self, now_ms: i64) {
+        for alert in &mut self.alerts {
+            alert.starts_at_ms = now_ms - 2;
+            if alert.ends_at_ms != 0 {
+                alert.ends_at_ms = now_ms - 1;
+            }
+        }
+    }
+
+    /// Forgets the alerts whose end was sent, and lets the others end.
+    pub(crate) fn end(&mut self, at_ms: i64) {
+        self.alerts.retain(|alert| alert.ends_at_ms == 0);
+        for alert in &mut self.alerts {
+            alert.ends_at_ms = at_ms;
+        }
+    }
+
+    pub(crate) fn key(&self) -> String {
+        format!("{{}}:{{alertname=\"{}\"}}", self.name)
+    }
+
+    /// The alerts as Alertmanager's API takes them.
+    pub(crate) fn posted(&self) -> Json {
+        let alerts = self.alerts.iter().map(|alert| {
+            json!({
+                "labels": alert.labels.iter().collect::<BTreeMap<_, _>>(),
+                "annotations": alert.annotations,
+                "startsAt": show_time(alert.starts_at_ms),
+                "endsAt": show_time(alert.ends_at_ms),
+                "generatorURL": alert.generator_url,
+            })
+        });
+        alerts.collect()
+    }
+
+    pub(crate) fn notification(&self, reason: Reason, now_ms: i64) -> Notification {
+        Notification {
+            id: format!("{}-{now_ms}", self.name),
+            receiver: "ops".to_owned(),
+            route: 0,
+            group_key: self.key(),
+            group_labels: Labels::from_pairs([("alertname", &self.name)]).unwrap(),
+            alerts: self.alerts.iter().cloned().map(Arc::new).collect(),
+            reason,
+            external_url: EXTERNAL_URL.into(),
+            decided_at_ms: now_ms,
+            receipt: None,
+        }
+    }
+}
