@@ -2,13 +2,12 @@
 
 use quorate_series::Labels;
 use serde::de::Error as _;
-use serde::{Deserialize, Deserializer, Serialize as _, Serializer};
+use serde::{Deserialize, Deserializer, Serializer};
 
 pub(crate) fn serialize<S: Serializer>(labels: &Labels, serializer: S) -> Result<S::Ok, S::Error> {
-    labels.as_bytes().serialize(serializer)
+    serializer.serialize_bytes(labels.as_bytes())
 }
 
 pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Labels, D::Error> {
-    let bytes = Vec::<u8>::deserialize(deserializer)?;
-    Labels::from_canonical(&bytes).map_err(D::Error::custom)
+    Labels::from_canonical(<&[u8]>::deserialize(deserializer)?).map_err(D::Error::custom)
 }

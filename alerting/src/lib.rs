@@ -18,3 +18,14 @@ pub use text::chart_link;
 
 /// The texts of an alert for people, by name. A rule and the notifications of its alerts share them.
 pub type Annotations = std::sync::Arc<std::collections::BTreeMap<String, String>>;
+
+/// What an alert counts for in limits: its texts, and an estimate of what holds them in memory.
+pub fn alert_bytes(labels: &quorate_series::Labels, annotations: &Annotations) -> usize {
+    const OF_ALERT: usize = 512;
+    const OF_ANNOTATION: usize = 64;
+    let texts = annotations.iter();
+    let texts: usize = texts
+        .map(|(name, text)| OF_ANNOTATION + name.len() + text.len())
+        .sum();
+    OF_ALERT + labels.as_bytes().len() + texts
+}

@@ -74,6 +74,11 @@ impl<K: Ord + Clone, V: PartialEq> Rows<K, V> {
         Some(change(row))
     }
 
+    /// Changes a row in memory only. The change is stored with the next one that counts, if there is one.
+    pub fn change_unsaved<T>(&mut self, key: &K, change: impl FnOnce(&mut V) -> T) -> Option<T> {
+        self.rows.get_mut(key).map(change)
+    }
+
     /// What changed since the last call: each key with its value now, or none if it is gone.
     pub fn take_changes(&mut self) -> Vec<(K, Option<&V>)> {
         let changed = std::mem::take(&mut self.changed).into_iter();

@@ -48,10 +48,10 @@ pub(crate) fn nodes(config: &Config) -> Vec<NodeInfo> {
 }
 
 /// Rules, alerts and notifications.
-pub(crate) fn watch_options(config: &Config) -> WatchOptions {
+pub(crate) fn watch_options(config: &Config, http_scheme: &str) -> WatchOptions {
     let alerting = &config.alerting;
     let external_url = match alerting.external_url.as_str() {
-        "" => format!("http://{}", config.advertised_http()),
+        "" => format!("{http_scheme}://{}", config.advertised_http()),
         given => given.trim_end_matches('/').to_owned(),
     };
     WatchOptions {
@@ -60,6 +60,9 @@ pub(crate) fn watch_options(config: &Config) -> WatchOptions {
         query_offset_ms: signed_millis(alerting.query_offset),
         max_rules: alerting.max_rules as usize,
         max_alerts: alerting.max_alerts as usize,
+        max_alerts_bytes: alerting.max_alerts_bytes.0.try_into().unwrap_or(usize::MAX),
+        max_routed: alerting.max_routed as usize,
+        evaluates_rules: alerting.evaluate_rules,
         max_silences: alerting.max_silences as usize,
         max_events: alerting.max_events as usize,
         max_concurrent: alerting.max_concurrent as usize,

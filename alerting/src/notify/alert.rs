@@ -32,6 +32,11 @@ impl Alert {
         self.ends_at_ms != 0 && self.ends_at_ms <= now_ms
     }
 
+    /// What it counts for in `alerting.max_alerts_bytes`.
+    pub fn bytes(&self) -> usize {
+        crate::alert_bytes(&self.labels, &self.annotations) + self.generator_url.len()
+    }
+
     /// Its place in a notification, as in Alertmanager's: by job and instance, those without one last.
     pub(super) fn order(&self) -> impl Ord {
         let target = ["job", "instance"]
@@ -65,4 +70,12 @@ pub fn show_time(time_ms: i64) -> String {
     }
     let moment = Timestamp::from_millisecond(time_ms).unwrap_or_default();
     format!("{moment:.3}")
+}
+
+/// Labels for people: the name of the alert, then the others.
+pub(super) fn show_labels(labels: &Labels) -> String {
+    let others = labels.iter().filter(|(name, _)| *name != "alertname");
+    let others: Vec<String> = others.map(|(name, value)| format!("{name}={value:?}")).collect();
+    let name = labels.get("alertname").unwrap_or_default();
+    format!("{name}{{{}}}", others.join(", "))
 }

@@ -1,19 +1,21 @@
 //! Alerts that are told of together, and what was told of them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use quorate_series::Labels;
 use serde::{Deserialize, Serialize};
 
+use super::notification::Reason;
 use super::route::Route;
 
 /// What a group is known by.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct GroupId {
     /// Alertmanager's key: the matchers of the route, and the labels of the group.
-    pub key: String,
+    pub key: Arc<str>,
     /// Who is told.
-    pub receiver: String,
+    pub receiver: Arc<str>,
 }
 
 impl GroupId {
@@ -23,8 +25,8 @@ impl GroupId {
             .map(|(name, value)| format!("{name}={}", quorate_query::parse::quote(value.as_bytes())))
             .collect();
         GroupId {
-            key: format!("{}:{{{}}}", route.key, labels.join(", ")),
-            receiver: route.receiver.clone(),
+            key: format!("{}:{{{}}}", route.key, labels.join(", ")).into(),
+            receiver: route.receiver.as_str().into(),
         }
     }
 }
@@ -56,28 +58,39 @@ pub struct Group {
     pub leaving: BTreeSet<u64>,
     /// Alerts that nobody is told of, and why.
     pub quiet: BTreeMap<u64, String>,
+    /// By the place of the integration. They are stored behind the other fields, from format level 6 on.
+    #[serde(skip)]
+    pub remarks: BTreeMap<u32, Remarks>,
+}
+
+/// What is known of a delivered notification besides its alerts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Remarks {
+    /// What the integration needs for the next notification of the group.
+    pub receipt: Option<String>,
+    /// What people should know of it.
+    pub warning: Option<String>,
 }
 
 impl Told {
-    /// Whether there is something new to say: an alert that fires for the first time, the end of all, the end of some
-    /// if that is wanted, or the same again after a long time.
-    pub(super) fn needs_update(
+    /// Why another notification is due, if one is.
+    pub(super) fn reason(
         told: Option<&Told>,
-        firing: &BTreeSet<u64>,
-        resolved: &BTreeSet<u64>,
+        (firing, resolved): (&BTreeSet<u64>, &BTreeSet<u64>),
         send_resolved: bool,
-        now_ms: i64,
-        repeat_interval_ms: i64,
-    ) -> bool {
-        let Some(told) = told else {
-            return !firing.is_empty();
+        repeat_until_ms: i64,
+    ) -> Option<Reason> {
+        let Some(told) = told.filter(|told| !told.firing.is_empty()) else {
+            return (!firing.is_empty()).then_some(Reason::First);
         };
         if !firing.is_subset(&told.firing) {
-            return true;
+            Some(Reason::NewAlerts)
+        } else if firing.is_empty() {
+            Some(Reason::AllResolved)
+        } else if send_resolved && !resolved.is_subset(&told.resolved) {
+            Some(Reason::SomeResolved)
+        } else {
+            (told.at_ms <= repeat_until_ms).then_some(Reason::Repeat)
         }
-        if firing.is_empty() {
-            return !told.firing.is_empty();
-        }
-        (send_resolved && !resolved.is_subset(&told.resolved)) || now_ms - told.at_ms >= repeat_interval_ms
     }
 }

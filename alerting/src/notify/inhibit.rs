@@ -1,11 +1,15 @@
-//! Inhibition: some alerts keep others quiet.
+//! Inhibition: some alerts mute others.
+
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeSet, HashMap};
 
 use quorate_series::{Labels, Matcher};
 use quorate_yaml::{Fields, Mistakes, Node};
 
+use super::alert::Alert;
 use super::matchers::{all_match, read_matchers};
 
-/// An alert that matches the target is quiet while one that matches the source fires.
+/// An alert that matches the target is muted while one that matches the source fires.
 #[derive(Clone, Debug)]
 pub struct InhibitRule {
     source: Vec<Matcher>,
@@ -37,19 +41,75 @@ impl InhibitRule {
         rule
     }
 
-    /// Whether it may keep this alert quiet.
-    pub fn concerns(&self, target: &Labels) -> bool {
-        all_match(&self.target, target)
+    /// The values that a source and a target must share. `side` picks the label of one of them.
+    fn key(&self, labels: &Labels, side: fn(&(String, String)) -> &String) -> Vec<u8> {
+        let values = self
+            .equal
+            .iter()
+            .map(|pair| labels.get(side(pair)).unwrap_or_default());
+        // No text has this byte.
+        values.flat_map(|value| value.bytes().chain([0xff])).collect()
     }
 
-    /// Whether `source`, which fires, keeps `target` quiet. An alert that matches both sides is kept quiet only by one
-    /// that doesn't.
-    pub fn inhibits(&self, source: &Labels, target: &Labels) -> bool {
-        let value = |labels: &Labels, name: &str| labels.get(name).unwrap_or_default().to_owned();
-        all_match(&self.source, source)
-            && self.equal.iter().all(|(source_label, target_label)| {
-                value(source, source_label) == value(target, target_label)
-            })
-            && !(all_match(&self.source, target) && all_match(&self.target, source))
+    /// Where an alert stands among the sources of this rule, if it is one.
+    fn place_of_source(&self, labels: &Labels) -> Option<(Vec<u8>, bool)> {
+        let place = || (self.key(labels, |pair| &pair.0), all_match(&self.target, labels));
+        all_match(&self.source, labels).then(place)
+    }
+}
+
+/// The sources of each inhibition rule, so that a target finds its own without a search.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Inhibitions(Vec<Sources>);
+
+/// By the values of `equal` and by whether they match the target too. They are sorted by their ends, so the last one
+/// fires if any does.
+type Sources = HashMap<(Vec<u8>, bool), BTreeSet<(i64, Labels)>>;
+
+fn entry(alert: &Alert) -> (i64, Labels) {
+    let ends_at_ms = if alert.ends_at_ms == 0 {
+        i64::MAX
+    } else {
+        alert.ends_at_ms
+    };
+    (ends_at_ms, alert.labels.clone())
+}
+
+impl Inhibitions {
+    pub(super) fn add(&mut self, rules: &[InhibitRule], alert: &Alert) {
+        self.0.resize_with(rules.len(), Sources::new);
+        for (rule, sources) in rules.iter().zip(&mut self.0) {
+            if let Some(place) = rule.place_of_source(&alert.labels) {
+                sources.entry(place).or_default().insert(entry(alert));
+            }
+        }
+    }
+
+    pub(super) fn remove(&mut self, rules: &[InhibitRule], alert: &Alert) {
+        for (rule, sources) in rules.iter().zip(&mut self.0) {
+            if let Some(place) = rule.place_of_source(&alert.labels)
+                && let Entry::Occupied(mut equal) = sources.entry(place)
+            {
+                equal.get_mut().remove(&entry(alert));
+                if equal.get().is_empty() {
+                    equal.remove();
+                }
+            }
+        }
+    }
+
+    /// A firing alert that inhibits `target`. An alert that matches both sides is inhibited only by one that doesn't.
+    pub(super) fn source_of(&self, rules: &[InhibitRule], target: &Labels, now_ms: i64) -> Option<&Labels> {
+        let rules = rules.iter().zip(&self.0);
+        let mut rules =
+            rules.filter(|(rule, sources)| !sources.is_empty() && all_match(&rule.target, target));
+        rules.find_map(|(rule, sources)| {
+            let firing = |place: &(Vec<u8>, bool)| {
+                let (ends_at_ms, source) = sources.get(place)?.last()?;
+                (*ends_at_ms > now_ms).then_some(source)
+            };
+            let place = (rule.key(target, |pair| &pair.1), false);
+            firing(&place).or_else(|| firing(&(place.0, true)).filter(|_| !all_match(&rule.source, target)))
+        })
     }
 }

@@ -3,9 +3,11 @@
 mod alert;
 mod config;
 mod delivery;
+mod event;
 mod functions;
 mod group;
 mod inhibit;
+mod intent;
 mod intervals;
 mod mask;
 mod matchers;
@@ -16,13 +18,16 @@ mod receivers;
 mod render;
 mod route;
 mod silence;
+mod silences;
 mod state;
 
 pub use alert::{Alert, fingerprint, show_time};
 pub use config::{NotifyConfig, TemplateFile};
 pub use delivery::{Delivery, DeliveryState};
+pub use event::{Event, EventKind};
 pub use functions::NotifyFunctions;
-pub use group::{Group, GroupId, Told};
+pub use group::{Group, GroupId, Remarks, Told};
+pub use intent::{Fate, Intent};
 pub use mask::{file_key, mask_secrets};
 pub use matchers::{all_match, parse_matchers, show_matcher};
 pub use notification::{Notification, Reason};
@@ -30,8 +35,9 @@ pub use receivers::{
     AddressError, Answer, Integration, Mail, MailEncryption, MailLogin, Mailbox, Method, Outcome, Pending,
     Request, Transport, Verdict,
 };
-pub use silence::{Silence, SilenceMatcher, SilenceState};
-pub use state::{Context, Event, EventKind, Fate, Intent, Notifications};
+pub use silence::{MAX_SILENCE_BYTES, Silence, SilenceMatcher, SilenceState};
+pub use silences::Silences;
+pub use state::{AlertStatus, Context, Limits, Notifications};
 
 #[cfg(test)]
 mod tests;

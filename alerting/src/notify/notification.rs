@@ -37,7 +37,7 @@ impl Reason {
 }
 
 /// What is sent. Its texts are rendered for each attempt, and are never stored.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub struct Notification {
     /// It is the same in every attempt, on every node.
     pub id: String,
@@ -48,7 +48,6 @@ pub struct Notification {
     /// Alertmanager's key of the group.
     pub group_key: String,
     /// The labels by which the alerts are grouped.
-    #[serde(with = "crate::labels_bytes")]
     pub group_labels: Labels,
     /// The alerts in Alertmanager's order; there is at least one.
     pub alerts: Vec<Arc<Alert>>,

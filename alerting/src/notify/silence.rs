@@ -1,7 +1,12 @@
-//! Silences: people keep alerts quiet for a while.
+//! A silence: people mute alerts for a while.
 
 use quorate_series::{MatchOp, Matcher};
 use serde::{Deserialize, Serialize};
+
+/// The largest silence.
+pub const MAX_SILENCE_BYTES: usize = 4 << 20;
+/// The last moment that clients can be shown: 9999-12-30T22:00:00Z.
+const LATEST_MS: i64 = 253_402_207_200_000;
 
 /// One matcher of a silence, as Alertmanager's API has it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,17 +95,43 @@ impl Silence {
         }
     }
 
+    /// Brings its times into the years 1970 to 9999. Clients say "for ever" with the largest number that they have.
+    pub fn clamp_times(&mut self) {
+        self.starts_at_ms = self.starts_at_ms.clamp(0, LATEST_MS);
+        self.ends_at_ms = self.ends_at_ms.clamp(0, LATEST_MS);
+    }
+
+    /// The size of its texts.
+    pub fn bytes(&self) -> usize {
+        let matchers = self.matchers.iter();
+        let matchers: usize = matchers
+            .map(|matcher| size_of_val(matcher) + matcher.name.len() + matcher.value.len())
+            .sum();
+        matchers + self.created_by.len() + self.comment.len()
+    }
+
     /// Its matchers, or why it can't be one.
     pub fn check(&self) -> Result<Vec<Matcher>, String> {
         if self.matchers.is_empty() {
             return Err("at least one matcher required".to_owned());
         }
-        let mut matchers = Vec::new();
+        let (mut matchers, mut bytes) = (Vec::new(), self.bytes());
         for matcher in &self.matchers {
+            if bytes > MAX_SILENCE_BYTES {
+                break;
+            }
             if matcher.name.is_empty() {
                 return Err("invalid label matcher: it has no name".to_owned());
             }
-            matchers.push(matcher.compile()?);
+            let matcher = matcher.compile()?;
+            bytes += matcher.regex_bytes();
+            matchers.push(matcher);
+        }
+        if bytes > MAX_SILENCE_BYTES {
+            return Err(format!(
+                "a silence may have at most {} MiB, its compiled regular expressions included",
+                MAX_SILENCE_BYTES >> 20
+            ));
         }
         if matchers.iter().all(Matcher::matches_empty) {
             return Err("at least one matcher must not match the empty string".to_owned());

@@ -90,9 +90,57 @@ impl Bench {
         let sent = self.decided(seconds);
         let ids: Vec<String> = self.state.intents.iter().map(|(id, _)| id.clone()).collect();
         for id in ids {
-            self.with(|state, context| state.delivered(&id, 1, context));
+            self.with(|state, context| state.delivered(&id, 1, Remarks::default(), context));
         }
         sent
+    }
+
+    /// Another leader takes over.
+    fn fail_over(&mut self) {
+        self.with(|state, context| {
+            state.regroup(context);
+            state
+                .hold_open_intents()
+                .iter()
+                .for_each(|id| state.release(id, context));
+        });
+    }
+
+    /// Each open notification is attempted in vain.
+    fn fail_all(&mut self, may_have_arrived: bool) {
+        self.with(|state, context| {
+            for id in state.open_intents() {
+                state.claim(&id, context).unwrap();
+                state.failed(&id, Fate::Open, may_have_arrived, "connection refused", context);
+            }
+        });
+    }
+
+    fn configure(&mut self, config: &str) {
+        let old = std::mem::replace(&mut self.config, NotifyConfig::read(config, &[]).unwrap());
+        self.with(|state, context| state.reconfigure(&old, context));
+    }
+
+    fn silence(&mut self, matchers: &str) {
+        let silence = Silence {
+            matchers: parse_matchers(matchers).unwrap().iter().map(Into::into).collect(),
+            starts_at_ms: START,
+            ends_at_ms: i64::MAX,
+            updated_at_ms: START,
+            created_by: "me".to_owned(),
+            comment: String::new(),
+        };
+        self.state.silences.put("s".to_owned(), silence, START);
+    }
+
+    /// The state and the detail of each delivery of each alert.
+    fn deliveries(&mut self) -> Vec<String> {
+        self.with(|state, context| {
+            let deliveries = state.statuses(context).flat_map(|status| status.deliveries);
+            deliveries
+                .map(|one| format!("{} {}", one.state.as_str(), one.detail).trim().to_owned())
+                .collect()
+        })
     }
 
     fn decided(&mut self, seconds: i64) -> Vec<(String, usize, usize)> {
@@ -109,7 +157,7 @@ impl Bench {
             .filter(|(_, intent)| intent.fate == Fate::Open)
             .map(|(_, intent)| {
                 (
-                    intent.group.receiver.clone(),
+                    intent.group.receiver.to_string(),
                     intent.firing.len(),
                     intent.resolved.len(),
                 )
@@ -151,16 +199,12 @@ fn what_can_not_be_delivered_is_decided_anew() {
     let mut bench = Bench::new(CONFIG);
     bench.put(&[("alertname", "Disk"), ("severity", "page")], false);
     assert_eq!(bench.decided(0), told("pager", 1, 0));
-    let texts = bench.state.intents.iter().next().unwrap().1.texts.clone();
-    assert!(
-        texts.contains("disk full") && !texts.contains("127.0.0.1"),
-        "{texts}"
-    );
     // One message of a group at a time.
     assert_eq!(bench.decided(30), told("pager", 1, 0));
-    bench.with(|state, context| state.failed("id1", Fate::Failed, "status 500", context));
+    bench.with(|state, context| state.failed(&"id1".to_owned(), Fate::Failed, false, "status 500", context));
     assert_eq!(bench.decided(1), []);
     assert_eq!(bench.decided(29), told("pager", 1, 0));
+    bench.fail_all(false);
     // It resolves before anybody was told: nobody is.
     bench.put(&[("alertname", "Disk"), ("severity", "page")], true);
     assert_eq!(bench.after(60), []);
@@ -176,11 +220,19 @@ fn what_may_have_arrived_keeps_its_id_and_has_an_end() {
     let id = |bench: &Bench| bench.state.intents.iter().next().map(|(id, _)| id.clone());
     let first = id(&bench);
     // The sender is never heard of again.
+    bench.fail_over();
     assert_eq!(bench.decided(60), told("all", 1, 0));
     assert_eq!(id(&bench), first);
+    bench.fail_all(false);
     bench.put(&pairs, true);
     assert_eq!(bench.decided(60), told("all", 0, 1));
     assert_ne!(id(&bench), first);
+    bench.with(|state, context| state.failed(&"id2".to_owned(), Fate::Failed, false, "status 403", context));
+    assert_eq!(
+        bench.decided(60),
+        told("all", 0, 1),
+        "the end is repeated until it arrives"
+    );
 }
 
 #[test]
@@ -225,7 +277,7 @@ fn silences_inhibition_and_intervals_keep_alerts_quiet() {
         comment: String::new(),
     };
     silence.check().unwrap();
-    bench.state.silences.put("s".to_owned(), silence);
+    bench.state.silences.put("s".to_owned(), silence, START);
     assert_eq!(bench.after(10), told("all", 1, 0));
     let quiet: Vec<String> = bench
         .state
@@ -250,10 +302,189 @@ fn another_configuration_tells_nobody_twice() {
     let mut bench = Bench::new(CONFIG);
     bench.put(&[("alertname", "Disk")], false);
     assert_eq!(bench.after(10), told("all", 1, 0));
-    bench.config = NotifyConfig::read(&CONFIG.replace("#a", "#b"), &[]).unwrap();
-    bench.with(|state, context| state.regroup(context));
+    bench.configure(&CONFIG.replace("#a", "#b"));
     assert_eq!(bench.after(60), []);
-    bench.config = NotifyConfig::read(&CONFIG.replace("receiver: all", "receiver: pager"), &[]).unwrap();
-    bench.with(|state, context| state.regroup(context));
+    bench.configure(&CONFIG.replace("receiver: all", "receiver: pager"));
     assert_eq!(bench.after(0), told("pager", 1, 0));
+}
+
+fn with_integrations(integrations: &str) -> String {
+    format!(
+        "route: {{receiver: r, group_wait: 0s, group_interval: 1m}}\nreceivers: [{{name: r, {integrations}}}]"
+    )
+}
+
+const HOOK: &str = "webhook_configs: [{url: 'http://127.0.0.1:1/'}]";
+const SLACK: &str = "slack_configs: [{api_url: 'http://127.0.0.1:1/'}]";
+
+#[test]
+fn an_added_or_exchanged_integration_is_notified_and_the_others_are_not() {
+    let mut bench = Bench::new(&with_integrations(SLACK));
+    bench.put(&[("alertname", "Disk")], false);
+    assert_eq!(bench.after(0), told("r", 1, 0));
+    bench.configure(&with_integrations(&format!("{HOOK}, {SLACK}")));
+    assert_eq!(bench.deliveries(), ["pending", "delivered"]);
+    assert_eq!(bench.after(60), told("r", 1, 0));
+    bench.configure(&with_integrations("pagerduty_configs: [{routing_key: k}]"));
+    assert_eq!(bench.after(60), told("r", 1, 0));
+}
+
+#[test]
+fn of_twin_routes_the_one_that_is_not_muted_notifies_once() {
+    let shift = |name| format!("{{matchers: [team=a], active_time_intervals: [{name}], continue: true}}");
+    for (shifts, expected) in [
+        (["past", "now"], 1),
+        (["now", "past"], 1),
+        (["now", "now"], 1),
+        (["past", "past"], 0),
+    ] {
+        let mut bench = Bench::new(&format!(
+            "route: {{receiver: r, routes: [{}]}}\nreceivers: [{{name: r, {HOOK}}}]\ntime_intervals:\n\
+             - {{name: past, time_intervals: [{{years: ['2001']}}]}}\n- {{name: now, time_intervals: [{{years: ['2002:2099']}}]}}",
+            shifts.map(shift).join(", ")
+        ));
+        bench.put(&[("alertname", "Disk"), ("team", "a")], false);
+        assert_eq!(bench.after(30).len(), expected, "{shifts:?}");
+        let state = ["muted outside of the route's active time intervals", "delivered"][expected];
+        assert_eq!(bench.deliveries(), [state]);
+    }
+}
+
+#[test]
+fn a_delivery_is_pending_then_retried_then_delivered_then_muted() {
+    let mut bench = Bench::new(&with_integrations(HOOK));
+    bench.put(&[("alertname", "Disk")], false);
+    bench.decided(0);
+    assert_eq!(bench.deliveries(), ["pending"]);
+    (0..3).for_each(|_| bench.fail_all(false));
+    assert_eq!(bench.deliveries(), ["retrying connection refused"]);
+    let failures = bench
+        .state
+        .events
+        .iter()
+        .filter(|(_, event)| event.kind == EventKind::Failed);
+    assert_eq!(failures.count(), 1);
+    bench.after(1);
+    assert_eq!(bench.deliveries(), ["delivered"]);
+    bench.silence("alertname=Disk");
+    assert_eq!(bench.deliveries(), ["muted silenced by s"]);
+}
+
+#[test]
+fn a_silence_ends_notifications_that_wait_for_their_turn() {
+    let mut bench = Bench::new(&with_integrations(HOOK));
+    bench.put(&[("alertname", "Disk")], false);
+    assert_eq!(bench.decided(0), told("r", 1, 0));
+    bench.silence("alertname=Disk");
+    assert!(
+        bench
+            .with(|state, context| state.claim(&"id1".to_owned(), context))
+            .is_none()
+    );
+    assert!(bench.state.intents.is_empty());
+}
+
+#[test]
+fn an_end_that_comes_during_a_slow_attempt_follows_it_at_once() {
+    let mut bench = Bench::new(&with_integrations(HOOK));
+    bench.put(&[("alertname", "Disk")], false);
+    bench.decided(0);
+    bench
+        .with(|state, context| state.claim(&"id1".to_owned(), context))
+        .unwrap();
+    bench.put(&[("alertname", "Disk")], true);
+    assert_eq!(bench.after(60), told("r", 1, 0));
+    assert_eq!(bench.after(0), told("r", 0, 1));
+    assert!(bench.state.alerts.is_empty());
+}
+
+#[test]
+fn a_text_message_that_may_have_arrived_is_not_repeated() {
+    let sms = with_integrations("twilio_configs: [{account_sid: a, auth_token: t, from: '+1', to: '+2'}]");
+    let decided = || {
+        let mut bench = Bench::new(&sms);
+        bench.put(&[("alertname", "Disk")], false);
+        bench.decided(0);
+        bench
+    };
+    let mut bench = decided();
+    bench.fail_over();
+    bench.fail_all(false);
+    assert_eq!(
+        bench.decided(1),
+        told("r", 1, 0),
+        "it is known not to have arrived"
+    );
+    bench.fail_all(true);
+    assert_eq!(bench.decided(60), []);
+    assert!(bench.deliveries()[0].contains("may not have arrived"));
+    let mut bench = decided();
+    bench
+        .with(|state, context| state.claim(&"id1".to_owned(), context))
+        .unwrap();
+    bench.fail_over();
+    assert_eq!(bench.decided(60), []);
+}
+
+#[test]
+fn alerts_past_the_limit_of_routing_wait_visibly() {
+    let mut bench = Bench::new(CONFIG);
+    bench.state.limits.max_routed = 2;
+    for name in ["A", "B", "C"] {
+        bench.put(&[("alertname", name)], false);
+    }
+    assert_eq!((bench.after(10).len(), bench.state.take_not_routed()), (2, 1));
+    assert!(bench.deliveries()[2].contains("alerting.max_routed"));
+    bench.put(&[("alertname", "A")], true);
+    assert_eq!(bench.after(60), told("all", 0, 1));
+    assert_eq!(bench.after(0), told("all", 1, 0));
+}
+
+#[test]
+fn any_source_inhibits_until_the_last_one_ends() {
+    let mut bench = Bench::new(CONFIG);
+    let is_inhibited = |bench: &mut Bench| {
+        bench.with(|state, context| {
+            state
+                .statuses(context)
+                .any(|status| status.inhibited_by.is_some())
+        })
+    };
+    bench.put(
+        &[("alertname", "Down"), ("host", "a"), ("severity", "info")],
+        false,
+    );
+    assert!(!is_inhibited(&mut bench), "an alert doesn't inhibit itself");
+    let posted = alert(
+        &[("alertname", "Down"), ("host", "a"), ("by", "1")],
+        START,
+        START + 100 * SECOND,
+    );
+    bench.with(|state, context| state.put(posted, context));
+    bench.put(&[("alertname", "Down"), ("host", "a"), ("by", "2")], false);
+    assert_eq!(bench.after(10), told("all", 2, 0));
+    bench.put(&[("alertname", "Down"), ("host", "a"), ("by", "2")], true);
+    assert_eq!(bench.after(60), told("all", 1, 1));
+    assert!(is_inhibited(&mut bench));
+    assert_eq!(
+        bench.after(60),
+        told("all", 1, 1),
+        "the posted source has timed out"
+    );
+    assert!(!is_inhibited(&mut bench));
+}
+
+#[test]
+fn a_flush_without_news_stores_nothing() {
+    let mut bench = Bench::new(CONFIG);
+    bench.put(&[("alertname", "Disk")], false);
+    bench.after(10);
+    bench.state.groups.take_changes();
+    bench.after(60);
+    assert!(bench.state.groups.take_changes().is_empty());
+    bench.put(&[("alertname", "Disk"), ("host", "b")], false);
+    assert!(
+        !bench.state.groups.take_changes().is_empty(),
+        "a new leader must keep to group_interval"
+    );
 }

@@ -1,6 +1,6 @@
 //! What a rule makes of the result of its expression.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use quorate_query::value::{Value as QueryValue, VectorSample};
@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::file::{Rule, RuleGroup, RuleKind, VARIABLES, template};
 use super::functions::{Ask, RuleFunctions, value_of};
-use crate::Annotations;
 use crate::template::{Bounds, MapKind, Template, Templates, Value};
+use crate::{Annotations, alert_bytes};
 
 /// The value that ends a series.
 pub const STALE: f64 = f64::from_bits(STALE_NAN_BITS);
@@ -56,6 +56,25 @@ pub struct ActiveAlert {
     /// Since when it only goes on because of `keep_firing_for`; 0: it doesn't.
     pub keep_firing_since_ms: i64,
 }
+
+impl ActiveAlert {
+    /// What it counts for in `alerting.max_alerts_bytes`.
+    pub fn bytes(&self) -> usize {
+        alert_bytes(&self.labels, &self.annotations)
+    }
+}
+
+/// How much an evaluation has made so far.
+#[derive(Clone, Copy, Debug)]
+pub struct AlertsSize {
+    /// How many alerts the rule will have at least.
+    pub alerts: usize,
+    /// The sum of [`ActiveAlert::bytes`].
+    pub bytes: usize,
+}
+
+/// Says whether an evaluation may go on.
+pub type Admit<'a> = &'a mut dyn FnMut(AlertsSize) -> Result<(), RuleError>;
 
 /// What templates know of the cluster.
 #[derive(Clone, Copy, Debug, Default)]
@@ -171,10 +190,24 @@ impl Compiled {
         ask: Ask<'_>,
         context: GroupContext<'_>,
     ) -> Result<Evaluation, RuleError> {
+        self.evaluate_within(time_ms, result, before, ask, context, &mut |_| Ok(()))
+    }
+
+    /// As [`Compiled::evaluate`]. `admit` is asked before the first alert is made and after each, and can end the
+    /// evaluation: a rule can make alerts of any size and number.
+    pub fn evaluate_within(
+        &self,
+        time_ms: i64,
+        result: QueryValue,
+        before: &[ActiveAlert],
+        ask: Ask<'_>,
+        context: GroupContext<'_>,
+        admit: Admit<'_>,
+    ) -> Result<Evaluation, RuleError> {
         let result = vector(time_ms, result)?;
         match self.kind {
             RuleKind::Recording => self.record(result),
-            RuleKind::Alerting => self.alert(time_ms, &result, before, ask, context),
+            RuleKind::Alerting => self.alert(time_ms, result, before, ask, context, admit),
         }
     }
 
@@ -217,28 +250,50 @@ impl Compiled {
     fn alert(
         &self,
         time_ms: i64,
-        result: &[VectorSample],
+        result: Vec<VectorSample>,
         before: &[ActiveAlert],
         ask: Ask<'_>,
         context: GroupContext<'_>,
+        admit: Admit<'_>,
     ) -> Result<Evaluation, RuleError> {
+        self.check_limit(result.len(), "alerts")?;
+        let mut size = AlertsSize {
+            alerts: result.len(),
+            bytes: 0,
+        };
+        admit(size)?;
         let mut holding: BTreeMap<Labels, (f64, Annotations)> = BTreeMap::new();
+        // What is as before is shared with it at once, so that a large rule doesn't need twice its memory.
+        let known: HashMap<&Labels, &Annotations> = before
+            .iter()
+            .map(|alert| (&alert.labels, &alert.annotations))
+            .collect();
         for sample in result {
-            let (labels, annotations) = self.fill_in(time_ms, sample, ask, context);
+            let (labels, annotations) = self.fill_in(time_ms, &sample, ask, context);
+            size.bytes += alert_bytes(&labels, &annotations);
+            admit(size)?;
+            let annotations = match known.get(&labels) {
+                Some(&known) if *known == annotations => known.clone(),
+                _ => annotations,
+            };
             if holding.insert(labels, (sample.value, annotations)).is_some() {
                 return Err(RuleError::Duplicate("alert"));
             }
         }
         let mut alerts = Vec::with_capacity(holding.len());
         for alert in before {
-            match holding.remove(&alert.labels) {
-                Some((value, annotations)) => alerts.push(ActiveAlert {
+            if let Some((value, annotations)) = holding.remove(&alert.labels) {
+                alerts.push(ActiveAlert {
                     value,
                     annotations,
                     keep_firing_since_ms: 0,
                     ..alert.clone()
-                }),
-                None => alerts.extend(self.kept(time_ms, alert)),
+                });
+            } else if let Some(kept) = self.kept(time_ms, alert) {
+                size.alerts += 1;
+                size.bytes += kept.bytes();
+                admit(size)?;
+                alerts.push(kept);
             }
         }
         alerts.extend(
@@ -346,6 +401,27 @@ pub enum RuleError {
         /// Of what.
         what: &'static str,
     },
+    /// The rule has more alerts than any may have.
+    #[error(
+        "the rule has {found} alerts, more than the limit of {limit} (alerting.max_alerts); aggregate in its expression"
+    )]
+    TooManyAlerts {
+        /// The limit.
+        limit: usize,
+        /// How many there are.
+        found: usize,
+    },
+    /// The alerts of the tenant would be too large.
+    #[error(
+        "the alerts of this tenant would take more than {0} bytes (alerting.max_alerts_bytes); make fewer alerts, or \
+         shorter annotations"
+    )]
+    TooLarge(usize),
+    /// Its templates take too long.
+    #[error(
+        "the templates of the rule's alerts took more than {0:?}; make them simpler, or make fewer alerts"
+    )]
+    TooSlow(std::time::Duration),
 }
 
 fn vector(time_ms: i64, result: QueryValue) -> Result<Vec<VectorSample>, RuleError> {

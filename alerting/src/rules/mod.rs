@@ -11,8 +11,8 @@ mod write;
 pub use difference::difference;
 pub use documents::{RuleDocument, RuleFile, read_rule_file};
 pub use evaluate::{
-    ActiveAlert, AlertState, Compiled, Evaluation, GroupContext, RuleError, RuleResult, STALE,
-    series_of_alerts,
+    ActiveAlert, Admit, AlertState, AlertsSize, Compiled, Evaluation, GroupContext, RuleError, RuleResult,
+    STALE, series_of_alerts,
 };
 pub use file::{MAX_RULE_BYTES, Reading, Rule, RuleGroup, RuleKind, duplicates, read_rule_group, read_rules};
 pub use functions::{Ask, RuleFunctions};

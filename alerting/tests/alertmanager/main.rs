@@ -12,7 +12,7 @@ mod webhook;
 
 use std::collections::BTreeMap;
 
-use quorate_alerting::notify::{Context, Notification, Notifications, NotifyConfig, fingerprint};
+use quorate_alerting::notify::{Context, Notifications, NotifyConfig, Remarks, fingerprint};
 use quorate_series::Labels;
 use scenario::{SECONDS, Scenario};
 use serde_json::Value;
@@ -56,7 +56,7 @@ fn told(seed: u64) -> String {
     let (mut state, mut ids, mut told) = (Notifications::default(), 0.., String::new());
     let mut new_id = || ids.next().unwrap().to_string();
     for silence in &scenario.silences {
-        state.silences.put(new_id(), silence.clone());
+        state.silences.put(new_id(), silence.clone(), begin_ms);
     }
     for second in 0..SECONDS {
         let context = Context {
@@ -69,11 +69,12 @@ fn told(seed: u64) -> String {
             state.put(alert.clone(), context);
         }
         state.flush(context, &mut new_id);
-        for (id, intent) in state.intents.clone().iter() {
-            let notification: Notification = serde_json::from_str(&intent.texts).unwrap();
-            let integration = &config.receivers[&notification.receiver][intent.integration as usize];
+        for id in state.take_opened() {
+            let place = state.intents.get(&id).unwrap().integration as usize;
+            let notification = state.claim(&id, context).unwrap();
+            let integration = &config.receivers[&notification.receiver][place];
             told += &line(second, &webhook::body(&config, integration, &notification));
-            state.delivered(id, 1, context);
+            state.delivered(&id, 1, Remarks::default(), context);
         }
     }
     told

@@ -80,11 +80,15 @@ pub const SIMULATED: [Simulated; 25] = [
 ];
 
 /// The planted bugs of the watch group, which has a simulation of its own among the tests of its crate.
-pub const WATCHED: [Simulated; 4] = [
+pub const WATCHED: [Simulated; 6] = [
     // A new leader doesn't know which alerts fire, so it never says that they are over.
     bug("ends_forgotten_at_restart", &["untold"]),
     // A new leader sends what the old one is still sending.
     bug("no_wait_for_old_leader", &["told_twice"]),
+    // A change that is larger than an entry is proposed as one, again and again.
+    bug("oversized_change_retried", &["untold"]),
+    // A tick counts only when its `ALERTS` are stored.
+    bug("tick_waits_for_alerts", &["untold"]),
     // A notification is sent before it is in the log.
     bug("told_before_commit", &["told_twice", "untold"]),
     // A leader that was deposed meanwhile gets its change in.

@@ -131,7 +131,7 @@ pub struct ToldAlert {
     pub silenced_by: Vec<String>,
     /// The alert that keeps it quiet.
     pub inhibited_by: Option<u64>,
-    /// How far the notification of each integration is. Nodes send it behind the answer, where older ones ignore it.
+    /// How far the notification of each integration is. Earlier releases know no such field, so it travels apart.
     #[serde(skip)]
     pub deliveries: Vec<Delivery>,
 }

@@ -12,6 +12,7 @@
 //! | 3 | the watch group, which holds rules and alerts |
 //! | 4 | parts with deltas; meta commands with their audit record; version 4 of the meta state, which holds what is scraped |
 //! | 5 | version 5 of the meta state, which holds documents; the journal |
+//! | 6 | changes of the watch group that take several entries; its intents without texts |
 
 /// The formats of the first release.
 pub const FIRST: u32 = 1;
@@ -20,7 +21,7 @@ pub const RECORDED: u32 = 4;
 /// The oldest level at which this version can take part in a cluster.
 pub const LOWEST: u32 = FIRST;
 /// The newest formats that this version knows.
-pub const HIGHEST: u32 = 5;
+pub const HIGHEST: u32 = 6;
 /// From here on, every node can hold a replica of [`WATCH_GROUP`](crate::meta::WATCH_GROUP).
 pub const WATCHES: u32 = 3;
 /// From here on, parts may hold deltas.
@@ -31,6 +32,8 @@ pub const SCRAPES: u32 = 4;
 pub const DOCUMENTS: u32 = 5;
 /// From here on, nodes write their logs to a journal.
 pub const JOURNAL: u32 = 5;
+/// From here on, a change of the watch group may take several entries.
+pub const STAGED_CHANGES: u32 = 6;
 
 /// `Err` if this version can't take part in a cluster at `level`.
 pub fn check(level: u32) -> Result<(), String> {

@@ -26,6 +26,8 @@ pub struct View {
     pub ring: Ring,
     /// The replicas of each group.
     pub groups: BTreeMap<GroupId, GroupInfo>,
+    /// How many replicas a group has.
+    pub replication_factor: u32,
     /// Nodes by id.
     pub nodes: BTreeMap<u64, NodeInfo>,
     /// What is stored and refused.
@@ -51,6 +53,7 @@ impl View {
             cluster_id: cluster.id.clone(),
             ring: Ring::decode(&cluster.ring)?,
             groups: cluster.groups.clone(),
+            replication_factor: cluster.replication_factor,
             nodes: cluster.nodes.clone(),
             limits: cluster.limits,
             tenants: cluster.tenants.clone(),

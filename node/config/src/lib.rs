@@ -333,14 +333,20 @@ section! {
         pub query_offset: Duration = Duration::ZERO,
         /// Most rules of a tenant.
         pub max_rules: u32 = 10_000,
-        /// Most alerts of a tenant that others send, such as a Prometheus.
+        /// Most alerts of one rule, and most alerts of a tenant that others send, such as a Prometheus.
         pub max_alerts: u32 = 100_000,
+        /// What all alerts of a tenant may take. An alert counts with its labels, its annotations and about 600 bytes more.
+        pub max_alerts_bytes: ByteSize = ByteSize::mib(256),
+        /// Most pairs of an alert and an integration that it is routed to, of a tenant. Further alerts wait.
+        pub max_routed: u32 = 500_000,
         /// Most silences of a tenant.
         pub max_silences: u32 = 10_000,
         /// How many events of a tenant are kept: what fired, who was told.
         pub max_events: u32 = 10_000,
-        /// Most rule groups that are evaluated at a time.
+        /// Most rule groups that are evaluated at a time, besides one of each tenant.
         pub max_concurrent: u32 = 16,
+        /// With false, no rule is evaluated while this node leads. Rules can be changed, and notifications are sent.
+        pub evaluate_rules: bool = true,
         /// A node that reaches no majority for this long sends the alert `QuorateNoMajority` by itself. 0s: never.
         pub no_majority_after: Duration = Duration::ZERO,
     }

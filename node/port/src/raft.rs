@@ -13,6 +13,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{BoxStream, FuturesUnordered};
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
+use quorate_cluster::meta::WATCH_GROUP;
 use quorate_cluster::{Gate, Gather, Peers};
 use quorate_proto::internal::raft_server::Raft;
 use quorate_proto::internal::{
@@ -157,7 +158,8 @@ impl Appends {
     fn open(&mut self, stream: u64, group: u32, replica: u64) -> mpsc::UnboundedSender<Bytes> {
         let (requests, taken) = mpsc::unbounded_channel();
         let gate = self.gate.clone();
-        let room = Arc::new(move |bytes| gate.room_for(bytes));
+        // Alerts go on below the reserve, the one about the disk above all. Their log is purged every minute.
+        let room = Arc::new(move |bytes| group == WATCH_GROUP || gate.room_for(bytes));
         let taken = UnboundedReceiverStream::new(taken).boxed();
         let opened = self.log.handle_append(group, replica, taken, room);
         let answers = opened.unwrap_or_else(|error| futures_util::stream::iter([Err(error)]).boxed());

@@ -75,6 +75,7 @@ impl Former {
         let metrics = quorate_metrics::Metrics::new(&config);
         let port = quorate_access::GrpcPort::new(listener, tls, &config, &metrics);
         let cells = crate::grpc::Cells {
+            http_scheme: "http",
             peers: peers.clone(),
             binding: binding.clone(),
             clock: Arc::new(quorate_api::SystemClock),

@@ -43,6 +43,8 @@ pub struct Cells {
     pub gate: Arc<Gate>,
     /// Who may call the public services.
     pub access: Arc<AccessControl>,
+    /// How the node's HTTP port is reached.
+    pub(crate) http_scheme: &'static str,
 }
 
 impl Cells {

@@ -110,6 +110,7 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
         },
         gate: Arc::new(Gate::new(clock.clone())),
         access,
+        http_scheme: tls.http_scheme(),
     };
     // Stops with all other tasks: a node that is still starting has no one else to stop it.
     let server = tasks.stopping().clone();
@@ -235,7 +236,7 @@ impl Node {
             settings::write_options(config, memory.bytes()),
             rand::random(),
         );
-        let watch = watch(config, &groups, cells.clock.clone());
+        let watch = watch(config, &groups, cells);
         let others = OtherGroups::new([(WATCH_GROUP, watch.clone() as Arc<dyn GroupKind>)]);
         let others = Arc::new(others);
         let reconciler = Arc::new(Reconciler::new(
@@ -536,14 +537,14 @@ fn shard_commands(groups: &Groups) -> Arc<ShardCommands> {
     Arc::new(ShardCommands::new(shards, leaders, peers, gate, quotas))
 }
 
-fn watch(config: &Config, groups: &Groups, clock: Arc<dyn Clock>) -> Arc<Watch> {
+fn watch(config: &Config, groups: &Groups, cells: &grpc::Cells) -> Arc<Watch> {
     let (db, peers, view) = (groups.db.clone(), groups.peers.clone(), groups.view.clone());
     Arc::new(Watch::new(
         db,
         peers,
         view,
-        clock,
-        settings::watch_options(config),
+        cells.clock.clone(),
+        settings::watch_options(config, cells.http_scheme),
     ))
 }
 

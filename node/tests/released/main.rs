@@ -132,7 +132,7 @@ async fn what_a_release_stored_is_answered_alike() {
                     .output()
                     .unwrap();
                 let said = String::from_utf8_lossy(&finalized.stdout);
-                assert!(said.contains("format level 5"), "{said}{finalized:?}");
+                assert!(said.contains("format level 6"), "{said}{finalized:?}");
             }
             content::go_on(&cluster).await;
             cluster.stop();

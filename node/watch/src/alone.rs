@@ -9,8 +9,9 @@ use quorate_alerting::notify::{Alert, Integration, Notification, Notifications, 
 use quorate_series::{Labels, LabelsBuilder};
 use tokio::time::{Instant, sleep};
 
-use crate::tenant::{Tenant, load};
-use crate::{Replica, Watch, send};
+use crate::attempt::{LEASE, new_id, once};
+use crate::tenant::Tenant;
+use crate::{Replica, Watch, rows};
 
 /// How often the majority is asked for, and how long it may take to answer.
 const ROUND: Duration = Duration::from_secs(2);
@@ -34,11 +35,14 @@ pub(crate) async fn tell_of_lost_majorities(watch: &Watch, (table, log): &Replic
         while log.catch_up(ROUND).await.is_err() {
             if Instant::now() >= due {
                 let unsent = unsent.get_or_insert_with(|| {
-                    let tenants = load(&table.state().rows).unwrap_or_default();
-                    tenants
-                        .values()
-                        .flat_map(|tenant| notices(watch, tenant))
-                        .collect()
+                    quorate_api::off_worker(true, || {
+                        let tenants = rows::by_tenant(table.state().rows).0.into_iter();
+                        let tenants =
+                            tenants.filter_map(|(name, rows)| Some((name, rows::load(rows, i64::MAX).ok()?)));
+                        tenants
+                            .flat_map(|(name, tenant)| notices(watch, &name, &tenant))
+                            .collect()
+                    })
                 });
                 let left = join_all(unsent.drain(..).map(|notice| attempt(watch, notice))).await;
                 unsent.extend(left.into_iter().flatten());
@@ -51,14 +55,22 @@ pub(crate) async fn tell_of_lost_majorities(watch: &Watch, (table, log): &Replic
 
 /// Gives the notice back if another attempt is worth it.
 async fn attempt(watch: &Watch, notice: Notice) -> Option<Notice> {
-    let verdict = send::once(watch, &notice.config, &notice.integration, &notice.notification).await;
+    let verdict = once(
+        watch,
+        &notice.config,
+        &notice.integration,
+        &notice.notification,
+        LEASE,
+    )
+    .await
+    .verdict;
     let kind = notice.integration.kind();
-    watch.metrics.attempt(kind, verdict == Verdict::Delivered);
     tracing::warn!(kind, ?verdict, "tried to tell people that there is no majority");
     (!matches!(verdict, Verdict::Delivered | Verdict::Never(_))).then_some(notice)
 }
 
-fn notices(watch: &Watch, tenant: &Tenant) -> Vec<Notice> {
+fn notices(watch: &Watch, name: &str, tenant: &Tenant) -> Vec<Notice> {
+    let url = watch.url_of(name);
     let (now_ms, node) = (watch.clock.now_ms(), watch.neighbours.own());
     let firing = tenant
         .notifications
@@ -83,16 +95,16 @@ fn notices(watch: &Watch, tenant: &Tenant) -> Vec<Notice> {
         starts_at_ms: now_ms,
         ends_at_ms: 0,
         updated_at_ms: now_ms,
-        generator_url: watch.options.external_url.clone(),
+        generator_url: url.clone(),
     };
-    let context = watch.context(&tenant.config, now_ms);
+    let context = watch.context(&tenant.config, &url);
     let mut notices = Vec::new();
     for (receiver, _) in Notifications::receivers_of(&alert.labels, context) {
         let integrations = tenant.config.receivers.get(&receiver).into_iter().flatten();
         notices.extend(integrations.map(|integration| Notice {
             integration: integration.clone(),
             config: tenant.config.clone(),
-            notification: Notifications::single(send::new_id(), &receiver, alert.clone(), context),
+            notification: Notifications::single(new_id(), &receiver, alert.clone(), context),
         }));
     }
     notices

@@ -1,9 +1,11 @@
 //! Questions and changes as they travel between nodes.
 
-use quorate_alerting::notify::Fate;
+use quorate_alerting::notify::{Delivery, Fate};
 use quorate_api::{ApiError, WatchAnswer, WatchRequest};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
+
+use crate::tenant::GroupName;
 
 /// What nodes ask each other.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -20,17 +22,67 @@ pub(crate) enum Ask {
     },
     /// Of a new leader: succeeds if no notification is on its way from this node.
     IsQuiet,
+    /// From format level 6 on: the sender led while these groups were evaluated, and lives.
+    Survived { tenant: String, groups: Vec<GroupName> },
+    /// From format level 6 on: a question whose answer is sent with its deliveries, and compressed.
+    Packed { tenant: String, request: WatchRequest },
 }
 
 impl Ask {
-    /// Whether any replica can answer.
-    pub(crate) fn is_question(&self) -> bool {
-        use WatchRequest::{Alerts, Config, Events, Rules, Silences, Test};
-        let Ask::Request { request, .. } = self else {
-            return false;
-        };
-        matches!(request, Rules | Alerts | Silences | Config | Events | Test { .. })
+    /// Whose it is.
+    pub(crate) fn tenant(&self) -> &str {
+        match self {
+            Ask::Request { tenant, .. }
+            | Ask::Outcome { tenant, .. }
+            | Ask::Survived { tenant, .. }
+            | Ask::Packed { tenant, .. } => tenant,
+            Ask::IsQuiet => "",
+        }
     }
+
+    /// The request, if any replica can answer it.
+    pub(crate) fn question(&self) -> Option<&WatchRequest> {
+        match self {
+            Ask::Request { request, .. } | Ask::Packed { request, .. } => {
+                Some(request).filter(|one| is_question(one))
+            }
+            _ => None,
+        }
+    }
+
+    /// The bytes of the answer, for the node that asked.
+    pub(crate) fn encode_answer(&self, answer: &WatchAnswer) -> Vec<u8> {
+        let Ask::Packed { .. } = self else {
+            return postcard::to_allocvec(answer).unwrap_or_default();
+        };
+        let deliveries: Vec<&[Delivery]> = match answer {
+            WatchAnswer::Alerts(alerts) => alerts.iter().map(|alert| alert.deliveries.as_slice()).collect(),
+            _ => Vec::new(),
+        };
+        let bytes = postcard::to_allocvec(&(answer, deliveries)).unwrap_or_default();
+        lz4_flex::block::compress_prepend_size(&bytes)
+    }
+
+    pub(crate) fn decode_answer(&self, bytes: &[u8]) -> Result<WatchAnswer, String> {
+        let Ask::Packed { .. } = self else {
+            return postcard::from_bytes(bytes).map_err(|error| error.to_string());
+        };
+        let bytes = lz4_flex::block::decompress_size_prepended(bytes).map_err(|error| error.to_string())?;
+        let (mut answer, deliveries): (WatchAnswer, Vec<Vec<Delivery>>) =
+            postcard::from_bytes(&bytes).map_err(|error| error.to_string())?;
+        if let WatchAnswer::Alerts(alerts) = &mut answer {
+            for (alert, deliveries) in alerts.iter_mut().zip(deliveries) {
+                alert.deliveries = deliveries;
+            }
+        }
+        Ok(answer)
+    }
+}
+
+/// Whether a request changes nothing.
+pub(crate) fn is_question(request: &WatchRequest) -> bool {
+    use WatchRequest::{Alerts, Config, Events, Rules, Silences, Test};
+    matches!(request, Rules | Alerts | Silences | Config | Events | Test { .. })
 }
 
 /// A change for the leader.

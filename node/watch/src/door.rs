@@ -1,25 +1,28 @@
 //! Questions and changes, from this node and others, on their way to whoever can deal with them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_api::{ApiError, WatchAnswer, WatchApi, WatchRequest};
+use quorate_alerting::rules::RuleGroup;
+use quorate_api::{ApiError, WatchAnswer, WatchApi, WatchRequest, off_worker};
 use quorate_cluster::level;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::Watch;
-use crate::ask::{Ask, Call};
-use crate::leader::requests;
+use crate::ask::{Ask, Call, is_question};
+use crate::{Watch, questions};
 
 /// Longest wait for an answer, elections included.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longest wait for the newest state before what is there has to do: people look at alerts when much is broken.
 const FRESH_WITHIN: Duration = Duration::from_millis(500);
+/// For how long a node tries to tell the leader what it has done.
+const REPORT_WITHIN: Duration = Duration::from_secs(120);
 const RETRY: Duration = Duration::from_millis(100);
 
 impl WatchApi for Watch {
@@ -31,16 +34,58 @@ impl WatchApi for Watch {
                 return Err(ApiError::new(ErrorCode::Disabled, what));
             }
             let tenant = tenant.to_string();
-            self.call(Ask::Request { tenant, request }).await
+            match request {
+                request if view.level >= level::STAGED_CHANGES && is_question(&request) => {
+                    self.call(Ask::Packed { tenant, request }).await
+                }
+                WatchRequest::ApplyRules { namespaces, prune } if view.level < level::STAGED_CHANGES => {
+                    self.apply_in_turn(tenant, namespaces, prune).await
+                }
+                request => self.call(Ask::Request { tenant, request }).await,
+            }
         }
         .boxed()
     }
 }
 
 impl Watch {
+    /// During an upgrade the leader may be of a release that takes only one namespace at a time.
+    async fn apply_in_turn(
+        &self,
+        tenant: String,
+        namespaces: BTreeMap<String, Vec<RuleGroup>>,
+        prune: bool,
+    ) -> Result<WatchAnswer, ApiError> {
+        if prune {
+            let what = "pruning needs the newest formats; run `quorate cluster finalize` first";
+            return Err(ApiError::new(ErrorCode::Disabled, what));
+        }
+        for (applied, (namespace, groups)) in namespaces.into_iter().enumerate() {
+            let failed = format!("namespace {namespace:?} is not applied, but {applied} before it are");
+            let (tenant, request) = (tenant.clone(), WatchRequest::ReplaceRules { namespace, groups });
+            let answer = self.call(Ask::Request { tenant, request }).await;
+            answer.map_err(|error| ApiError::new(error.code, format!("{failed}: {}", error.message)))?;
+        }
+        Ok(WatchAnswer::Done)
+    }
+
+    /// Tells whoever leads what this node has done while it led.
+    pub(crate) async fn report(&self, ask: Ask) {
+        let deadline = Instant::now() + REPORT_WITHIN;
+        while let Err(error) = self.call(ask.clone()).await {
+            if Instant::now() >= deadline {
+                return tracing::warn!(%error, "no leader was found to take a report; its work may be done again");
+            }
+            tokio::time::sleep(FRESH_WITHIN).await;
+        }
+    }
+
     /// Has somebody answer, here or elsewhere. Follows changes of the leader.
     pub(crate) async fn call(&self, ask: Ask) -> Result<WatchAnswer, ApiError> {
-        let deadline = Instant::now() + ANSWER_TIMEOUT;
+        let mut deadline = Instant::now() + ANSWER_TIMEOUT;
+        if let Some(WatchRequest::Test { .. }) = ask.question() {
+            deadline += questions::TEST_TIMEOUT;
+        }
         loop {
             let mut answered = self.answer(&ask).await;
             if let Err(Failure { error, leader }) = &answered
@@ -94,13 +139,10 @@ impl Watch {
             let error = ApiError::new(ErrorCode::NotLeader, "this node holds no rules and alerts");
             return Err(Failure { error, leader: None });
         };
-        if ask.is_question() {
-            let Ask::Request { tenant, request } = ask else {
-                return Err(ApiError::new(ErrorCode::Internal, "a question without a tenant").into());
-            };
+        if let Some(request) = ask.question() {
             // Late is better than never.
             let _ = log.catch_up(FRESH_WITHIN).await;
-            return Ok(requests::look(self, &table, tenant, request).await?);
+            return Ok(questions::look(self, &table, ask.tenant(), request).await?);
         }
         if log.lead_term().is_none() {
             let error = ApiError::new(ErrorCode::NotLeader, "another node evaluates rules");
@@ -114,15 +156,13 @@ impl Watch {
             ask: ask.clone(),
             reply,
         };
-        let busy = |_| {
-            ApiError::new(
-                ErrorCode::Overloaded,
-                "too many changes of rules and alerts wait; retry",
-            )
-        };
-        self.calls.try_send(call).map_err(busy)?;
         let gone = |_| ApiError::new(ErrorCode::NoLeader, "the leader of the watch group has changed");
-        let answered = tokio::time::timeout(ANSWER_TIMEOUT, answer).await;
+        let answered = async {
+            // The receiver lives as long as this node.
+            let _ = self.calls.send(call).await;
+            answer.await
+        };
+        let answered = tokio::time::timeout(ANSWER_TIMEOUT, answered).await;
         let late = |_| ApiError::new(ErrorCode::Timeout, "the leader of the watch group is busy");
         Ok(answered.map_err(late)?.map_err(gone)??)
     }
@@ -155,7 +195,9 @@ impl Watch {
         let timeout = deadline.saturating_duration_since(Instant::now());
         let answer = self.neighbours.call(node, call.into(), timeout).await?;
         if answer.code.is_empty() {
-            let answer = postcard::from_bytes(&answer.answer);
+            let answer = off_worker(answer.answer.len() > 1 << 16, || {
+                ask.decode_answer(&answer.answer)
+            });
             return answer.map_err(|error| {
                 internal(format!("node {node} answers what can't be read: {error}")).into()
             });
@@ -171,14 +213,17 @@ impl Watch {
     pub fn serve(&self, request: WatchCallRequest) -> BoxFuture<'_, WatchCallResponse> {
         Box::pin(async move {
             let answered = match postcard::from_bytes::<Ask>(&request.call) {
-                Ok(ask) => self.answer(&ask).await,
+                Ok(ask) => {
+                    let answer = self.answer(&ask).await;
+                    answer.map(|answer| off_worker(ask.question().is_some(), || ask.encode_answer(&answer)))
+                }
                 Err(error) => {
                     Err(ApiError::new(ErrorCode::BadData, format!("an unreadable call: {error}")).into())
                 }
             };
             match answered {
                 Ok(answer) => WatchCallResponse {
-                    answer: postcard::to_allocvec(&answer).unwrap_or_default().into(),
+                    answer: answer.into(),
                     ..WatchCallResponse::default()
                 },
                 Err(Failure { error, leader }) => WatchCallResponse {

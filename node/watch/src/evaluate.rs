@@ -1,25 +1,36 @@
 //! Evaluates a bundle of rule groups, each at its tick. They go through their stages together, with one read and one
 //! write for each stage.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
+use prometheus_client::metrics::counter::Counter;
 use quorate_alerting::rules::{
-    ActiveAlert, Evaluation, GroupContext, RuleError, RuleGroup, RuleKind, RuleResult, STALE,
-    series_of_alerts,
+    ActiveAlert, AlertState, AlertsSize, Evaluation, GroupContext, RuleError, RuleGroup, RuleKind,
+    RuleResult, STALE, series_of_alerts,
 };
-use quorate_api::{ApiError, ParsedQuery, RuleAnswer, RuleQueries, RuleQuery, off_worker};
+use quorate_api::{
+    AlertLabeling, ApiError, ExternalAlerting, ParsedQuery, RuleAnswer, RuleQueries, RuleQuery, off_worker,
+};
+use quorate_fault::mutant;
 use quorate_query::value::{Value, VectorSample};
 use quorate_series::Labels;
 use tokio::runtime::Handle;
 
 use crate::ground::Recorder;
 use crate::plan::{Planned, plan};
+use crate::record::{AlertSeries, Problem, Sample, is_lack_of_room, write_each};
+use crate::room::{Reservation, Room};
 use crate::tenant::GroupName;
 
-/// A query may take as long as the interval of its group, and at least this long.
+/// A query may take as long as the interval of its group, and at least this long. So may the templates of a rule.
 const MIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// While storage is well, a stage waits so long for its `ALERTS`, so that later rules and users see them.
+const ALERTS_WITHIN: Duration = Duration::from_millis(500);
+/// The alerts of a rule may always take so many bytes: a storm must not keep a tenant from hearing of something else.
+const ALWAYS_BYTES: usize = 16 << 10;
 
 /// The series that a rule wrote at a tick.
 pub(crate) type Written = Arc<[Labels]>;
@@ -28,6 +39,10 @@ pub(crate) type Written = Arc<[Labels]>;
 pub(crate) struct Version {
     pub(crate) name: GroupName,
     pub(crate) group: RuleGroup,
+    /// A name for each rule, for the tenant's own Alertmanagers.
+    pub(crate) identities: Vec<Arc<str>>,
+    /// Of each rule's `ALERTS`.
+    pub(crate) problems: Vec<Problem>,
     pub(crate) interval_ms: i64,
     /// How far queries and samples lie before the tick.
     pub(crate) offset_ms: i64,
@@ -36,8 +51,12 @@ pub(crate) struct Version {
 }
 
 impl Version {
+    fn timeout(&self) -> Duration {
+        Duration::from_millis(self.interval_ms.unsigned_abs()).max(MIN_TIMEOUT)
+    }
+
     fn query(&self, query: Arc<ParsedQuery>, time_ms: i64) -> RuleQuery {
-        let timeout = Duration::from_millis(self.interval_ms.unsigned_abs()).max(MIN_TIMEOUT);
+        let timeout = self.timeout();
         RuleQuery {
             query,
             time_ms,
@@ -53,6 +72,8 @@ pub(crate) struct Job {
     pub(crate) tick_ms: i64,
     /// The tick before, if there was one.
     pub(crate) last_tick_ms: Option<i64>,
+    /// Whether its samples may have been written already.
+    pub(crate) may_be_repeat: bool,
     /// What each rule made at the tick before; after the evaluation, at this one.
     pub(crate) rules: Vec<RuleDone>,
 }
@@ -62,23 +83,57 @@ pub(crate) struct RuleDone {
     /// Why it failed; empty if it didn't.
     pub(crate) error: String,
     pub(crate) took: Duration,
-    pub(crate) alerts: Vec<ActiveAlert>,
+    pub(crate) alerts: Arc<[ActiveAlert]>,
+    /// How they differ from those of the tick before.
+    pub(crate) news: Vec<News>,
+    /// What they take more, until the tenant has counted them.
+    pub(crate) reservation: Option<Reservation>,
     /// `None` if this node didn't evaluate it.
     pub(crate) written: Option<Written>,
+}
+
+/// What has happened to a firing alert.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Transition {
+    Began,
+    /// It has other annotations.
+    Changed,
+    Ended,
+}
+
+pub(crate) type News = (Transition, ActiveAlert);
+
+/// What the evaluations of one tenant share.
+pub(crate) struct Scope {
+    pub(crate) tenant: Arc<str>,
+    /// Where people reach the tenant's page.
+    pub(crate) url: Arc<str>,
+    pub(crate) labeling: Option<Arc<dyn AlertLabeling>>,
+    pub(crate) room: Arc<Room>,
+    pub(crate) series: AlertSeries,
 }
 
 /// A rule of a job.
 struct Step<'a> {
     version: &'a Version,
+    /// The place of the rule in its group.
+    at: usize,
     planned: &'a Planned,
     query: &'a Arc<ParsedQuery>,
     tick_ms: i64,
     /// The tick before, if what it recorded has to be worked out again: series that ended since get their end.
     recall_ms: Option<i64>,
+    may_be_repeat: bool,
     done: &'a mut RuleDone,
+    /// What it has made.
+    samples: Vec<Sample>,
 }
 
 impl Step<'_> {
+    fn is_alerting(&self) -> bool {
+        self.version.group.rules[self.at].kind == RuleKind::Alerting
+    }
+
     fn queries(&self) -> impl Iterator<Item = RuleQuery> {
         let ticks = self.recall_ms.into_iter().chain([self.tick_ms]);
         ticks.map(|tick_ms| {
@@ -93,32 +148,68 @@ impl Step<'_> {
 pub(crate) struct Evaluator {
     pub(crate) queries: Arc<dyn RuleQueries>,
     pub(crate) recorder: Arc<dyn Recorder>,
-    pub(crate) external_url: Arc<str>,
+    pub(crate) external: Arc<dyn ExternalAlerting>,
+    /// Most alerts of a rule.
+    pub(crate) max_alerts: usize,
+    pub(crate) not_stored: Counter,
 }
 
 impl Evaluator {
+    pub(crate) fn alert_series(&self, tenant: &Arc<str>) -> AlertSeries {
+        AlertSeries::new(self.recorder.clone(), tenant.clone(), self.not_stored.clone())
+    }
+
     /// An error means that the cluster couldn't answer: then the ticks don't count, and are evaluated again.
-    pub(crate) async fn run(&self, tenant: &Arc<str>, jobs: &mut [Job]) -> Result<(), ApiError> {
+    pub(crate) async fn run(&self, scope: &Scope, jobs: &mut [Job]) -> Result<(), ApiError> {
         let any_new = jobs.iter().any(|job| job.version.plan.get().is_none());
         let mut steps = off_worker(any_new, || self.steps(jobs));
-        while let Some(first) = steps.first() {
-            let end = steps.partition_point(|step| step.planned.stage == first.planned.stage);
-            let queries = steps.iter().take(end).flat_map(Step::queries).collect();
+        let has_alerts = steps.iter().any(Step::is_alerting);
+        for stage in steps.chunk_by_mut(|a, b| a.planned.stage == b.planned.stage) {
+            let queries = stage.iter().flat_map(Step::queries).collect();
             let mut answers = self
                 .queries
-                .evaluate_all(tenant.clone(), queries)
+                .evaluate_all(scope.tenant.clone(), queries)
                 .await?
                 .into_iter();
-            let mut samples = Vec::new();
             off_worker(true, || {
-                for step in steps.drain(..end) {
+                for step in &mut *stage {
                     let recalled = step.recall_ms.and_then(|_| answers.next());
                     if let Some(answer) = answers.next() {
-                        self.finish(tenant, step, recalled, answer, &mut samples);
+                        self.finish(scope, step, recalled, answer);
                     }
                 }
             });
-            self.recorder.write(tenant.clone(), samples).await?;
+            let (alerting, recording) = stage.iter_mut().partition(|step| step.is_alerting());
+            let (recorded, ()) = tokio::join!(
+                self.record(scope, recording, has_alerts),
+                write_alerts(scope, alerting)
+            );
+            recorded?;
+        }
+        Ok(())
+    }
+
+    /// Stores what recording rules made. Without room in storage, ticks that decide no alerts wait until there is some.
+    async fn record(
+        &self,
+        scope: &Scope,
+        steps: Vec<&mut Step<'_>>,
+        has_alerts: bool,
+    ) -> Result<(), ApiError> {
+        let samples: Vec<&[Sample]> = steps.iter().map(|step| step.samples.as_slice()).collect();
+        let written = write_each(&*self.recorder, &scope.tenant, &samples).await;
+        for (at, step) in steps.into_iter().enumerate() {
+            let made = std::mem::take(&mut step.samples).len() as u64;
+            let (lost, why) = match written.as_ref().map(|refusals| &refusals[at]) {
+                Ok(Some(refusal)) if !(refusal.are_duplicates && step.may_be_repeat) => {
+                    (refusal.samples, &refusal.text)
+                }
+                Err(error) if !(has_alerts && is_lack_of_room(error)) => return Err(error.clone()),
+                Err(error) if made > 0 => (made, &error.message),
+                _ => continue,
+            };
+            self.not_stored.inc_by(lost);
+            step.done.error = format!("samples are not stored: {why}");
         }
         Ok(())
     }
@@ -131,11 +222,19 @@ impl Evaluator {
             let plan = version
                 .plan
                 .get_or_init(|| plan(&version.group, self.queries.features()));
-            for ((planned, rule), done) in plan.iter().zip(&version.group.rules).zip(&mut job.rules) {
+            for (at, ((planned, rule), done)) in plan
+                .iter()
+                .zip(&version.group.rules)
+                .zip(&mut job.rules)
+                .enumerate()
+            {
                 let is_unknown = rule.kind == RuleKind::Recording && done.written.is_none();
                 match &planned.query {
                     Ok(query) => steps.push(Step {
                         version,
+                        at,
+                        may_be_repeat: job.may_be_repeat,
+                        samples: Vec::new(),
                         planned,
                         query,
                         tick_ms: job.tick_ms,
@@ -151,47 +250,56 @@ impl Evaluator {
     }
 
     /// Makes alerts and samples of a rule's answer. A rule that fails keeps its alerts, and writes nothing.
-    fn finish(
-        &self,
-        tenant: &Arc<str>,
-        step: Step<'_>,
-        recalled: Option<RuleAnswer>,
-        answer: RuleAnswer,
-        out: &mut Vec<(i64, RuleResult)>,
-    ) {
-        let (started, done) = (Instant::now(), step.done);
-        let ask = |expr: &str| self.ask(tenant, step.version, expr, step.tick_ms);
+    fn finish(&self, scope: &Scope, step: &mut Step<'_>, recalled: Option<RuleAnswer>, answer: RuleAnswer) {
+        let (started, version, tick_ms, done) = (Instant::now(), step.version, step.tick_ms, &mut *step.done);
+        let ask = |expr: &str| self.ask(&scope.tenant, version, expr, tick_ms);
         let context = GroupContext {
-            external_labels: None,
-            external_url: &self.external_url,
+            external_labels: scope.labeling.as_ref().map(|labeling| labeling.external_labels()),
+            external_url: &scope.url,
+        };
+        let before = done.alerts.clone();
+        let free_bytes = before
+            .iter()
+            .map(ActiveAlert::bytes)
+            .sum::<usize>()
+            .max(ALWAYS_BYTES);
+        let mut reservation = scope.room.reservation();
+        let mut admit = |size: AlertsSize| {
+            if size.alerts > self.max_alerts {
+                let (limit, found) = (self.max_alerts, size.alerts);
+                Err(RuleError::TooManyAlerts { limit, found })
+            } else if !reservation.grow_to(size.bytes.saturating_sub(free_bytes)) {
+                Err(RuleError::TooLarge(scope.room.limit))
+            } else if started.elapsed() > version.timeout() {
+                Err(RuleError::TooSlow(version.timeout()))
+            } else {
+                Ok(())
+            }
         };
         let compiled = &step.planned.compiled;
-        let evaluate = |value| compiled.evaluate(step.tick_ms, value, &done.alerts, &ask, context);
+        let mut evaluate =
+            |value| compiled.evaluate_within(tick_ms, value, &before, &ask, context, &mut admit);
         let written = done.written.get_or_insert_with(|| {
             let recalled = recalled.and_then(|answer| evaluate(answer.value.ok()?).ok());
             let recorded = recalled.unwrap_or_default().samples.into_iter();
             recorded
                 .map(|sample| sample.labels)
-                .chain(series_of_alerts(&done.alerts))
+                .chain(series_of_alerts(&before))
                 .collect()
         });
         match answer.value.map(evaluate) {
             Ok(Ok(Evaluation { samples, alerts })) => {
-                let time_ms = step.tick_ms - step.version.offset_ms;
-                let series = || samples.iter().map(|sample| &sample.labels);
-                if !series().eq(written.iter()) {
-                    let still: HashSet<&Labels> = series().collect();
-                    let ended = written.iter().filter(|labels| !still.contains(labels));
-                    out.extend(ended.map(|labels| (time_ms, end_of(labels))));
-                    *written = series().cloned().collect();
+                step.samples = with_ends(samples, written, tick_ms - version.offset_ms);
+                if *alerts != *before {
+                    done.news = news(&before, &alerts);
+                    done.alerts = alerts.into();
+                    done.reservation = Some(reservation);
                 }
-                out.extend(samples.into_iter().map(|sample| (time_ms, sample)));
-                done.alerts = alerts;
             }
             Ok(Err(error)) => {
-                // As in Prometheus, a rule with too many alerts forgets them.
+                // As in Prometheus, a rule that exceeds the `limit` of its group forgets its alerts.
                 if matches!(error, RuleError::Limit { .. }) {
-                    done.alerts.clear();
+                    done.news = news(&std::mem::take(&mut done.alerts), &[]);
                 }
                 done.error = error.to_string();
             }
@@ -214,9 +322,76 @@ impl Evaluator {
         let answer = asked.map_err(|error| error.message)?.pop();
         match answer.map(|answer| answer.value).transpose()? {
             Some(Value::Vector(samples)) => Ok(samples),
-            _ => Err("the query gives no vector".to_owned()),
+            Some(Value::Scalar { value, .. }) => Ok(vec![VectorSample {
+                labels: Labels::empty(),
+                timestamp_ms: time_ms,
+                value,
+                histogram: None,
+            }]),
+            _ => Err("the query gives no vector or scalar".to_owned()),
         }
     }
+}
+
+/// Has `ALERTS` written, and waits for that only while it is quick.
+async fn write_alerts(scope: &Scope, mut steps: Vec<&mut Step<'_>>) {
+    let writes = steps.iter_mut().map(|step| {
+        scope.series.write(
+            std::mem::take(&mut step.samples),
+            step.version.problems[step.at].clone(),
+        )
+    });
+    let written = join_all(writes.collect::<Vec<_>>());
+    if mutant!("tick_waits_for_alerts") {
+        written.await;
+    } else if scope.series.is_prompt() {
+        let _ = tokio::time::timeout(ALERTS_WITHIN, written).await;
+    }
+    for step in steps.into_iter().filter(|step| step.done.error.is_empty()) {
+        let problem = step.version.problems[step.at].lock();
+        if !problem.is_empty() {
+            step.done.error = format!("the alerts are sent, but the series ALERTS is not stored: {problem}");
+        }
+    }
+}
+
+/// The samples of a tick, behind the ends of the series that were `written` at the tick before and are absent now.
+fn with_ends(samples: Vec<RuleResult>, written: &mut Written, time_ms: i64) -> Vec<Sample> {
+    let (mut all, series) = (Vec::new(), || samples.iter().map(|sample| &sample.labels));
+    if !series().eq(written.iter()) {
+        let still: HashSet<&Labels> = series().collect();
+        let ended = written.iter().filter(|labels| !still.contains(labels));
+        all.extend(ended.map(|labels| (time_ms, end_of(labels))));
+        *written = series().cloned().collect();
+    }
+    all.extend(samples.into_iter().map(|sample| (time_ms, sample)));
+    all
+}
+
+/// What somebody may be notified of after an evaluation.
+pub(crate) fn news(before: &[ActiveAlert], after: &[ActiveAlert]) -> Vec<News> {
+    let is_firing = |alert: &&ActiveAlert| alert.state == AlertState::Firing;
+    let mut known: HashMap<&Labels, &ActiveAlert> = before
+        .iter()
+        .filter(is_firing)
+        .map(|alert| (&alert.labels, alert))
+        .collect();
+    let mut news = Vec::new();
+    for alert in after.iter().filter(is_firing) {
+        match known.remove(&alert.labels) {
+            None => news.push((Transition::Began, alert.clone())),
+            Some(known) if known.annotations != alert.annotations => {
+                news.push((Transition::Changed, alert.clone()))
+            }
+            Some(_) => {}
+        }
+    }
+    news.extend(
+        known
+            .into_values()
+            .map(|alert| (Transition::Ended, alert.clone())),
+    );
+    news
 }
 
 /// The sample that ends a series.

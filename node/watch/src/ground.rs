@@ -7,15 +7,17 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_alerting::rules::RuleResult;
 use quorate_api::ApiError;
 use quorate_cluster::meta::WATCH_GROUP;
-use quorate_cluster::{CurrentView, Peers, Purpose, propose_error};
+use quorate_cluster::{CurrentView, Peers, Purpose, level, propose_error};
 use quorate_notifier::{Attempt, Notifier, Outcome};
 use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
 use quorate_proto::{ErrorCode, code_of};
-use quorate_raft_log::{GroupStatus, Role};
+use quorate_raft_log::{GroupConfig, GroupStatus, Role};
 use quorate_replica::Group;
+
+use crate::record::{Refusal, Sample};
+use crate::rows::Formats;
 
 /// The log of the watch group, at one replica.
 pub(crate) trait Log: Send + Sync {
@@ -35,6 +37,12 @@ pub(crate) trait Log: Send + Sync {
 
     /// Waits until [`Log::lead_term`] isn't `known` any more. `false`: the group is closed.
     fn changed(&self, known: Option<u64>) -> BoxFuture<'_, bool>;
+
+    /// The formats that the cluster allows.
+    fn formats(&self) -> Formats;
+
+    /// The largest change that [`Log::propose`] takes.
+    fn max_entry_bytes(&self) -> usize;
 }
 
 /// Longest wait for a change to be committed.
@@ -77,6 +85,18 @@ impl Log for RaftLog {
     fn changed(&self, known: Option<u64>) -> BoxFuture<'_, bool> {
         let mut status = self.group.watch();
         async move { status.wait_for(|status| lead_term(status) != known).await.is_ok() }.boxed()
+    }
+
+    fn formats(&self) -> Formats {
+        let is_new = self
+            .view
+            .get()
+            .is_some_and(|view| view.level >= level::STAGED_CHANGES);
+        if is_new { Formats::Level6 } else { Formats::Level3 }
+    }
+
+    fn max_entry_bytes(&self) -> usize {
+        GroupConfig::default().max_command_bytes
     }
 }
 
@@ -159,9 +179,12 @@ impl Neighbours for Network {
 
 /// Stores what rules make.
 pub(crate) trait Recorder: Send + Sync {
-    /// Writes samples, each at its time in Unix milliseconds. What was written at this time already stays as it is.
-    fn write(&self, tenant: Arc<str>, samples: Vec<(i64, RuleResult)>)
-    -> BoxFuture<'_, Result<(), ApiError>>;
+    /// Writes samples, and says what was refused for good. What was written at its time already stays as it is.
+    fn write<'a>(
+        &'a self,
+        tenant: &'a Arc<str>,
+        samples: Vec<&'a Sample>,
+    ) -> BoxFuture<'a, Result<Option<Refusal>, ApiError>>;
 }
 
 /// Delivers notifications to receivers.

@@ -3,21 +3,24 @@
 
 mod alone;
 mod ask;
+mod attempt;
 mod door;
 mod evaluate;
 mod ground;
 mod leader;
 mod metrics;
 mod plan;
+mod questions;
 mod record;
+mod room;
+mod rows;
 mod schedule;
-mod send;
 mod table;
 mod tenant;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -25,16 +28,16 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_alerting::notify::{Context, NotifyConfig};
+use quorate_alerting::notify::{Context, Limits, NotifyConfig};
 use quorate_alerting::rules::RuleGroup;
-use quorate_api::{Clock, RuleQueries, WatchRequest, WriteApi};
-use quorate_cluster::meta::{Command, META_GROUP, Reply, WATCH_GROUP};
+use quorate_api::{Clock, ExternalAlerting, RuleQueries, WatchRequest, WriteApi};
+use quorate_cluster::meta::{Command, Reply, WATCH_GROUP};
 use quorate_cluster::{CurrentView, Db, GroupKind, MetaReplica, Peers, View, level};
+use quorate_proto::DEFAULT_TENANT;
 use quorate_raft_log::{ReplicaId, Role, StateMachine};
 use quorate_replica::{Group, KEEP_ENTRIES};
 use quorate_ring::{NodeSpec, place};
-use tokio::sync::{mpsc, watch};
-use tokio::time::Instant;
+use tokio::sync::{Semaphore, mpsc, watch};
 
 use ask::Call;
 use evaluate::Evaluator;
@@ -44,6 +47,8 @@ pub use table::Table;
 
 /// Changes that wait for the leader's loop.
 const MAX_CALLS: usize = 256;
+/// Large answers that are made at a time.
+const MAX_LARGE_ANSWERS: usize = 2;
 const FLUSH_INTERVAL: Duration = Duration::from_secs(60);
 const ROUND: Duration = Duration::from_secs(1);
 /// After a failure, before the leader begins anew.
@@ -60,13 +65,19 @@ pub struct WatchOptions {
     pub query_offset_ms: i64,
     /// Most rules of a tenant.
     pub max_rules: usize,
-    /// Most alerts of a tenant that come from elsewhere.
+    /// Most alerts of one rule, and most alerts of a tenant that come from elsewhere.
     pub max_alerts: usize,
+    /// What all alerts of a tenant may take.
+    pub max_alerts_bytes: usize,
+    /// Most pairs of an alert and an integration that it is routed to, of a tenant.
+    pub max_routed: usize,
+    /// Whether this node evaluates rules when it leads.
+    pub evaluates_rules: bool,
     /// Most silences of a tenant.
     pub max_silences: usize,
     /// Most events that are kept of a tenant.
     pub max_events: usize,
-    /// Most groups that are evaluated at a time.
+    /// Most groups that are evaluated at a time, besides one of each tenant.
     pub max_concurrent: usize,
     /// After how long without a majority this node tells people so.
     pub no_majority_after: Option<Duration>,
@@ -91,9 +102,8 @@ pub struct Watch {
     calls: mpsc::Sender<Call>,
     inbox: Mutex<Option<mpsc::Receiver<Call>>>,
     /// Notifications on their way from this node, by tenant and id.
-    sending: Mutex<HashSet<(String, String)>>,
-    /// Until when integrations asked to be left alone, by tenant, receiver and place in it.
-    resting: Mutex<HashMap<(String, String, u32), Instant>>,
+    sending: Mutex<HashSet<(Arc<str>, String)>>,
+    large_answers: Semaphore,
     post: Arc<dyn Post>,
     neighbours: Arc<dyn Neighbours>,
     metrics: WatchMetrics,
@@ -149,7 +159,7 @@ impl Watch {
             calls,
             inbox: Mutex::new(Some(inbox)),
             sending: Mutex::default(),
-            resting: Mutex::default(),
+            large_answers: Semaphore::new(MAX_LARGE_ANSWERS),
             metrics: WatchMetrics::default(),
         }
     }
@@ -164,13 +174,37 @@ impl Watch {
         self.group.get()
     }
 
-    fn context<'a>(&'a self, config: &'a NotifyConfig, now_ms: i64) -> Context<'a> {
+    fn context<'a>(&self, config: &'a NotifyConfig, external_url: &'a str) -> Context<'a> {
         Context {
             config,
-            external_url: &self.options.external_url,
-            now_ms,
+            external_url,
+            now_ms: self.clock.now_ms(),
             max_events: self.options.max_events,
         }
+    }
+
+    fn notification_limits(&self) -> Limits {
+        Limits {
+            max_routed: self.options.max_routed,
+            max_bytes: self.options.max_alerts_bytes,
+        }
+    }
+
+    /// Where people reach a tenant's page. Templates append paths to it, so the tenant is a part of the path.
+    fn url_of(&self, tenant: &str) -> Arc<str> {
+        if tenant == DEFAULT_TENANT {
+            return self.options.external_url.clone();
+        }
+        let mut url = format!("{}/tenants/", self.options.external_url);
+        for byte in tenant.bytes() {
+            // The other signs of a tenant's name would end a link in Markdown.
+            if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
+                url.push(byte.into());
+            } else {
+                url += &format!("%{byte:02X}");
+            }
+        }
+        url.into()
     }
 
     /// How often a rule group is evaluated.
@@ -215,21 +249,29 @@ impl Watch {
         self: Arc<Self>,
         queries: Arc<dyn RuleQueries>,
         write: Arc<dyn WriteApi>,
-        _external: Arc<dyn quorate_api::ExternalAlerting>,
+        external: Arc<dyn ExternalAlerting>,
     ) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            self.run_over(queries, Arc::new(record::Shards(write))).await;
+            self.run_over(queries, Arc::new(record::Shards(write)), external)
+                .await;
         })
     }
 
-    async fn run_over(self: Arc<Self>, queries: Arc<dyn RuleQueries>, recorder: Arc<dyn Recorder>) {
+    async fn run_over(
+        self: Arc<Self>,
+        queries: Arc<dyn RuleQueries>,
+        recorder: Arc<dyn Recorder>,
+        external: Arc<dyn ExternalAlerting>,
+    ) {
         let Some(mut calls) = self.inbox.lock().take() else {
             return;
         };
         let evaluator = Evaluator {
             queries,
             recorder,
-            external_url: self.options.external_url.clone(),
+            external,
+            max_alerts: self.options.max_alerts,
+            not_stored: self.metrics.not_stored.clone(),
         };
         let mut replica = self.replica.subscribe();
         let Ok(opened) = replica
@@ -302,11 +344,7 @@ impl Watch {
 
 /// Who should hold the group: as many nodes as hold a shard, in as many zones as possible.
 fn holders(view: &View) -> Vec<u64> {
-    let copies = view
-        .groups
-        .get(&META_GROUP)
-        .map_or(1, |group| group.replicas.len())
-        .clamp(1, 3);
+    let copies = (view.replication_factor as usize).max(1);
     let nodes: Vec<NodeSpec> = view
         .nodes
         .values()

@@ -17,6 +17,11 @@ struct Attempt {
     outcome: &'static str,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct OfTenant {
+    tenant: String,
+}
+
 /// Counters of this node.
 #[derive(Debug, Default)]
 pub struct WatchMetrics {
@@ -29,6 +34,10 @@ pub struct WatchMetrics {
     delay_seconds: Counter<f64, AtomicU64>,
     pub(crate) sending: Gauge,
     attempts: Family<Attempt, Counter>,
+    pub(crate) not_stored: Counter,
+    pub(crate) not_routed: Counter,
+    failing_rules: Family<OfTenant, Gauge>,
+    suspended_groups: Family<OfTenant, Gauge>,
 }
 
 impl WatchMetrics {
@@ -39,6 +48,34 @@ impl WatchMetrics {
         self.failed_rules.inc_by(failed.count() as u64);
         self.delay_seconds
             .inc_by((now_ms - job.tick_ms).max(0) as f64 / 1e3);
+    }
+
+    /// Sets how many rules of a tenant fail, and how many of its groups are suspended. `None`: it has no rules.
+    pub(crate) fn set_rules(&self, tenant: &str, counts: Option<(usize, usize)>) {
+        let labels = OfTenant {
+            tenant: tenant.to_owned(),
+        };
+        let (failing, suspended) = counts.unzip();
+        for (family, count) in [
+            (&self.failing_rules, failing),
+            (&self.suspended_groups, suspended),
+        ] {
+            match count {
+                Some(count) => drop(
+                    family
+                        .get_or_create(&labels)
+                        .set(count.try_into().unwrap_or(i64::MAX)),
+                ),
+                None => drop(family.remove(&labels)),
+            }
+        }
+    }
+
+    /// What only a leader knows is shown by the next one.
+    pub(crate) fn lead_ended(&self) {
+        self.leading.set(0);
+        self.failing_rules.clear();
+        self.suspended_groups.clear();
     }
 
     pub(crate) fn attempt(&self, integration: &str, is_delivered: bool) {
@@ -83,8 +120,28 @@ impl WatchMetrics {
         );
         registry.register(
             "quorate_notifications_sending",
-            "Notifications that are on their way from this node, or wait for another attempt",
+            "Notifications that are on their way from this node",
             self.sending.clone(),
+        );
+        registry.register(
+            "quorate_rules_failing",
+            "Rules whose last evaluation failed, at the node that evaluates",
+            self.failing_rules.clone(),
+        );
+        registry.register(
+            "quorate_rule_groups_suspended",
+            "Rule groups that are not evaluated because nodes died while evaluating them",
+            self.suspended_groups.clone(),
+        );
+        registry.register(
+            "quorate_rule_samples_not_stored",
+            "Samples of recording rules and of ALERTS that storage did not take",
+            self.not_stored.clone(),
+        );
+        registry.register(
+            "quorate_alerts_not_routed",
+            "Alerts that had to wait for a group because of alerting.max_routed",
+            self.not_routed.clone(),
         );
         registry.register(
             "quorate_rule_evaluation_failures",

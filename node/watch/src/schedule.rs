@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use quorate_alerting::rules::{RuleGroup, next_tick, offset_ms};
+use quorate_alerting::rules::{ActiveAlert, RuleGroup, next_tick, offset_ms};
 
 use crate::Watch;
 use crate::evaluate::{Job, RuleDone, Version, Written};
@@ -28,11 +28,16 @@ struct Scheduled {
     is_busy: bool,
     /// When it is tried again, if the cluster couldn't answer.
     retry_at_ms: Option<i64>,
+    /// When the cluster first couldn't answer this tick.
+    postponed_since_ms: Option<i64>,
+    is_suspended: bool,
+    /// Whether this leader has counted a tick of it.
+    has_counted: bool,
 }
 
 impl Scheduled {
     fn due_ms(&self) -> Option<i64> {
-        (!self.is_busy).then_some(self.retry_at_ms.unwrap_or(self.next_tick_ms))
+        (!self.is_busy && !self.is_suspended).then_some(self.retry_at_ms.unwrap_or(self.next_tick_ms))
     }
 
     /// Leaves out the ticks up to a time, and says how many these are.
@@ -44,7 +49,7 @@ impl Scheduled {
 
     fn job(&self, tenant: &Tenant) -> Job {
         let name = &self.version.name;
-        let mut before = vec![Vec::new(); self.written.len()];
+        let mut before: Vec<Arc<[ActiveAlert]>> = vec![Arc::default(); self.written.len()];
         for ((_, at), alerts) in tenant.active.range((name.clone(), 0)..(name.clone(), u32::MAX)) {
             if let Some(before) = before.get_mut(*at as usize) {
                 before.clone_from(alerts);
@@ -59,12 +64,15 @@ impl Scheduled {
             error: String::new(),
             took: Duration::ZERO,
             alerts,
+            news: Vec::new(),
+            reservation: None,
             written,
         });
         Job {
             version: self.version.clone(),
             tick_ms: self.next_tick_ms,
             last_tick_ms: progress.map(|progress| progress.last_tick_ms),
+            may_be_repeat: !self.has_counted || self.retry_at_ms.is_some(),
             rules: rules.collect(),
         }
     }
@@ -81,6 +89,7 @@ impl Schedule {
         watch: &Watch,
         (tenant_name, tenant): (&str, &Tenant),
         (name, group): (&GroupName, &RuleGroup),
+        identities: Vec<Arc<str>>,
         written: Vec<Option<Written>>,
     ) {
         let interval_ms = watch.interval_ms(group).max(1);
@@ -92,6 +101,8 @@ impl Schedule {
         let version = Version {
             name: name.clone(),
             group: group.clone(),
+            identities,
+            problems: group.rules.iter().map(|_| Arc::default()).collect(),
             interval_ms,
             offset_ms: watch.query_offset_ms(group),
             plan: OnceLock::new(),
@@ -103,6 +114,9 @@ impl Schedule {
             written,
             is_busy: false,
             retry_at_ms: None,
+            postponed_since_ms: None,
+            is_suspended: false,
+            has_counted: false,
         };
         self.0.insert(name.clone(), scheduled);
     }
@@ -160,7 +174,7 @@ impl Schedule {
         let interval_ms = job.version.interval_ms;
         group.written = job.rules.iter().map(|rule| rule.written.clone()).collect();
         group.next_tick_ms = job.tick_ms + interval_ms;
-        group.retry_at_ms = None;
+        (group.retry_at_ms, group.postponed_since_ms, group.has_counted) = (None, None, true);
         let took: Duration = job.rules.iter().map(|rule| rule.took).sum();
         // It would never catch up, and its alerts would come later and later.
         if took >= Duration::from_millis(interval_ms.unsigned_abs()) {
@@ -170,11 +184,40 @@ impl Schedule {
         true
     }
 
-    /// The cluster couldn't answer: the same tick is tried again.
-    pub(crate) fn postpone(&mut self, watch: &Watch, job: &Job) {
+    /// The cluster couldn't answer: the same tick is tried again. Says for how many milliseconds that has been so, unless
+    /// the group was changed meanwhile.
+    pub(crate) fn postpone(&mut self, watch: &Watch, job: &Job) -> Option<i64> {
+        let (group, now_ms) = (self.release(job)?, watch.clock.now_ms());
+        group.retry_at_ms = Some(now_ms + RETRY_MS);
+        Some(now_ms - *group.postponed_since_ms.get_or_insert(now_ms))
+    }
+
+    /// The group is not due again until it is resumed.
+    pub(crate) fn suspend(&mut self, job: &Job) {
         if let Some(group) = self.release(job) {
-            group.retry_at_ms = Some(watch.clock.now_ms() + RETRY_MS);
+            group.is_suspended = true;
         }
+    }
+
+    pub(crate) fn resume(&mut self, name: &GroupName) {
+        if let Some(group) = self.0.get_mut(name) {
+            group.is_suspended = false;
+        }
+    }
+
+    pub(crate) fn suspended(&self) -> impl Iterator<Item = &GroupName> {
+        self.0
+            .iter()
+            .filter(|(_, group)| group.is_suspended)
+            .map(|(name, _)| name)
+    }
+
+    /// The groups that are being evaluated.
+    pub(crate) fn busy(&self) -> impl Iterator<Item = &GroupName> {
+        self.0
+            .iter()
+            .filter(|(_, group)| group.is_busy)
+            .map(|(name, _)| name)
     }
 
     fn release(&mut self, job: &Job) -> Option<&mut Scheduled> {

@@ -114,6 +114,16 @@ impl Tls {
         self.web.as_ref()
     }
 
+    /// The scheme of links to the HTTP port.
+    pub fn http_scheme(&self) -> &'static str {
+        let has_web_tls = self.web.as_ref().is_some_and(|web| web.tls().is_some());
+        if has_web_tls || self.certificates.is_some() {
+            "https"
+        } else {
+            "http"
+        }
+    }
+
     /// Whom this node has refused.
     pub fn refusals(&self) -> &Arc<Refusals> {
         &self.refusals

@@ -4,49 +4,34 @@
 //! was made from the newest state, so replicas of different versions can't come to different states. A leader that was
 //! deposed without knowing can't get anything in: the new one has changed the state, or will read it as it is.
 
+mod change;
+mod snapshot;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
+pub(crate) use change::{Blob, Change, Row, STAGED, stage};
 use parking_lot::Mutex;
 use quorate_cluster::meta::META_CF;
 use quorate_cluster::{Db, REJOIN, framed};
 use quorate_fault::mutant;
-use quorate_raft_log::{
-    Durable, LogPosition, Payload, ReplicaId, SnapshotOut, SnapshotReader, SnapshotWriter, StateMachine,
-};
+use quorate_raft_log::{Durable, LogPosition, Payload, ReplicaId, SnapshotOut, SnapshotWriter, StateMachine};
 use rocksdb::{Direction, IteratorMode, WriteBatch, WriteOptions};
 use serde::{Deserialize, Serialize};
+use snapshot::{Install, Pieces};
 
 /// Keys begin with it. The rows lie beside that of the meta group, in a column family that every release knows.
 const PREFIX: &[u8] = b"watch/";
-const CHANGE_MAGIC: &[u8; 4] = b"QWCH";
 const HEAD_MAGIC: &[u8; 4] = b"QWHD";
 const VERSION: u8 = 1;
 /// Behind the replica's id in a key: the head, or a row.
 const HEAD: u8 = 0;
 const ROW: u8 = 1;
-/// Size from which a piece of a snapshot is sent.
-const PIECE_BYTES: usize = 1 << 20;
 
 /// Values by key.
 pub(crate) type Rows = BTreeMap<Bytes, Bytes>;
-
-/// A change of rows, as it stands in the log.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Change {
-    /// The number of the state that it was made from.
-    pub(crate) from: u64,
-    /// Keys with their new values; none is gone.
-    pub(crate) rows: Vec<(Vec<u8>, Option<Vec<u8>>)>,
-}
-
-impl Change {
-    pub(crate) fn encode(&self) -> Result<Bytes, String> {
-        framed::encode(CHANGE_MAGIC, VERSION, self).map(Bytes::from)
-    }
-}
 
 /// The state at one point of the log.
 #[derive(Debug, Clone, Default)]
@@ -126,11 +111,13 @@ impl Table {
         self.0.inner.lock().state.clone()
     }
 
-    /// The rows whose keys begin with `prefix`, as applied.
-    pub(crate) fn rows_with(&self, prefix: &[u8]) -> Rows {
+    /// The rows whose keys begin with one of `prefixes`, as applied.
+    pub(crate) fn rows_with(&self, prefixes: &[Vec<u8>]) -> Vec<(Bytes, Bytes)> {
         let inner = self.0.inner.lock();
-        let from = inner.state.rows.range(Bytes::copy_from_slice(prefix)..);
-        let rows = from.take_while(|(key, _)| key.starts_with(prefix));
+        let rows = prefixes.iter().flat_map(|prefix| {
+            let from = inner.state.rows.range(Bytes::copy_from_slice(prefix)..);
+            from.take_while(|(key, _)| key.starts_with(prefix))
+        });
         rows.map(|(key, value)| (key.clone(), value.clone())).collect()
     }
 
@@ -270,21 +257,17 @@ impl StateMachine for Table {
         let mut is_refused = false;
         match payload {
             Payload::Command(bytes) => {
-                let change: Change = framed::decode(CHANGE_MAGIC, VERSION, bytes).map_err(|what| {
+                let unreadable = |what| {
                     let what = format!(
                         "an entry of the watch group can't be read ({what}). If another node runs a newer version, \
                          start this node with that version"
                     );
                     io::Error::new(io::ErrorKind::InvalidData, what)
-                })?;
+                };
+                let change = Change::decode(bytes).map_err(unreadable)?;
                 is_refused = change.from != inner.state.number && !mutant!("watch_takes_old_changes");
                 if !is_refused {
-                    for (key, value) in change.rows {
-                        match value {
-                            Some(value) => inner.state.rows.insert(key.into(), value.into()),
-                            None => inner.state.rows.remove(key.as_slice()),
-                        };
-                    }
+                    change.apply_to(&mut inner.state.rows).map_err(unreadable)?;
                     inner.state.number += 1;
                 }
             }
@@ -304,20 +287,12 @@ impl StateMachine for Table {
         Ok(SnapshotOut {
             position: LogPosition::new(stored.head.term, stored.head.index),
             membership: stored.head.membership.clone().into(),
-            chunks: Box::new(Pieces {
-                number: Some(stored.head.number),
-                rows: stored.rows.clone(),
-                next: Some(Bytes::new()),
-            }),
+            chunks: Box::new(Pieces::new(stored.head.number, stored.rows.clone())),
         })
     }
 
     fn begin_install(&self) -> io::Result<Box<dyn SnapshotWriter>> {
-        Ok(Box::new(Install {
-            core: self.0.clone(),
-            number: None,
-            rows: Rows::new(),
-        }))
+        Ok(Box::new(Install::new(self.0.clone())))
     }
 }
 
@@ -334,78 +309,6 @@ pub(crate) fn decode_reply(reply: &[u8]) -> Result<u64, u64> {
     match u64::from_le_bytes(bytes) {
         number if number & REFUSED == 0 => Ok(number),
         number => Err(number & !REFUSED),
-    }
-}
-
-/// The first piece is the number of the state, all others are lists of rows. Each is framed.
-struct Pieces {
-    number: Option<u64>,
-    rows: Arc<Rows>,
-    /// The first key of the next piece.
-    next: Option<Bytes>,
-}
-
-impl SnapshotReader for Pieces {
-    fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
-        let encode = |change: &Change| change.encode().map(Some).map_err(io::Error::other);
-        if let Some(number) = self.number.take() {
-            return encode(&Change {
-                from: number,
-                rows: Vec::new(),
-            });
-        }
-        let Some(next) = self.next.take() else {
-            return Ok(None);
-        };
-        let (mut rows, mut bytes) = (Vec::new(), 0);
-        for (key, value) in self.rows.range(next..) {
-            if bytes >= PIECE_BYTES {
-                self.next = Some(key.clone());
-                break;
-            }
-            bytes += key.len() + value.len();
-            rows.push((key.to_vec(), Some(value.to_vec())));
-        }
-        match rows.is_empty() {
-            true => Ok(None),
-            false => encode(&Change { from: 0, rows }),
-        }
-    }
-}
-
-struct Install {
-    core: Arc<Core>,
-    number: Option<u64>,
-    rows: Rows,
-}
-
-impl SnapshotWriter for Install {
-    fn write(&mut self, chunk: Bytes) -> io::Result<()> {
-        let invalid = |what| {
-            io::Error::new(
-                io::ErrorKind::InvalidData,
-                format!("snapshot of the watch group: {what}"),
-            )
-        };
-        let piece: Change = framed::decode(CHANGE_MAGIC, VERSION, &chunk).map_err(invalid)?;
-        if self.number.is_none() {
-            self.number = Some(piece.from);
-            return Ok(());
-        }
-        let rows = piece.rows.into_iter();
-        self.rows
-            .extend(rows.filter_map(|(key, value)| Some((key.into(), value?.into()))));
-        Ok(())
-    }
-
-    fn finish(self: Box<Self>, position: LogPosition, membership: Bytes) -> io::Result<()> {
-        let head = Head {
-            term: position.term,
-            index: position.index,
-            membership: membership.to_vec(),
-            number: self.number.unwrap_or_default(),
-        };
-        self.core.install(head, self.rows)
     }
 }
 

@@ -1,10 +1,18 @@
+use proptest::prelude::*;
+
+use super::snapshot::{MAX_VALUE_BYTES, PIECE_BYTES};
 use super::*;
 
 fn apply(table: &Table, index: u64, from: u64, key: &str, value: Option<&str>) -> Result<u64, u64> {
-    let change = Change {
-        from,
-        rows: vec![(key.into(), value.map(Into::into))],
-    };
+    let rows = vec![Row::new(
+        key.to_owned(),
+        value.map(|value| value.to_owned().into()),
+    )];
+    apply_change(table, index, from, rows, Vec::new())
+}
+
+fn apply_change(table: &Table, index: u64, from: u64, rows: Vec<Row>, unpack: Vec<u64>) -> Result<u64, u64> {
+    let change = Change { from, rows, unpack };
     let bytes = change.encode().unwrap();
     let position = LogPosition::new(1, index);
     decode_reply(&table.apply(position, Payload::Command(&bytes), true).unwrap())
@@ -21,7 +29,7 @@ fn only_changes_of_the_newest_state_count() {
         "made from an old state"
     );
     assert_eq!(apply(&table, 3, 1, "b", Some("3")), Ok(2));
-    assert_eq!(table.rows_with(b"a"), Rows::from([("a".into(), "1".into())]));
+    assert_eq!(table.rows_with(&[b"a".to_vec()]), [("a".into(), "1".into())]);
     assert_eq!(apply(&table, 4, 2, "a", None), Ok(3));
     assert_eq!(table.state().rows, Rows::from([("b".into(), "3".into())]));
 }
@@ -38,7 +46,10 @@ fn rows_survive_a_restart_and_a_snapshot() {
     assert!(table.snapshot().is_err(), "nothing is durable yet");
     assert_eq!(table.flush().unwrap(), Some(3));
     apply(&table, 4, 3, "a", None).unwrap();
-    apply(&table, 5, 4, "d", Some("1")).unwrap();
+    let longest: String = (0..2 * MAX_VALUE_BYTES + 1)
+        .map(|at| ['a', 'b', 'c'][at % 3])
+        .collect();
+    apply(&table, 5, 4, "bb", Some(&longest)).unwrap();
     assert_eq!(table.flush().unwrap(), Some(5));
     let state = table.state();
 
@@ -51,6 +62,7 @@ fn rows_survive_a_restart_and_a_snapshot() {
     let mut snapshot = table.snapshot().unwrap();
     let mut install = copy.begin_install().unwrap();
     while let Some(chunk) = snapshot.chunks.next_chunk().unwrap() {
+        assert!(chunk.len() < MAX_VALUE_BYTES + 2 * PIECE_BYTES);
         install.write(chunk).unwrap();
     }
     install.finish(snapshot.position, snapshot.membership).unwrap();
@@ -67,13 +79,84 @@ fn rows_survive_a_restart_and_a_snapshot() {
 
 #[test]
 fn a_change_has_the_same_bytes_for_ever() {
-    let change = Change {
-        from: 300,
-        rows: vec![(b"k".to_vec(), Some(b"v".to_vec())), (b"l".to_vec(), None)],
+    let rows = vec![Row::new("k", Some("v".into())), Row::new("l", None)];
+    let plain = [0xac, 0x02, 2, 1, b'k', 1, 1, b'v', 1, b'l', 0];
+    for (version, unpack, more) in [(1, vec![], &[][..]), (2, vec![7], &[1, 7])] {
+        let (from, rows) = (300, rows.clone());
+        let (change, body) = (Change { from, rows, unpack }, [&plain, more].concat());
+        let (bytes, crc) = (change.encode().unwrap(), crc32c::crc32c(&body).to_le_bytes());
+        assert_eq!(bytes, [b"QWCH".as_slice(), &[version], &crc, &body].concat());
+        assert_eq!(Change::decode(&bytes), Ok(change));
+    }
+}
+
+#[test]
+fn a_staged_change_is_read_for_ever() {
+    let whole = Change {
+        rows: vec![Row::new("k", Some("v".into()))],
+        ..Change::default()
     };
-    let bytes = change.encode().unwrap();
-    let body = [0xac, 0x02, 2, 1, b'k', 1, 1, b'v', 1, b'l', 0];
-    let crc = crc32c::crc32c(&body).to_le_bytes();
-    assert_eq!(bytes, [b"QWCH".as_slice(), &[1], &crc, &body].concat());
-    assert_eq!(framed::decode::<Change>(CHANGE_MAGIC, 1, &bytes), Ok(change));
+    // Its length, and a block of LZ4 that has only literals.
+    let packed = [&[16, 0, 0, 0, 0xf0, 1][..], &whole.encode().unwrap()].concat();
+    let parts = (0..).zip(packed.chunks(11)).map(|(number, part)| {
+        Row::new(
+            vec![0, 0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, number],
+            Some(part.to_vec().into()),
+        )
+    });
+    let change = Change {
+        from: 0,
+        rows: parts.collect(),
+        unpack: vec![7],
+    };
+    let mut rows = Rows::new();
+    change.apply_to(&mut rows).unwrap();
+    assert_eq!(rows, Rows::from([("k".into(), "v".into())]));
+}
+
+#[test]
+fn a_staged_change_counts_with_its_last_part_also_after_a_restart() {
+    let tmp = tempfile::tempdir().unwrap();
+    let db = database(tmp.path());
+    let mut table = Table::open(db.clone(), 7).unwrap();
+    let rows: Vec<Row> = (0..50)
+        .map(|at| Row::new(format!("k{at}"), Some(format!("{at}").into())))
+        .collect();
+    let mut parts = stage(3, rows, 40).unwrap();
+    let (last, count) = (parts.pop().unwrap(), parts.len() as u64);
+    for (from, part) in (0..).zip(parts) {
+        apply_change(&table, from + 1, from, vec![part], Vec::new()).unwrap();
+        table.flush().unwrap();
+        table = Table::open(db.clone(), 7).unwrap();
+        assert!(table.rows_with(&[b"k".to_vec()]).is_empty());
+    }
+    assert!(count > 3);
+    apply_change(&table, count + 1, count, vec![last], vec![3]).unwrap();
+    assert_eq!(
+        (table.rows_with(&[b"k".to_vec()]).len(), table.state().rows.len()),
+        (50, 50)
+    );
+}
+
+proptest! {
+    #[test]
+    fn staging_changes_nothing_and_damage_is_noticed(
+        rows in prop::collection::vec(("[a-c]{1,3}", prop::option::of("[xy]{0,300}")), 0..20),
+        part_bytes in 1..200usize,
+        (damaged, flip) in (any::<prop::sample::Index>(), 1..=255u8),
+    ) {
+        let rows: Vec<Row> = rows.into_iter().map(|(key, value)| Row::new(key, value.map(Into::into))).collect();
+        let applied = |rows, unpack| {
+            let mut state = Rows::from([("a".into(), "old".into())]);
+            Change { from: 0, rows, unpack }.apply_to(&mut state).map(|()| state)
+        };
+        let (expected, mut parts) = (applied(rows.clone(), vec![]), stage(1, rows, part_bytes).unwrap());
+        prop_assert_eq!(&applied(parts.clone(), vec![1]), &expected);
+        let part = damaged.get_mut(&mut parts).value.as_mut().unwrap();
+        let mut bytes = part.0.to_vec();
+        *damaged.get_mut(&mut bytes) ^= flip;
+        part.0 = bytes.into();
+        let found = applied(parts, vec![1]);
+        prop_assert!(found.is_err() || found == expected);
+    }
 }

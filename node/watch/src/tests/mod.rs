@@ -1,6 +1,7 @@
 //! Alerts and notifications while leaders are killed, paused and cut off at every step, in virtual time. Rules, state
 //! and sending are those of a node; the log, the network, the stored series and the receiver are simulated.
 
+mod limits;
 mod schedule;
 mod world;
 
@@ -8,7 +9,9 @@ use std::collections::BTreeMap;
 
 use quorate_alerting::notify::show_time;
 use quorate_alerting::rules::{Reading, RuleGroup, read_rule_group};
-use world::{Delivery, Trouble, World};
+use world::{Delivery, Setting, Storage, Trouble, World};
+
+use crate::rows::Formats;
 
 /// How long a notification may be on its way.
 const LONGEST_ATTEMPT_MS: i64 = 10_000;
@@ -27,7 +30,30 @@ pub(crate) fn group(text: &str) -> RuleGroup {
 fn worlds(trouble: Trouble) -> impl Iterator<Item = (u64, World)> {
     let asked = std::env::var("QUORATE_TEST_ROUNDS").ok();
     let failures = asked.and_then(|text| text.parse().ok()).unwrap_or(FAILURES);
-    (1..=failures.div_ceil(50)).map(move |seed| (seed, World::run(seed, 50, trouble)))
+    (1..=failures.div_ceil(50)).map(move |seed| {
+        let usual = Setting {
+            trouble,
+            ..Setting::USUAL
+        };
+        let setting = match seed % 4 {
+            _ if trouble == Trouble::Kills => usual,
+            1 => Setting {
+                has_storm: true,
+                ..usual
+            },
+            2 => Setting {
+                storage: Storage::Silent,
+                ..usual
+            },
+            3 => Setting {
+                storage: Storage::Full,
+                formats: Formats::Level3,
+                ..usual
+            },
+            _ => usual,
+        };
+        (seed, World::run(seed, 50, setting))
+    })
 }
 
 #[test]

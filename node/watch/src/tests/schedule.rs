@@ -28,7 +28,13 @@ async fn slow_and_failing_groups_hold_up_no_others() {
             rules: vec![(String::new(), took_us)],
         };
         tenant.progress.put(name.clone(), progress);
-        schedule.add(&watch, ("t", &tenant), (&name, &group), vec![None]);
+        schedule.add(
+            &watch,
+            ("t", &tenant),
+            (&name, &group),
+            vec!["a".into()],
+            vec![None],
+        );
     }
     // Each group with the second of its tick.
     let shown = |bundles: &[Vec<Job>]| -> Vec<String> {

@@ -59,6 +59,9 @@ impl Log for Body {
                 if state.leader != Some(self.node) {
                     return Err(error(ErrorCode::NoLeader));
                 }
+                if change.len() > MAX_ENTRY_BYTES {
+                    return Err(error(ErrorCode::Internal));
+                }
                 state.entries.push(change.clone());
                 let position = LogPosition::new(1, state.entries.len() as u64);
                 let mut reply = Bytes::new();
@@ -115,6 +118,14 @@ impl Log for Body {
         }
         .boxed()
     }
+
+    fn formats(&self) -> Formats {
+        self.world.setting.formats
+    }
+
+    fn max_entry_bytes(&self) -> usize {
+        MAX_ENTRY_BYTES
+    }
 }
 
 impl Neighbours for Body {
@@ -169,10 +180,21 @@ impl RuleQueries for Body {
         _: Arc<str>,
         queries: Vec<RuleQuery>,
     ) -> BoxFuture<'_, Result<Vec<RuleAnswer>, ApiError>> {
+        let hangs = queries.iter().any(|query| query.query.text == "hangs");
         let answer = |query: RuleQuery| {
-            let down = (0..INSTANCES).filter(|instance| is_down(*instance, query.time_ms));
-            let samples = down.map(|instance| VectorSample {
-                labels: Labels::from_pairs([("instance", instance.to_string())]).unwrap(),
+            let instances: Vec<String> = match query.query.text.as_str() {
+                "storm" if is_down(0, query.time_ms) => (0..STORM).map(|at| format!("s{at}")).collect(),
+                "up == 0" => (0..INSTANCES)
+                    .filter(|at| is_down(*at, query.time_ms))
+                    .map(|at| at.to_string())
+                    .collect(),
+                // A number stands for so many series.
+                count => (0..count.parse().unwrap_or(0))
+                    .map(|at: u32| at.to_string())
+                    .collect(),
+            };
+            let samples = instances.into_iter().map(|instance| VectorSample {
+                labels: Labels::from_pairs([("instance", instance)]).unwrap(),
                 timestamp_ms: query.time_ms,
                 value: 0.0,
                 histogram: None,
@@ -184,6 +206,9 @@ impl RuleQueries for Body {
         };
         async move {
             self.step().await;
+            if hangs {
+                pending::<()>().await;
+            }
             match self.is_cut_off() {
                 true => Err(error(ErrorCode::NoQuorum)),
                 false => Ok(queries.into_iter().map(answer).collect()),
@@ -194,8 +219,29 @@ impl RuleQueries for Body {
 }
 
 impl Recorder for Body {
-    fn write(&self, _: Arc<str>, _: Vec<(i64, RuleResult)>) -> BoxFuture<'_, Result<(), ApiError>> {
-        self.step().map(Ok).boxed()
+    fn write<'a>(
+        &'a self,
+        _: &'a Arc<str>,
+        samples: Vec<&'a Sample>,
+    ) -> BoxFuture<'a, Result<Option<Refusal>, ApiError>> {
+        async move {
+            self.step().await;
+            match self.world.setting.storage {
+                Storage::Well => {}
+                Storage::Full => return Err(error(ErrorCode::Overloaded)),
+                Storage::Silent => {
+                    sleep(Duration::from_secs(10)).await;
+                    return Err(error(ErrorCode::Timeout));
+                }
+            }
+            let is_refused = |(_, sample): &&Sample| sample.labels.get("__name__") == Some("refused");
+            Ok(samples.iter().any(is_refused).then(|| Refusal {
+                text: "the limit of series is reached".to_owned(),
+                samples: 1,
+                are_duplicates: false,
+            }))
+        }
+        .boxed()
     }
 }
 
@@ -204,7 +250,7 @@ impl Post for Body {
         let notification = attempt.notification;
         async move {
             self.step().await;
-            let has_troubles = self.world.trouble == Trouble::Any;
+            let has_troubles = self.world.setting.trouble == Trouble::Any;
             let takes_ms = {
                 let mut state = self.world.state.lock();
                 // Some receivers are slow.
@@ -212,10 +258,13 @@ impl Post for Body {
                 if is_slow {
                     state.dice.random_range(0..8_000)
                 } else {
-                    0
+                    self.world.setting.answer_after_ms
                 }
             };
-            sleep(Duration::from_millis(takes_ms)).await;
+            let takes = Duration::from_millis(takes_ms);
+            if tokio::time::timeout(attempt.timeout, sleep(takes)).await.is_err() {
+                return Verdict::Unknown("no answer".to_owned());
+            }
             self.alive().await;
             let alerts = notification.alerts.iter().map(|alert| {
                 let instance = alert.labels.get("instance").unwrap().to_owned();

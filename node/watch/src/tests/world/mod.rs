@@ -12,8 +12,10 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_alerting::notify::{Verdict, show_time};
-use quorate_alerting::rules::RuleResult;
-use quorate_api::{ApiError, Clock, NotifySource, RuleAnswer, RuleQueries, RuleQuery, WatchRequest};
+use quorate_api::{
+    ApiError, Clock, NoExternalAlerting, NotifySource, RuleAnswer, RuleQueries, RuleQuery, WatchAnswer,
+    WatchRequest,
+};
 use quorate_cluster::{Db, Peers};
 use quorate_notifier::{Attempt, Outcome};
 use quorate_proto::ErrorCode;
@@ -28,6 +30,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::ask::Ask;
 use crate::ground::{Log, Neighbours, Post, Recorder};
+use crate::record::{Refusal, Sample};
+use crate::rows::Formats;
 use crate::{Table, Watch, WatchOptions};
 
 const NODES: usize = 3;
@@ -39,8 +43,13 @@ const PERIOD_MS: i64 = 240_000;
 const DOWN_MS: i64 = 90_000;
 const INSTANCES: i64 = 4;
 
+/// So many alerts of a second tenant begin at once, and their change takes several entries.
+const STORM: usize = 150;
+const MAX_ENTRY_BYTES: usize = 8 << 10;
+
+const STORM_RULES: &str = "name: hosts\nrules: [{alert: Down, expr: storm, annotations: {summary: 'The instance {{ $labels.instance }} is down'}}]\n";
 const RULES: &str = "name: hosts\nrules: [{alert: Down, expr: up == 0}]\n";
-const CONFIG: &str = "
+pub(super) const CONFIG: &str = "
 route: {receiver: phone, group_by: [instance], group_wait: 0s, group_interval: 5s, repeat_interval: 4h}
 receivers: [{name: phone, webhook_configs: [{url: 'http://phone.test'}]}]
 ";
@@ -74,6 +83,37 @@ pub(super) enum Trouble {
     Kills,
 }
 
+/// What becomes of samples that rules write.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Storage {
+    Well,
+    Full,
+    Silent,
+}
+
+/// What a world is like.
+#[derive(Clone, Copy)]
+pub(super) struct Setting {
+    pub(super) trouble: Trouble,
+    pub(super) storage: Storage,
+    pub(super) formats: Formats,
+    pub(super) has_storm: bool,
+    /// How long the receiver takes to answer.
+    pub(super) answer_after_ms: u64,
+    pub(super) evaluates_rules: bool,
+}
+
+impl Setting {
+    pub(super) const USUAL: Setting = Setting {
+        trouble: Trouble::Kills,
+        storage: Storage::Well,
+        formats: Formats::Level6,
+        has_storm: false,
+        answer_after_ms: 0,
+        evaluates_rules: true,
+    };
+}
+
 struct Node {
     db: Arc<Db>,
     /// Counts starts: what belongs to an earlier one is dead.
@@ -104,7 +144,7 @@ struct State {
 pub(super) struct World {
     state: Arc<Mutex<State>>,
     clock: VirtualClock,
-    trouble: Trouble,
+    setting: Setting,
 }
 
 #[derive(Clone, Copy)]
@@ -127,7 +167,10 @@ pub(super) fn new_watch(db: Arc<Db>, node: usize, clock: VirtualClock) -> Watch 
             evaluation_interval_ms: INTERVAL_MS,
             query_offset_ms: 0,
             max_rules: 10,
-            max_alerts: 10,
+            max_alerts: 200,
+            max_alerts_bytes: 300_000,
+            max_routed: 1_000,
+            evaluates_rules: true,
             max_silences: 10,
             max_events: 10,
             max_concurrent: 4,
@@ -149,7 +192,26 @@ fn is_down(instance: i64, time_ms: i64) -> bool {
 
 impl World {
     /// Runs until leaders have failed so often, and everything has calmed down.
-    pub(super) fn run(seed: u64, failures: usize, trouble: Trouble) -> World {
+    pub(super) fn run(seed: u64, failures: usize, setting: Setting) -> World {
+        World::with(seed, setting, async |world| {
+            world.set_up("default", CONFIG, RULES).await;
+            if setting.has_storm {
+                world.set_up("storm", CONFIG, STORM_RULES).await;
+            }
+            world.state.lock().steps_left = 20;
+            let (began, mut failed) = (Instant::now(), 0);
+            // A storm uses up the steps of many leaders.
+            while failed < failures || began.elapsed().as_millis() < 2 * PERIOD_MS.unsigned_abs() as u128 {
+                sleep(Duration::from_secs(1)).await;
+                failed = world.state.lock().failures.len();
+            }
+            world.state.lock().is_calm = true;
+            sleep(Duration::from_secs(120)).await;
+        })
+    }
+
+    /// Plays a story in a world whose leaders fail only when it says so.
+    pub(super) fn with(seed: u64, setting: Setting, story: impl AsyncFnOnce(&World)) -> World {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_time().start_paused(true).build().unwrap();
         let folders: Vec<_> = (0..NODES).map(|_| tempfile::tempdir().unwrap()).collect();
@@ -175,16 +237,11 @@ impl World {
                     deliveries: Vec::new(),
                 })),
                 clock: VirtualClock(Instant::now()),
-                trouble,
+                setting,
             };
             (0..NODES).for_each(|node| world.start(node));
             world.elect();
-            world.set_up().await;
-            while world.state.lock().failures.len() < failures {
-                sleep(Duration::from_secs(1)).await;
-            }
-            world.state.lock().is_calm = true;
-            sleep(Duration::from_secs(120)).await;
+            story(&world).await;
             let mut state = world.state.lock();
             state.ended_at_ms = world.clock.now_ms();
             // They hold the world, which holds them.
@@ -194,22 +251,49 @@ impl World {
         })
     }
 
-    async fn set_up(&self) {
-        let group = super::group(RULES);
+    /// Gives a tenant a configuration and a rule group.
+    pub(super) async fn set_up(&self, tenant: &str, config: &str, rules: &str) {
         let source = NotifySource {
-            text: CONFIG.to_owned(),
+            text: config.to_owned(),
             templates: Vec::new(),
         };
-        let namespace = "rules".to_owned();
-        for request in [
-            WatchRequest::PutConfig(source),
-            WatchRequest::PutRules { namespace, group },
-        ] {
-            let (watch, _) = self.state.lock().nodes[0].running.clone().unwrap();
-            let tenant = "default".to_owned();
-            watch.call(Ask::Request { tenant, request }).await.unwrap();
-        }
-        self.state.lock().steps_left = 20;
+        self.ask(tenant, WatchRequest::PutConfig(source)).await.unwrap();
+        self.put_rules(tenant, rules).await;
+    }
+
+    pub(super) async fn put_rules(&self, tenant: &str, rules: &str) {
+        let (namespace, group) = ("rules".to_owned(), super::group(rules));
+        self.ask(tenant, WatchRequest::PutRules { namespace, group })
+            .await
+            .unwrap();
+    }
+
+    pub(super) async fn ask(&self, tenant: &str, request: WatchRequest) -> Result<WatchAnswer, ApiError> {
+        let watch = {
+            let state = self.state.lock();
+            state.nodes[state.leader.unwrap()].running.clone().unwrap().0
+        };
+        let tenant = tenant.to_owned();
+        watch.call(Ask::Request { tenant, request }).await
+    }
+
+    /// Kills the leader, and waits until it runs again.
+    pub(super) async fn kill_leader(&self) {
+        let leader = {
+            let mut state = self.state.lock();
+            state.is_calm = true;
+            state.leader.unwrap()
+        };
+        self.fail(leader);
+        sleep(Duration::from_secs(25)).await;
+    }
+
+    /// Gives the lead to the next node, while all live.
+    pub(super) fn transfer_lead(&self) {
+        let mut state = self.state.lock();
+        let next = (state.leader.unwrap() + 1) % NODES;
+        state.lead(next);
+        (0..NODES).for_each(|node| state.learn(node));
     }
 
     pub(super) fn deliveries(&self) -> Vec<Delivery> {
@@ -239,14 +323,17 @@ impl World {
         let told_until_ms = self.state.lock().ended_at_ms - 60_000;
         let mut outages = Vec::new();
         // The phase of a group follows from its name: begins are what was told, and counted by period.
-        for instance in 0..INSTANCES {
+        let usual = (0..INSTANCES).map(|instance| ("default", instance, instance.to_string()));
+        let storm = (0..STORM).map(|at| ("storm", 0, format!("s{at}")));
+        for (tenant, instance, name) in usual.chain(storm.filter(|_| self.setting.has_storm)) {
             let periods = (told_until_ms - BEGIN_MS - instance * 7_000) / PERIOD_MS;
             let begins =
                 (0..periods).map(|period| BEGIN_MS + instance * 7_000 + (period + 1) * PERIOD_MS - DOWN_MS);
             for from_ms in begins {
-                let phase_ms = quorate_alerting::rules::offset_ms("default/rules/hosts", INTERVAL_MS);
+                let phase_ms =
+                    quorate_alerting::rules::offset_ms(&format!("{tenant}/rules/hosts"), INTERVAL_MS);
                 let tick_ms = quorate_alerting::rules::next_tick(from_ms - 1, INTERVAL_MS, phase_ms);
-                outages.push((instance.to_string(), tick_ms));
+                outages.push((name.clone(), tick_ms));
             }
         }
         outages
@@ -273,6 +360,7 @@ impl World {
                 .unwrap();
         }
         let mut watch = new_watch(own.db.clone(), node, self.clock);
+        watch.options.evaluates_rules = self.setting.evaluates_rules;
         watch.post = Arc::new(body.clone());
         watch.neighbours = Arc::new(body.clone());
         let watch = Arc::new(watch);
@@ -280,7 +368,11 @@ impl World {
             .replica
             .send_replace(Some((table.clone(), Arc::new(body.clone()))));
         state.nodes[node].running = Some((watch.clone(), table));
-        tokio::spawn(watch.run_over(Arc::new(body.clone()), Arc::new(body)));
+        tokio::spawn(watch.run_over(
+            Arc::new(body.clone()),
+            Arc::new(body),
+            Arc::new(NoExternalAlerting),
+        ));
     }
 
     /// Gives the lead to a node that is well.
@@ -305,7 +397,7 @@ impl World {
             state.failures.push((node, now_ms));
             state.leader = None;
             state.steps_left = u32::MAX;
-            let (kinds, election_ms, recovery_ms) = match self.trouble {
+            let (kinds, election_ms, recovery_ms) = match self.setting.trouble {
                 Trouble::Any => (3, 500..2_500, 100..20_000),
                 Trouble::Kills => (1, 250..750, 2_000..20_000),
             };

@@ -1,0 +1,53 @@
+//! A notification that is decided, but not known to be delivered.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::alert::Alert;
+use super::group::GroupId;
+use super::notification::Reason;
+
+/// A notification that is to be sent. It names its alerts; their texts are rendered when it is sent.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Intent {
+    /// The group that it is about.
+    pub group: GroupId,
+    /// The place of the integration in its receiver.
+    pub integration: u32,
+    /// Fingerprints of alerts that fire.
+    pub firing: BTreeSet<u64>,
+    /// Fingerprints of alerts that are resolved.
+    pub resolved: BTreeSet<u64>,
+    /// When it was decided, Unix milliseconds.
+    pub created_at_ms: i64,
+    /// Why.
+    pub reason: Reason,
+    /// Whether it is still being tried.
+    pub fate: Fate,
+    /// Whether it, or one that it replaces, may have arrived.
+    pub is_in_doubt: bool,
+    /// Why the last attempt for this group and integration failed; empty if none did.
+    pub error: String,
+    /// Whether an attempt may be under way. A flush leaves it alone then.
+    #[serde(skip)]
+    pub is_claimed: bool,
+    /// Whether this leader has seen an attempt fail.
+    #[serde(skip)]
+    pub was_tried: bool,
+    /// The alerts as they were when it was decided. A new leader takes them as they are now.
+    #[serde(skip)]
+    pub alerts: Option<Arc<[Arc<Alert>]>>,
+}
+
+/// What became of a notification that isn't known to have arrived. If the same is to be said again, it keeps its id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Fate {
+    /// It is being sent.
+    Open,
+    /// It was refused. The next flush of its group decides anew.
+    Failed,
+    /// It may have arrived. The next flush of its group decides anew.
+    Unknown,
+}

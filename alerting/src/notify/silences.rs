@@ -1,0 +1,259 @@
+//! The silences of a tenant, with an index from labels to those that can match.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use quorate_series::{Labels, Matcher};
+
+use super::matchers::all_match;
+use super::silence::{Silence, SilenceState};
+use crate::rows::Rows;
+
+/// A matcher with more alternatives is indexed by their common beginning.
+const MAX_INDEXED_VALUES: usize = 1_000;
+
+/// Silences by id.
+#[derive(Clone, Debug, Default)]
+pub struct Silences {
+    rows: Rows<String, Silence>,
+    /// Those that had not expired when they came.
+    compiled: HashMap<String, Arc<Compiled>>,
+    /// Each of them stands here under one of its matchers, which an alert without that label can't match.
+    by_label: BTreeMap<String, ByValue>,
+    bytes: usize,
+}
+
+#[derive(Debug)]
+struct Compiled {
+    id: String,
+    active_ms: std::ops::Range<i64>,
+    matchers: Vec<Matcher>,
+    /// The place of the matcher by which it is indexed.
+    indexed: usize,
+}
+
+type Buckets = HashMap<String, Vec<Arc<Compiled>>>;
+
+#[derive(Clone, Debug, Default)]
+struct ByValue {
+    whole: Buckets,
+    /// By the length of the prefix with which a regular expression begins. Most have one.
+    by_prefix: BTreeMap<usize, Buckets>,
+}
+
+impl ByValue {
+    /// The buckets and the keys in them under which a matcher stands.
+    fn places<'m>(&mut self, matcher: &'m Matcher) -> (&mut Buckets, Vec<&'m str>) {
+        match values_of(matcher) {
+            Some(values) => (&mut self.whole, values),
+            None => {
+                let prefix = prefix_of(matcher);
+                (self.by_prefix.entry(prefix.len()).or_default(), vec![prefix])
+            }
+        }
+    }
+
+    fn candidates<'a>(&'a self, value: &'a str) -> impl Iterator<Item = &'a Arc<Compiled>> {
+        let lengths = self.by_prefix.range(..=value.len());
+        let prefixed = lengths.filter_map(|(length, buckets)| buckets.get(value.get(..*length)?));
+        self.whole.get(value).into_iter().chain(prefixed).flatten()
+    }
+}
+
+fn values_of(matcher: &Matcher) -> Option<Vec<&str>> {
+    let values = matcher
+        .values()
+        .filter(|values| values.count() <= MAX_INDEXED_VALUES)?;
+    Some(values.iter().collect())
+}
+
+fn prefix_of(matcher: &Matcher) -> &str {
+    if matcher.is_negative() {
+        ""
+    } else {
+        matcher.positive_prefix()
+    }
+}
+
+fn regex_bytes(matchers: &[Matcher]) -> usize {
+    matchers.iter().map(Matcher::regex_bytes).sum()
+}
+
+impl Silences {
+    /// Silences as they are stored.
+    pub fn stored(rows: Vec<(String, Silence)>, now_ms: i64) -> Silences {
+        let mut silences = Silences::default();
+        for (id, silence) in rows {
+            silences.put(id, silence, now_ms);
+        }
+        silences.rows.take_changes();
+        silences
+    }
+
+    /// All of them, by id.
+    pub fn rows(&self) -> &Rows<String, Silence> {
+        &self.rows
+    }
+
+    /// See [`Rows::take_changes`].
+    pub fn take_changes(&mut self) -> Vec<(String, Option<&Silence>)> {
+        self.rows.take_changes()
+    }
+
+    /// What their texts and regular expressions take.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Adds a silence, or replaces the one with this id.
+    pub fn put(&mut self, id: String, mut silence: Silence, now_ms: i64) {
+        self.remove(&id);
+        silence.clamp_times();
+        if silence.state(now_ms) != SilenceState::Expired {
+            self.index(&id, &silence);
+        }
+        self.bytes += silence.bytes();
+        self.rows.put(id, silence);
+    }
+
+    fn index(&mut self, id: &str, silence: &Silence) {
+        let matchers = silence.matchers.iter().map(|matcher| matcher.compile());
+        let Ok(matchers) = matchers.collect::<Result<Vec<Matcher>, _>>() else {
+            return;
+        };
+        // Many silences share one `alertname`, so the matcher that the fewest others have is the best.
+        let crowd = |matcher: &Matcher| {
+            let known = self.by_label.get(matcher.name());
+            let sharing = |value: &&str| {
+                known
+                    .and_then(|known| known.whole.get(*value))
+                    .map_or(0, Vec::len)
+            };
+            match values_of(matcher) {
+                Some(values) => values.iter().map(sharing).sum(),
+                None if prefix_of(matcher).is_empty() => usize::MAX,
+                None => 1,
+            }
+        };
+        let usable = matchers
+            .iter()
+            .enumerate()
+            .filter(|(_, matcher)| !matcher.matches_empty());
+        let Some((indexed, _)) = usable.min_by_key(|(_, matcher)| crowd(matcher)) else {
+            return;
+        };
+        self.bytes += regex_bytes(&matchers);
+        let compiled = Arc::new(Compiled {
+            id: id.to_owned(),
+            active_ms: silence.starts_at_ms..silence.ends_at_ms,
+            matchers,
+            indexed,
+        });
+        let matcher = &compiled.matchers[indexed];
+        let (buckets, keys) = self
+            .by_label
+            .entry(matcher.name().to_owned())
+            .or_default()
+            .places(matcher);
+        for key in keys {
+            buckets.entry(key.to_owned()).or_default().push(compiled.clone());
+        }
+        self.compiled.insert(id.to_owned(), compiled);
+    }
+
+    /// Forgets a silence.
+    pub fn remove(&mut self, id: &String) {
+        self.bytes -= self.rows.remove(id).map_or(0, |silence| silence.bytes());
+        let Some(compiled) = self.compiled.remove(id) else {
+            return;
+        };
+        self.bytes = self.bytes.saturating_sub(regex_bytes(&compiled.matchers));
+        let matcher = &compiled.matchers[compiled.indexed];
+        let Some(by_value) = self.by_label.get_mut(matcher.name()) else {
+            return;
+        };
+        let (buckets, keys) = by_value.places(matcher);
+        for key in keys {
+            let is_empty = buckets.get_mut(key).is_some_and(|bucket| {
+                bucket.retain(|other| !Arc::ptr_eq(other, &compiled));
+                bucket.is_empty()
+            });
+            if is_empty {
+                buckets.remove(key);
+            }
+        }
+        by_value.by_prefix.retain(|_, buckets| !buckets.is_empty());
+        if by_value.whole.is_empty() && by_value.by_prefix.is_empty() {
+            self.by_label.remove(matcher.name());
+        }
+    }
+
+    /// The ids of the active silences that match an alert.
+    pub fn matching<'a>(&'a self, labels: &'a Labels, now_ms: i64) -> impl Iterator<Item = &'a str> {
+        let indexed = labels
+            .iter()
+            .filter_map(|(name, value)| Some(self.by_label.get(name)?.candidates(value)));
+        indexed
+            .flatten()
+            .filter(move |silence| {
+                silence.active_ms.contains(&now_ms) && all_match(&silence.matchers, labels)
+            })
+            .map(|silence| silence.id.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::notify::SilenceMatcher;
+
+    fn silence() -> impl Strategy<Value = Silence> {
+        let values = prop::sample::select(vec![
+            "", "x", "xy", "x|y", "x.*", "(?i)X.*", ".*y", "é.+", "x?", ".+",
+        ]);
+        let matcher = ("[ab]", values, any::<bool>(), prop::bool::weighted(0.8));
+        let matcher = matcher.prop_map(|(name, value, is_regex, is_equal)| SilenceMatcher {
+            name,
+            value: value.to_owned(),
+            is_regex,
+            is_equal,
+        });
+        (prop::collection::vec(matcher, 1..3), 0..7i64, 1..9i64).prop_map(|(matchers, start, length)| {
+            Silence {
+                matchers,
+                starts_at_ms: start,
+                ends_at_ms: start + length,
+                updated_at_ms: 0,
+                created_by: String::new(),
+                comment: String::new(),
+            }
+        })
+    }
+
+    proptest! {
+        #[test]
+        fn the_index_finds_what_a_search_finds(
+            changes in prop::collection::vec(("[0-9]", prop::option::weighted(0.8, silence())), 0..20),
+            values in ["[xyé]{0,2}", "[xyé]{0,2}"],
+        ) {
+            let mut silences = Silences::default();
+            for (id, silence) in changes {
+                match silence.filter(|silence| silence.check().is_ok()) {
+                    Some(silence) => silences.put(id, silence, 0),
+                    None => silences.remove(&id),
+                }
+            }
+            let labels = Labels::from_pairs(["a", "b"].into_iter().zip(values)).unwrap();
+            let mut found: Vec<&str> = silences.matching(&labels, 5).collect();
+            found.sort_unstable();
+            let searched = silences.rows().iter().filter(|(_, silence)| {
+                silence.state(5) == SilenceState::Active && all_match(&silence.check().unwrap(), &labels)
+            });
+            prop_assert_eq!(found, searched.map(|(id, _)| id.as_str()).collect::<Vec<_>>());
+            (0..10).for_each(|id| silences.remove(&id.to_string()));
+            prop_assert!(silences.by_label.is_empty() && silences.bytes() == 0);
+        }
+    }
+}

@@ -1,0 +1,322 @@
+//! The flush of a group decides what each integration of its receiver is sent.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::grouping::targets;
+use super::{Context, Notifications};
+use crate::notify::alert::{Alert, show_labels};
+use crate::notify::event::EventKind;
+use crate::notify::group::{GroupId, Told};
+use crate::notify::intent::{Fate, Intent};
+use crate::notify::notification::Reason;
+use crate::notify::route::Route;
+use crate::text::cut;
+
+/// How long a notification may wait for its first attempt before a flush replaces it, and how long the end of an alert
+/// is kept for a failing receiver while the tenant is near its limits.
+const PATIENCE_MS: i64 = 15 * 60_000;
+/// The longest name of an inhibiting alert that a group keeps for each of its own, in characters.
+const MAX_SOURCE: usize = 200;
+const INHIBITED: &str = "inhibited by ";
+
+/// The alerts of a group that are not muted.
+struct Unmuted {
+    alerts: Arc<[Arc<Alert>]>,
+    firing: BTreeSet<u64>,
+    resolved: BTreeSet<u64>,
+}
+
+/// Why a route is muted now, and by which time intervals.
+pub(super) fn muted_by<'a>(route: &'a Route, context: Context<'_>) -> Option<(String, Vec<&'a String>)> {
+    let is_in = |name: &&String| {
+        let mut intervals = context.config.intervals.get(*name).into_iter().flatten();
+        intervals.any(|interval| interval.contains(context.now_ms))
+    };
+    let muting: Vec<&String> = route.mute_time_intervals.iter().filter(is_in).collect();
+    if let Some(name) = muting.first() {
+        return Some((format!("muted by the time interval {name}"), muting));
+    }
+    let active = &route.active_time_intervals;
+    let is_outside = !active.is_empty() && !active.iter().any(|name| is_in(&name));
+    is_outside.then(|| {
+        (
+            "outside of the route's active time intervals".to_owned(),
+            active.iter().collect(),
+        )
+    })
+}
+
+pub(super) fn inhibited_by(source: &quorate_series::Labels) -> String {
+    format!("{INHIBITED}{}", cut(&show_labels(source), MAX_SOURCE))
+}
+
+impl Notifications {
+    /// When the next group is due, Unix milliseconds.
+    pub fn next_flush_ms(&self) -> Option<i64> {
+        self.index.due.first().map(|(at_ms, _)| *at_ms)
+    }
+
+    /// Flushes every group that is due. `new_id` makes ids of notifications.
+    pub fn flush(&mut self, context: Context<'_>, new_id: &mut dyn FnMut() -> String) {
+        self.flush_some(usize::MAX, context, new_id);
+    }
+
+    /// Flushes groups that are due, the oldest first, until they had `most` alerts in sum.
+    pub fn flush_some(&mut self, most: usize, context: Context<'_>, new_id: &mut dyn FnMut() -> String) {
+        self.route_waiting(most, context);
+        let mut done = 0;
+        while done < most
+            && let Some((_, id)) = self
+                .index
+                .due
+                .first()
+                .filter(|(at_ms, _)| *at_ms <= context.now_ms)
+        {
+            let id = id.clone();
+            done += self
+                .index
+                .members
+                .get(&id)
+                .map_or(1, |members| members.alerts.len());
+            self.flush_group(&id, context, new_id);
+        }
+    }
+
+    /// How many alerts the group has that is flushed next.
+    pub fn next_flush_size(&self) -> usize {
+        let members = self
+            .index
+            .due
+            .first()
+            .and_then(|(_, id)| self.index.members.get(id));
+        members.map_or(0, |members| members.alerts.len())
+    }
+
+    /// The route whose times a group follows: the first that isn't muted.
+    pub(super) fn route_of<'a>(&self, id: &GroupId, context: Context<'a>) -> Option<(usize, &'a Route)> {
+        let routes = self.index.members.get(id)?.routes.iter();
+        let routes = routes.filter_map(|at| Some((*at, context.config.routes.get(*at)?)));
+        routes.min_by_key(|(_, route)| muted_by(route, context).is_some())
+    }
+
+    fn flush_group(&mut self, id: &GroupId, context: Context<'_>, new_id: &mut dyn FnMut() -> String) {
+        let now_ms = context.now_ms;
+        if !self.index.unrouted.is_empty() || self.index.bytes > self.limits.max_bytes / 2 {
+            self.leave(id, context, |alert| alert.is_resolved(now_ms - PATIENCE_MS));
+        }
+        let (Some((_, route)), Some(members)) = (self.route_of(id, context), self.index.members.get(id))
+        else {
+            return self.remove_group(id);
+        };
+        let alerts = members
+            .alerts
+            .iter()
+            .filter_map(|labels| self.alerts.get(labels).cloned());
+        let alerts: Vec<Arc<Alert>> = alerts.collect();
+        let resolved = alerts.iter().filter(|alert| alert.is_resolved(now_ms));
+        let mut leaving: BTreeSet<u64> = resolved.map(|alert| alert.fingerprint()).collect();
+        let (unmuted, quiet) = self.sort_out(id, alerts, context);
+        let mut is_overdue = false;
+        for place in (0..).take(context.integrations(&id.receiver).len()) {
+            is_overdue |= !self.decide(id, place, route, &unmuted, context, new_id);
+        }
+        if is_overdue {
+            // An integration has not been sent their end yet.
+            leaving.clear();
+        }
+        self.set_timer(id, now_ms.saturating_add(route.group_interval_ms.max(1)));
+        let is_same = self
+            .groups
+            .get(id)
+            .is_some_and(|group| group.was_flushed && group.leaving == leaving && group.quiet == quiet);
+        if let Some(members) = self.index.members.get_mut(id) {
+            members.is_overdue = is_overdue;
+            members.is_timer_unsaved = is_same;
+        }
+        if !is_same {
+            self.groups.change(id, |group| {
+                group.was_flushed = true;
+                group.leaving = leaving;
+                group.quiet = quiet;
+            });
+        }
+        self.let_go(id, context);
+    }
+
+    /// Parts the alerts of a group into those that are sent, and the others with their reasons.
+    fn sort_out(
+        &mut self,
+        id: &GroupId,
+        mut alerts: Vec<Arc<Alert>>,
+        context: Context<'_>,
+    ) -> (Unmuted, BTreeMap<u64, String>) {
+        let routes = self
+            .index
+            .members
+            .get(id)
+            .into_iter()
+            .flat_map(|members| &members.routes);
+        let routes =
+            routes.filter_map(|at| Some((*at, muted_by(context.config.routes.get(*at)?, context)?.0)));
+        let muted: BTreeMap<usize, String> = routes.collect();
+        let has_twins = self
+            .index
+            .members
+            .get(id)
+            .is_some_and(|members| members.routes.len() > 1);
+        let known = self.groups.get(id).map(|group| &group.quiet);
+        let (mut quiet, mut news) = (BTreeMap::new(), Vec::new());
+        let (mut firing, mut resolved) = (Vec::new(), Vec::new());
+        alerts.retain(|alert| {
+            let print = alert.fingerprint();
+            let has_open_route = || {
+                let mut own = targets(&alert.labels, context)
+                    .into_iter()
+                    .filter(|target| target.id == *id);
+                own.any(|target| target.routes.iter().any(|at| !muted.contains_key(at)))
+            };
+            let by_route = muted.values().next().filter(|_| !(has_twins && has_open_route()));
+            let Some(mut why) = by_route.cloned().or_else(|| self.why_muted(alert, context)) else {
+                if alert.is_resolved(context.now_ms) {
+                    &mut resolved
+                } else {
+                    &mut firing
+                }
+                .push(print);
+                return true;
+            };
+            match known.and_then(|known| known.get(&print)) {
+                // Which of several sources is named is no news.
+                Some(known) if known.starts_with(INHIBITED) && why.starts_with(INHIBITED) => {
+                    why.clone_from(known)
+                }
+                Some(known) if *known == why => {}
+                _ => news.push((alert.clone(), print)),
+            }
+            quiet.insert(print, why);
+            false
+        });
+        for (alert, print) in news.iter().skip(news.len().saturating_sub(context.max_events)) {
+            self.note(
+                EventKind::Quiet,
+                &show_labels(&alert.labels),
+                &id.receiver,
+                &quiet[print],
+                context,
+            );
+        }
+        let unmuted = Unmuted {
+            alerts: alerts.into(),
+            firing: firing.into_iter().collect(),
+            resolved: resolved.into_iter().collect(),
+        };
+        (unmuted, quiet)
+    }
+
+    fn why_muted(&self, alert: &Alert, context: Context<'_>) -> Option<String> {
+        let rules = &context.config.inhibit_rules;
+        let source = self
+            .index
+            .inhibitions
+            .source_of(rules, &alert.labels, context.now_ms);
+        source.map(inhibited_by).or_else(|| {
+            let id = self.silences.matching(&alert.labels, context.now_ms).next()?;
+            Some(format!("silenced by {id}"))
+        })
+    }
+
+    /// Decides what one integration is sent. `false`: it is busy with an earlier notification.
+    fn decide(
+        &mut self,
+        id: &GroupId,
+        place: u32,
+        route: &Route,
+        unmuted: &Unmuted,
+        context: Context<'_>,
+        new_id: &mut dyn FnMut() -> String,
+    ) -> bool {
+        let now_ms = context.now_ms;
+        let send_resolved = context.integrations(&id.receiver)[place as usize].send_resolved;
+        let mut names = self
+            .index
+            .members
+            .get(id)
+            .into_iter()
+            .flat_map(|members| &members.intents);
+        let last = names.find_map(|name| {
+            let intent = self
+                .intents
+                .get(name)
+                .filter(|intent| intent.integration == place)?;
+            Some((name.clone(), intent))
+        });
+        let is_same = |last: &Intent| last.firing == unmuted.firing && last.resolved == unmuted.resolved;
+        if let Some((_, last)) = last.as_ref().filter(|(_, last)| last.fate == Fate::Open) {
+            let is_queued = !last.was_tried && now_ms - last.created_at_ms < PATIENCE_MS;
+            if is_same(last) || last.is_claimed || (is_queued && !unmuted.alerts.is_empty()) {
+                return is_same(last);
+            }
+        }
+        // A receiver that may have heard of the begin has to hear of the end.
+        let is_end = last.as_ref().is_some_and(|(_, last)| {
+            let is_named = |print| last.firing.contains(print) || last.resolved.contains(print);
+            last.is_in_doubt && send_resolved && unmuted.resolved.iter().any(is_named)
+        });
+        let end = if unmuted.firing.is_empty() {
+            Reason::AllResolved
+        } else {
+            Reason::SomeResolved
+        };
+        let told = self.groups.get(id).and_then(|group| group.told.get(&place));
+        let repeat_until_ms = now_ms.saturating_sub(route.repeat_interval_ms);
+        let reason = Told::reason(
+            told,
+            (&unmuted.firing, &unmuted.resolved),
+            send_resolved,
+            repeat_until_ms,
+        );
+        let reason = reason
+            .or(is_end.then_some(end))
+            .filter(|_| !unmuted.alerts.is_empty());
+        let kept_id = last
+            .as_ref()
+            .filter(|(_, last)| is_same(last))
+            .map(|(name, _)| name.clone());
+        let last = last
+            .map(|(name, _)| name)
+            .and_then(|name| self.remove_intent(&name));
+        let Some(reason) = reason else { return true };
+        if !send_resolved && unmuted.firing.is_empty() {
+            // Nothing is sent, but the next alert that fires is news again.
+            let told = Told {
+                at_ms: now_ms,
+                firing: BTreeSet::new(),
+                resolved: unmuted.resolved.clone(),
+            };
+            self.groups.change(id, |group| group.told.insert(place, told));
+            return true;
+        }
+        let intent = Intent {
+            group: id.clone(),
+            integration: place,
+            firing: unmuted.firing.clone(),
+            resolved: unmuted.resolved.clone(),
+            created_at_ms: now_ms,
+            reason,
+            fate: Fate::Open,
+            is_in_doubt: last.as_ref().is_some_and(|last| last.is_in_doubt),
+            error: last.map(|last| last.error).unwrap_or_default(),
+            is_claimed: false,
+            was_tried: false,
+            alerts: Some(unmuted.alerts.clone()),
+        };
+        let name = kept_id.unwrap_or_else(new_id);
+        if let Some(members) = self.index.members.get_mut(id) {
+            members.intents.push(name.clone());
+        }
+        self.opened.push(name.clone());
+        self.intents.put(name, intent);
+        true
+    }
+}

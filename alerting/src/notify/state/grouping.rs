@@ -1,0 +1,363 @@
+//! Alerts come, are put into groups, and leave.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use quorate_series::Labels;
+
+use super::{Context, Index, Notifications};
+use crate::notify::alert::{Alert, fingerprint, show_labels};
+use crate::notify::config::NotifyConfig;
+use crate::notify::event::EventKind;
+use crate::notify::group::{Group, GroupId};
+use crate::notify::receivers::Integration;
+
+/// A group that an alert belongs to.
+pub(super) struct Target {
+    pub(super) id: GroupId,
+    pub(super) labels: Labels,
+    /// The routes that take it there.
+    pub(super) routes: Vec<usize>,
+}
+
+impl Target {
+    /// The receiver, and the labels of the group.
+    pub(super) fn shown(&self) -> (String, BTreeMap<String, String>) {
+        let labels = self
+            .labels
+            .iter()
+            .map(|(name, value)| (name.to_owned(), value.to_owned()));
+        (self.id.receiver.to_string(), labels.collect())
+    }
+}
+
+pub(super) fn targets(labels: &Labels, context: Context<'_>) -> Vec<Target> {
+    let mut targets: Vec<Target> = Vec::new();
+    for at in context.config.routes.of(labels) {
+        let Some(route) = context.config.routes.get(at) else {
+            continue;
+        };
+        let labels = route.group_labels(labels);
+        let id = GroupId::new(route, &labels);
+        match targets.iter_mut().find(|target| target.id == id) {
+            Some(twin) => twin.routes.push(at),
+            None => targets.push(Target {
+                id,
+                labels,
+                routes: vec![at],
+            }),
+        }
+    }
+    targets
+}
+
+/// What an alert in this group counts for in `max_routed`.
+fn weight(id: &GroupId, context: Context<'_>) -> usize {
+    context.integrations(&id.receiver).len().max(1)
+}
+
+pub(super) fn not_routed_error(max_routed: usize) -> String {
+    format!(
+        "not routed yet: the tenant's alerts go to {max_routed} integrations in sum, which is the limit \
+         (alerting.max_routed)"
+    )
+}
+
+impl Index {
+    fn add(&mut self, alert: &Alert, context: Context<'_>) {
+        self.inhibitions.add(&context.config.inhibit_rules, alert);
+        self.bytes += alert.bytes();
+        self.posted += usize::from(alert.ends_at_ms != 0);
+    }
+
+    fn remove(&mut self, alert: &Alert, context: Context<'_>) {
+        self.inhibitions.remove(&context.config.inhibit_rules, alert);
+        self.bytes -= alert.bytes();
+        self.posted -= usize::from(alert.ends_at_ms != 0);
+    }
+}
+
+impl Notifications {
+    /// Puts all alerts into groups again: after a start, or with another configuration. Groups that stay keep their
+    /// times and what was delivered.
+    pub fn regroup(&mut self, context: Context<'_>) {
+        let unsaved = std::mem::take(&mut self.index).members.into_iter();
+        for (id, _) in unsaved.filter(|(_, members)| members.is_timer_unsaved) {
+            self.groups.change(&id, |_| ());
+        }
+        let due = self
+            .groups
+            .iter()
+            .map(|(id, group)| (group.next_flush_ms, id.clone()));
+        self.index.due = due.collect();
+        let alerts: Vec<Arc<Alert>> = self.alerts.iter().map(|(_, alert)| alert.clone()).collect();
+        for alert in &alerts {
+            self.index.add(alert, context);
+            self.route(alert, context);
+        }
+        let groups = self.groups.iter().map(|(id, _)| id);
+        let empty: Vec<GroupId> = groups
+            .filter(|id| !self.index.members.contains_key(id))
+            .cloned()
+            .collect();
+        for id in empty {
+            self.remove_group(&id);
+        }
+        let mut orphans = Vec::new();
+        for (name, intent) in self.intents.iter() {
+            match self.index.members.get_mut(&intent.group) {
+                Some(members) => members.intents.push(name.clone()),
+                None => orphans.push(name.clone()),
+            }
+        }
+        for name in orphans {
+            self.intents.remove(&name);
+        }
+    }
+
+    /// Follows a change of the configuration. What was delivered stays with the second webhook of a receiver, say,
+    /// wherever that stands among its integrations now.
+    pub fn reconfigure(&mut self, old: &NotifyConfig, context: Context<'_>) {
+        let moves = old
+            .receivers
+            .iter()
+            .map(|(name, before)| (name.as_str(), new_places(before, context.integrations(name))));
+        let is_moved = |places: &[Option<u32>]| (0..).zip(places).any(|(before, now)| *now != Some(before));
+        let moves: HashMap<&str, Vec<Option<u32>>> = moves.filter(|(_, places)| is_moved(places)).collect();
+        let place = |id: &GroupId, before: u32| *moves.get(&*id.receiver)?.get(before as usize)?;
+        let groups = self.groups.iter().map(|(id, _)| id);
+        for id in groups
+            .filter(|id| moves.contains_key(&*id.receiver))
+            .cloned()
+            .collect::<Vec<_>>()
+        {
+            self.groups.change(&id, |group| {
+                renumber(&mut group.told, |before| place(&id, before));
+                renumber(&mut group.remarks, |before| place(&id, before));
+            });
+        }
+        let intents = self
+            .intents
+            .iter()
+            .filter(|(_, intent)| moves.contains_key(&*intent.group.receiver));
+        let intents = intents.map(|(name, intent)| (name.clone(), place(&intent.group, intent.integration)));
+        for (name, now) in intents.collect::<Vec<_>>() {
+            match now {
+                Some(now) => drop(self.intents.change(&name, |intent| intent.integration = now)),
+                None => drop(self.intents.remove(&name)),
+            }
+        }
+        self.regroup(context);
+    }
+
+    /// Takes an alert, or news of one.
+    pub fn put(&mut self, mut alert: Alert, context: Context<'_>) {
+        let known = self.alerts.get(&alert.labels).cloned();
+        let firing = known.as_ref().filter(|known| !known.is_resolved(context.now_ms));
+        let fires = !alert.is_resolved(context.now_ms);
+        match firing {
+            Some(firing) => alert.starts_at_ms = alert.starts_at_ms.min(firing.starts_at_ms),
+            // The end of something that nobody heard of.
+            None if !fires => return,
+            None => {}
+        }
+        let is_news = firing.is_some() != fires;
+        if let Some(known) = &known {
+            self.index.remove(known, context);
+        }
+        self.index.add(&alert, context);
+        let alert = Arc::new(alert);
+        self.alerts.put(alert.labels.clone(), alert.clone());
+        if is_news {
+            let kind = if fires {
+                EventKind::Fired
+            } else {
+                EventKind::Resolved
+            };
+            self.note(kind, &show_labels(&alert.labels), "", "", context);
+            self.route(&alert, context);
+        }
+    }
+
+    /// Puts an alert into its groups, or into none if that would exceed the limit.
+    fn route(&mut self, alert: &Alert, context: Context<'_>) {
+        if self.try_route(alert, context) {
+            self.index.unrouted.remove(&alert.labels);
+        } else if alert.is_resolved(context.now_ms) {
+            self.remove_alert(&alert.labels, context);
+        } else if self.index.unrouted.insert(alert.labels.clone()) {
+            self.not_routed += 1;
+            let error = not_routed_error(self.limits.max_routed);
+            self.note(
+                EventKind::Failed,
+                &show_labels(&alert.labels),
+                "",
+                &error,
+                context,
+            );
+        }
+    }
+
+    fn try_route(&mut self, alert: &Alert, context: Context<'_>) -> bool {
+        let targets = targets(&alert.labels, context);
+        let is_new = |target: &&Target| !self.is_member(&target.id, &alert.labels);
+        let more: usize = targets
+            .iter()
+            .filter(is_new)
+            .map(|target| weight(&target.id, context))
+            .sum();
+        if more > 0 && self.index.routed + more > self.limits.max_routed {
+            return false;
+        }
+        self.index.routed += more;
+        for target in targets {
+            self.join(alert, target, context);
+        }
+        true
+    }
+
+    /// Routes up to `most` of the alerts that waited for room.
+    pub(super) fn route_waiting(&mut self, most: usize, context: Context<'_>) {
+        for _ in 0..most {
+            let first = self
+                .index
+                .unrouted
+                .first()
+                .and_then(|labels| self.alerts.get(labels));
+            let Some(alert) = first.cloned() else { return };
+            self.route(&alert, context);
+            if self.index.unrouted.contains(&alert.labels) {
+                return;
+            }
+        }
+    }
+
+    fn is_member(&self, id: &GroupId, labels: &Labels) -> bool {
+        let members = self.index.members.get(id);
+        members.is_some_and(|members| members.alerts.contains(labels))
+    }
+
+    fn join(&mut self, alert: &Alert, Target { id, labels, routes }: Target, context: Context<'_>) {
+        let waits = routes.iter().filter_map(|at| context.config.routes.get(*at));
+        let wait_ms = waits.map(|route| route.group_wait_ms).min().unwrap_or_default();
+        let first_flush_ms = match alert.starts_at_ms.saturating_add(wait_ms) {
+            // It has waited long enough elsewhere.
+            due_ms if due_ms < context.now_ms => context.now_ms,
+            _ => context.now_ms.saturating_add(wait_ms),
+        };
+        let members = self.index.members.entry(id.clone()).or_default();
+        members.alerts.insert(alert.labels.clone());
+        for route in routes {
+            if let Err(place) = members.routes.binary_search(&route) {
+                members.routes.insert(place, route);
+            }
+        }
+        let is_timer_unsaved = std::mem::take(&mut members.is_timer_unsaved);
+        let Some(group) = self.groups.get(&id) else {
+            self.index.due.insert((first_flush_ms, id.clone()));
+            let group = Group {
+                labels,
+                next_flush_ms: first_flush_ms,
+                was_flushed: false,
+                told: BTreeMap::new(),
+                leaving: Default::default(),
+                quiet: BTreeMap::new(),
+                remarks: BTreeMap::new(),
+            };
+            return self.groups.put(id, group);
+        };
+        let print = alert.fingerprint();
+        if !group.was_flushed && first_flush_ms < group.next_flush_ms {
+            self.set_timer(&id, first_flush_ms);
+            self.groups.change(&id, |_| ());
+        } else if !alert.is_resolved(context.now_ms) && group.leaving.contains(&print) {
+            self.groups.change(&id, |group| group.leaving.remove(&print));
+        } else if is_timer_unsaved {
+            self.groups.change(&id, |_| ());
+        }
+    }
+
+    /// Moves the next flush of a group, in memory.
+    pub(super) fn set_timer(&mut self, id: &GroupId, at_ms: i64) {
+        let before = self
+            .groups
+            .change_unsaved(id, |group| std::mem::replace(&mut group.next_flush_ms, at_ms));
+        if let Some(before_ms) = before {
+            self.index.due.remove(&(before_ms, id.clone()));
+            self.index.due.insert((at_ms, id.clone()));
+        }
+    }
+
+    /// Forgets resolved alerts once all that is said about them has arrived.
+    pub(super) fn let_go(&mut self, id: &GroupId, context: Context<'_>) {
+        let is_done = self
+            .index
+            .members
+            .get(id)
+            .is_some_and(|members| members.intents.is_empty());
+        if !is_done || self.groups.get(id).is_none_or(|group| group.leaving.is_empty()) {
+            return;
+        }
+        let leaving = self.groups.change(id, |group| std::mem::take(&mut group.leaving));
+        let leaving = leaving.unwrap_or_default();
+        self.leave(id, context, |alert| {
+            alert.is_resolved(context.now_ms) && leaving.contains(&fingerprint(&alert.labels))
+        });
+    }
+
+    /// Takes alerts out of a group. A group ends with its last alert, and an alert with its last group.
+    pub(super) fn leave(&mut self, id: &GroupId, context: Context<'_>, leaves: impl Fn(&Alert) -> bool) {
+        let Some(members) = self.index.members.get_mut(id) else {
+            return;
+        };
+        let leaves = |labels: &Labels| self.alerts.get(labels).is_none_or(|alert| leaves(alert));
+        let gone: Vec<Labels> = members.alerts.extract_if(.., leaves).collect();
+        self.index.routed -= gone.len() * weight(id, context);
+        if members.alerts.is_empty() {
+            self.remove_group(id);
+        }
+        for labels in gone {
+            if !targets(&labels, context)
+                .iter()
+                .any(|target| self.is_member(&target.id, &labels))
+            {
+                self.remove_alert(&labels, context);
+            }
+        }
+    }
+
+    pub(super) fn remove_group(&mut self, id: &GroupId) {
+        if let Some(group) = self.groups.remove(id) {
+            self.index.due.remove(&(group.next_flush_ms, id.clone()));
+        }
+        for name in self.index.members.remove(id).unwrap_or_default().intents {
+            self.intents.remove(&name);
+        }
+    }
+
+    fn remove_alert(&mut self, labels: &Labels, context: Context<'_>) {
+        self.index.unrouted.remove(labels);
+        if let Some(alert) = self.alerts.remove(labels) {
+            self.index.remove(&alert, context);
+        }
+    }
+}
+
+/// Where each of the integrations `before` stands `now`.
+fn new_places(before: &[Integration], now: &[Integration]) -> Vec<Option<u32>> {
+    let mut by_kind: HashMap<&str, Vec<u32>> = HashMap::new();
+    for (place, integration) in (0..u32::try_from(now.len()).unwrap_or(u32::MAX)).zip(now).rev() {
+        by_kind.entry(integration.kind()).or_default().push(place);
+    }
+    before
+        .iter()
+        .map(|integration| by_kind.get_mut(integration.kind())?.pop())
+        .collect()
+}
+
+fn renumber<T>(by_place: &mut BTreeMap<u32, T>, place: impl Fn(u32) -> Option<u32>) {
+    let before = std::mem::take(by_place).into_iter();
+    *by_place = before
+        .filter_map(|(before, value)| Some((place(before)?, value)))
+        .collect();
+}

@@ -1,0 +1,196 @@
+//! The alerts of a tenant, and who is to be notified of them when.
+//!
+//! Nothing here sends. A flush of a group makes [`Intent`]s; whoever sends them says what became of them. No step
+//! looks at more than the alerts that it is about.
+
+mod flush;
+mod grouping;
+mod outcomes;
+mod status;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use quorate_series::Labels;
+pub use status::AlertStatus;
+
+use super::alert::{Alert, show_labels};
+use super::config::NotifyConfig;
+use super::event::{Event, EventKind};
+use super::group::{Group, GroupId};
+use super::inhibit::Inhibitions;
+use super::intent::Intent;
+use super::notification::{Notification, Reason};
+use super::receivers::Integration;
+use super::silences::Silences;
+use crate::rows::Rows;
+use crate::text::cut;
+
+/// The longest text in an event, and the longest error of an intent, in characters.
+const MAX_TEXT: usize = 1_000;
+
+/// What decisions depend on besides the state.
+#[derive(Clone, Copy, Debug)]
+pub struct Context<'a> {
+    /// The configuration.
+    pub config: &'a NotifyConfig,
+    /// Where people reach the tenant's page.
+    pub external_url: &'a str,
+    /// Unix milliseconds.
+    pub now_ms: i64,
+    /// How many events are kept.
+    pub max_events: usize,
+}
+
+impl<'a> Context<'a> {
+    fn integrations(self, receiver: &str) -> &'a [Integration] {
+        self.config.receivers.get(receiver).map_or(&[], Vec::as_slice)
+    }
+}
+
+/// How much a tenant's notifications may hold.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// Most pairs of an alert and an integration that it is routed to.
+    pub max_routed: usize,
+    /// The limit of [`Notifications::bytes`], which the caller keeps.
+    pub max_bytes: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Limits {
+        Limits {
+            max_routed: usize::MAX,
+            max_bytes: usize::MAX,
+        }
+    }
+}
+
+/// Everything about the alerts of a tenant. The rows are public so that they can be stored; only methods change them.
+#[derive(Clone, Debug, Default)]
+pub struct Notifications {
+    /// Alerts that fire, or whose end is not delivered yet.
+    pub alerts: Rows<Labels, Arc<Alert>>,
+    /// Groups.
+    pub groups: Rows<GroupId, Group>,
+    /// Silences.
+    pub silences: Silences,
+    /// What is being sent, by id.
+    pub intents: Rows<String, Intent>,
+    /// What happened, by number.
+    pub events: Rows<u64, Event>,
+    /// How much it may hold.
+    pub limits: Limits,
+    index: Index,
+    /// The ids of intents that were opened since [`Notifications::take_opened`].
+    opened: Vec<String>,
+    /// How many alerts were not routed since [`Notifications::take_not_routed`].
+    not_routed: u64,
+}
+
+/// What follows from the rows and the configuration.
+#[derive(Clone, Debug, Default)]
+struct Index {
+    members: HashMap<GroupId, Members>,
+    /// The groups by their next flush.
+    due: BTreeSet<(i64, GroupId)>,
+    inhibitions: Inhibitions,
+    /// Alerts that are in no group, because of [`Limits::max_routed`].
+    unrouted: BTreeSet<Labels>,
+    routed: usize,
+    bytes: usize,
+    posted: usize,
+}
+
+/// What belongs to a group.
+#[derive(Clone, Debug, Default)]
+struct Members {
+    /// Routes with the same matchers and receiver share their groups, as they share Alertmanager's notification log.
+    routes: Vec<usize>,
+    alerts: BTreeSet<Labels>,
+    /// At most one for each integration.
+    intents: Vec<String>,
+    /// The last flush left out an integration that was busy, and is repeated when that is done.
+    is_overdue: bool,
+    /// The last flush changed nothing but its timer, which isn't worth a write until the group has news.
+    is_timer_unsaved: bool,
+}
+
+impl Notifications {
+    /// As they are stored. [`Notifications::regroup`] comes before any change.
+    pub fn stored(
+        alerts: Vec<(Labels, Arc<Alert>)>,
+        groups: Vec<(GroupId, Group)>,
+        silences: Silences,
+        intents: Vec<(String, Intent)>,
+        events: Vec<(u64, Event)>,
+    ) -> Notifications {
+        Notifications {
+            alerts: Rows::stored(alerts),
+            groups: Rows::stored(groups),
+            silences,
+            intents: Rows::stored(intents),
+            events: Rows::stored(events),
+            ..Notifications::default()
+        }
+    }
+
+    /// The sum of [`Alert::bytes`].
+    pub fn bytes(&self) -> usize {
+        self.index.bytes
+    }
+
+    /// How many alerts have an end: those that others have sent, and resolved ones.
+    pub fn ending_alerts(&self) -> usize {
+        self.index.posted
+    }
+
+    /// How many alerts were left without a group since the last call.
+    pub fn take_not_routed(&mut self) -> u64 {
+        std::mem::take(&mut self.not_routed)
+    }
+
+    fn note(&mut self, kind: EventKind, subject: &str, receiver: &str, detail: &str, context: Context<'_>) {
+        let next = self.events.iter().next_back().map_or(0, |(number, _)| number + 1);
+        let event = Event {
+            at_ms: context.now_ms,
+            kind,
+            subject: cut(subject, MAX_TEXT),
+            receiver: cut(receiver, MAX_TEXT),
+            detail: cut(detail, MAX_TEXT),
+        };
+        self.events.put(next, event);
+        while self.events.len() > context.max_events {
+            let Some(oldest) = self.events.iter().next().map(|(number, _)| *number) else {
+                return;
+            };
+            self.events.remove(&oldest);
+        }
+    }
+
+    /// A notification of one alert that is in no group.
+    pub fn single(id: String, receiver: &str, alert: Alert, context: Context<'_>) -> Notification {
+        let routes = &context.config.routes;
+        let mut taking = routes.of(&alert.labels).into_iter();
+        let route = taking.find(|at| routes.get(*at).is_some_and(|route| route.receiver == receiver));
+        Notification {
+            id,
+            receiver: receiver.to_owned(),
+            route: route.unwrap_or_default(),
+            // Receivers that keep incidents tell them apart by it.
+            group_key: format!("{{}}:{}", show_labels(&alert.labels)),
+            group_labels: alert.labels.clone(),
+            alerts: vec![alert.into()],
+            reason: Reason::First,
+            external_url: context.external_url.into(),
+            decided_at_ms: context.now_ms,
+            receipt: None,
+        }
+    }
+
+    /// The receivers that an alert goes to, each with the labels of its group there.
+    pub fn receivers_of(labels: &Labels, context: Context<'_>) -> Vec<(String, BTreeMap<String, String>)> {
+        let targets = grouping::targets(labels, context);
+        targets.iter().map(grouping::Target::shown).collect()
+    }
+}

@@ -1,0 +1,263 @@
+//! Intents are taken for an attempt, and come back with what became of it.
+
+use std::sync::Arc;
+
+use super::{Context, MAX_TEXT, Notifications};
+use crate::notify::alert::Alert;
+use crate::notify::event::EventKind;
+use crate::notify::group::{Remarks, Told};
+use crate::notify::intent::{Fate, Intent};
+use crate::notify::notification::Notification;
+use crate::notify::receivers::Integration;
+use crate::text::cut;
+
+fn integration_of<'a>(intent: &Intent, context: Context<'a>) -> Option<&'a Integration> {
+    context
+        .integrations(&intent.group.receiver)
+        .get(intent.integration as usize)
+}
+
+impl Notifications {
+    /// The ids of the intents that flushes have opened since the last call.
+    pub fn take_opened(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.opened)
+    }
+
+    /// The ids of all intents that are being sent.
+    pub fn open_intents(&self) -> Vec<String> {
+        let open = self
+            .intents
+            .iter()
+            .filter(|(_, intent)| intent.fate == Fate::Open);
+        open.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Claims all open intents for the leader before, which may still be sending them, and returns their ids.
+    pub fn hold_open_intents(&mut self) -> Vec<String> {
+        let names = self.open_intents();
+        for name in &names {
+            self.intents
+                .change_unsaved(name, |intent| intent.is_claimed = true);
+        }
+        names
+    }
+
+    /// The leader before has let go of an intent without saying what became of it.
+    pub fn release(&mut self, name: &String, context: Context<'_>) {
+        let Some(intent) = self.intents.get(name) else {
+            return;
+        };
+        if !integration_of(intent, context).is_some_and(Integration::drops_on_doubt) {
+            self.intents.change_unsaved(name, |intent| {
+                (intent.is_claimed, intent.is_in_doubt) = (false, true)
+            });
+        } else if intent.is_in_doubt {
+            self.give_up(name, "the node that sent it failed", context);
+        } else {
+            self.unclaim(name);
+        }
+    }
+
+    /// Takes an intent for an attempt. `None`: there is nothing to send under this id.
+    pub fn claim(&mut self, name: &String, context: Context<'_>) -> Option<Notification> {
+        let intent = self.intents.get(name);
+        let intent = intent.filter(|intent| intent.fate == Fate::Open && !intent.is_claimed)?;
+        let (id, integration) = (intent.group.clone(), integration_of(intent, context));
+        let mut alerts = intent
+            .alerts
+            .as_deref()
+            .map_or_else(|| self.recall(intent), <[_]>::to_vec);
+        if !integration.is_some_and(|integration| integration.send_resolved) {
+            alerts.retain(|alert| !alert.is_resolved(intent.created_at_ms));
+        }
+        // Whoever silences a storm expects it to end, also for what waits in a queue.
+        let is_silenced = |alert: &Arc<Alert>| {
+            self.silences
+                .matching(&alert.labels, context.now_ms)
+                .next()
+                .is_some()
+        };
+        let Some(integration) = integration.filter(|_| !alerts.iter().all(is_silenced)) else {
+            self.remove_intent(name);
+            self.after_outcome(&id, context);
+            return None;
+        };
+        let mut order: Vec<&Arc<Alert>> = alerts.iter().collect();
+        order.sort_by_cached_key(|&alert| alert.order());
+        let group = self.groups.get(&id)?;
+        let notification = Notification {
+            id: name.clone(),
+            receiver: id.receiver.to_string(),
+            route: self.route_of(&id, context)?.0,
+            group_key: id.key.to_string(),
+            group_labels: group.labels.clone(),
+            alerts: order.into_iter().cloned().collect(),
+            reason: intent.reason,
+            external_url: context.external_url.into(),
+            decided_at_ms: intent.created_at_ms,
+            receipt: group
+                .remarks
+                .get(&intent.integration)
+                .and_then(|remarks| remarks.receipt.clone()),
+        };
+        if integration.drops_on_doubt() {
+            // The next leader must know that an attempt has begun.
+            self.intents.change(name, |intent| intent.is_in_doubt = true);
+        }
+        self.intents
+            .change_unsaved(name, |intent| intent.is_claimed = true);
+        Some(notification)
+    }
+
+    /// The alerts of an intent that another leader has decided, each in the state that the intent gives it.
+    fn recall(&self, intent: &Intent) -> Vec<Arc<Alert>> {
+        let members = self
+            .index
+            .members
+            .get(&intent.group)
+            .into_iter()
+            .flat_map(|members| &members.alerts);
+        let alerts = members.filter_map(|labels| self.alerts.get(labels));
+        let as_decided = |alert: &Arc<Alert>| {
+            let (print, at_ms) = (alert.fingerprint(), intent.created_at_ms);
+            let is_resolved = intent.resolved.contains(&print);
+            if !is_resolved && !intent.firing.contains(&print) {
+                return None;
+            }
+            if alert.is_resolved(at_ms) == is_resolved {
+                return Some(alert.clone());
+            }
+            Some(Arc::new(Alert {
+                starts_at_ms: alert.starts_at_ms.min(at_ms),
+                ends_at_ms: if is_resolved { at_ms } else { 0 },
+                ..Alert::clone(alert)
+            }))
+        };
+        alerts.filter_map(as_decided).collect()
+    }
+
+    /// Gives a claimed intent back without an attempt.
+    pub fn unclaim(&mut self, name: &String) {
+        self.intents
+            .change_unsaved(name, |intent| intent.is_claimed = false);
+    }
+
+    /// Notes that a notification arrived.
+    pub fn delivered(&mut self, name: &String, attempts: u32, remarks: Remarks, context: Context<'_>) {
+        let tries = if attempts == 1 { "try" } else { "tries" };
+        let mut detail = format!("after {attempts} {tries}");
+        if let Some(warning) = &remarks.warning {
+            detail = format!("{detail}, but {warning}");
+        }
+        self.close(name, EventKind::Notified, &detail, remarks, context);
+    }
+
+    /// Notes that an attempt failed. With [`Fate::Open`] another one follows; else the next flush decides anew.
+    /// `may_have_arrived` is true if the receiver didn't answer.
+    pub fn failed(
+        &mut self,
+        name: &String,
+        fate: Fate,
+        may_have_arrived: bool,
+        why: &str,
+        context: Context<'_>,
+    ) {
+        let Some(intent) = self.intents.get(name).filter(|intent| intent.fate == Fate::Open) else {
+            return;
+        };
+        let integration = integration_of(intent, context);
+        let drops = integration.is_some_and(Integration::drops_on_doubt);
+        if drops && may_have_arrived {
+            return self.give_up(name, why, context);
+        }
+        let (id, error) = (intent.group.clone(), cut(why, MAX_TEXT));
+        let is_in_doubt = may_have_arrived || (intent.is_in_doubt && !drops);
+        // A receiver that is down for hours fills neither the history nor the log.
+        let is_news = !intent.was_tried || fate != Fate::Open;
+        if is_news || intent.is_in_doubt != is_in_doubt || intent.error != error {
+            self.intents.change(name, |intent| {
+                (intent.fate, intent.is_in_doubt, intent.error) = (fate, is_in_doubt, error)
+            });
+        }
+        self.intents.change_unsaved(name, |intent| {
+            (intent.is_claimed, intent.was_tried) = (false, true)
+        });
+        if is_news {
+            let detail = format!(
+                "{}: {why}",
+                integration.map_or("a former integration", Integration::kind)
+            );
+            self.note(EventKind::Failed, &id.key, &id.receiver, &detail, context);
+        }
+        self.after_outcome(&id, context);
+    }
+
+    /// `on_doubt: drop`: what may have arrived counts as delivered.
+    fn give_up(&mut self, name: &String, why: &str, context: Context<'_>) {
+        let warning = format!("may not have arrived, and is not repeated (on_doubt: drop): {why}");
+        let remarks = Remarks {
+            receipt: None,
+            warning: Some(format!("it {warning}")),
+        };
+        self.close(name, EventKind::Failed, &warning, remarks, context);
+    }
+
+    fn close(
+        &mut self,
+        name: &String,
+        kind: EventKind,
+        detail: &str,
+        remarks: Remarks,
+        context: Context<'_>,
+    ) {
+        let Some(intent) = self.remove_intent(name) else {
+            return;
+        };
+        let integration = integration_of(&intent, context).map_or("a former integration", Integration::kind);
+        let (id, place) = (intent.group, intent.integration);
+        let told = Told {
+            at_ms: intent.created_at_ms,
+            firing: intent.firing,
+            resolved: intent.resolved,
+        };
+        self.groups.change(&id, |group| {
+            let before = group.remarks.remove(&place).unwrap_or_default();
+            let remarks = Remarks {
+                // A group that fires again is another incident, with another message.
+                receipt: remarks
+                    .receipt
+                    .or(before.receipt)
+                    .filter(|_| !told.firing.is_empty()),
+                warning: remarks.warning.map(|warning| cut(&warning, MAX_TEXT)),
+            };
+            if remarks != Remarks::default() {
+                group.remarks.insert(place, remarks);
+            }
+            group.told.insert(place, told);
+        });
+        self.note(
+            kind,
+            &id.key,
+            &id.receiver,
+            &format!("{integration} {detail}"),
+            context,
+        );
+        self.after_outcome(&id, context);
+    }
+
+    fn after_outcome(&mut self, id: &crate::notify::GroupId, context: Context<'_>) {
+        let members = self.index.members.get_mut(id);
+        if members.is_some_and(|members| std::mem::take(&mut members.is_overdue)) {
+            self.set_timer(id, context.now_ms);
+        }
+        self.let_go(id, context);
+    }
+
+    pub(super) fn remove_intent(&mut self, name: &String) -> Option<Intent> {
+        let intent = self.intents.remove(name)?;
+        if let Some(members) = self.index.members.get_mut(&intent.group) {
+            members.intents.retain(|other| other != name);
+        }
+        Some(intent)
+    }
+}

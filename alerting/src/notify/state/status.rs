@@ -1,0 +1,137 @@
+//! What people are shown of each firing alert. It follows from the rows alone, so that any replica can answer.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use super::flush::{inhibited_by, muted_by};
+use super::grouping::{Target, not_routed_error, targets};
+use super::{Context, Notifications};
+use crate::notify::alert::{Alert, fingerprint};
+use crate::notify::delivery::{Delivery, DeliveryState};
+use crate::notify::group::GroupId;
+use crate::notify::inhibit::Inhibitions;
+
+/// A firing alert, and what happens to it.
+#[derive(Clone, Debug)]
+pub struct AlertStatus {
+    /// The alert.
+    pub alert: Arc<Alert>,
+    /// The receivers that its routes name, each with the labels of its group there.
+    pub receivers: Vec<(String, BTreeMap<String, String>)>,
+    /// The ids of the silences that match it.
+    pub silenced_by: Vec<String>,
+    /// The fingerprint of an alert that inhibits it.
+    pub inhibited_by: Option<u64>,
+    /// One for each integration of each receiver.
+    pub deliveries: Vec<Delivery>,
+}
+
+/// The last errors, by group and integration.
+type Errors<'a> = HashMap<(&'a GroupId, u32), &'a str>;
+
+impl Notifications {
+    /// All alerts that fire.
+    pub fn statuses<'a>(&'a self, context: Context<'a>) -> impl Iterator<Item = AlertStatus> + 'a {
+        let (rules, now_ms) = (&context.config.inhibit_rules, context.now_ms);
+        let firing = move || {
+            self.alerts
+                .iter()
+                .map(|(_, alert)| alert)
+                .filter(move |alert| !alert.is_resolved(now_ms))
+        };
+        let mut inhibitions = Inhibitions::default();
+        firing().for_each(|alert| inhibitions.add(rules, alert));
+        let failed = self.intents.iter().filter(|(_, intent)| !intent.error.is_empty());
+        let errors: Errors<'_> = failed
+            .map(|(_, intent)| ((&intent.group, intent.integration), intent.error.as_str()))
+            .collect();
+        firing().map(move |alert| {
+            let source = inhibitions.source_of(rules, &alert.labels, now_ms);
+            let mut silenced_by: Vec<String> = self
+                .silences
+                .matching(&alert.labels, now_ms)
+                .map(str::to_owned)
+                .collect();
+            silenced_by.sort_unstable();
+            let muted = source
+                .map(inhibited_by)
+                .or_else(|| Some(format!("silenced by {}", silenced_by.first()?)));
+            let targets = targets(&alert.labels, context);
+            let deliveries = targets.iter().flat_map(|target| {
+                self.deliveries(alert.fingerprint(), target, muted.as_deref(), &errors, context)
+            });
+            AlertStatus {
+                alert: alert.clone(),
+                receivers: targets.iter().map(Target::shown).collect(),
+                inhibited_by: source.map(fingerprint),
+                deliveries: deliveries.collect(),
+                silenced_by,
+            }
+        })
+    }
+
+    fn deliveries(
+        &self,
+        print: u64,
+        target: &Target,
+        muted: Option<&str>,
+        errors: &Errors<'_>,
+        context: Context<'_>,
+    ) -> Vec<Delivery> {
+        let routes = target
+            .routes
+            .iter()
+            .map(|at| muted_by(context.config.routes.get(*at)?, context));
+        let muted_routes = routes.collect::<Option<Vec<_>>>().unwrap_or_default();
+        let muted = muted_routes.first().map(|(why, _)| why.as_str()).or(muted);
+        let delivery = |integration: &str, state, detail: &str, at_ms| Delivery {
+            receiver: target.id.receiver.to_string(),
+            integration: integration.to_owned(),
+            state,
+            detail: detail.to_owned(),
+            at_ms,
+            muted_by: muted_routes
+                .iter()
+                .flat_map(|(_, names)| names)
+                .map(|name| (*name).clone())
+                .collect(),
+        };
+        let integrations = context.integrations(&target.id.receiver);
+        if integrations.is_empty() {
+            let why = muted.unwrap_or("the receiver has no integration");
+            return vec![delivery("", DeliveryState::Muted, why, 0)];
+        }
+        let of_integration = |(place, integration): (u32, &crate::notify::Integration)| {
+            let kind = integration.kind();
+            if let Some(why) = muted {
+                return delivery(kind, DeliveryState::Muted, why, 0);
+            }
+            let Some(group) = self.groups.get(&target.id) else {
+                return delivery(
+                    kind,
+                    DeliveryState::Retrying,
+                    &not_routed_error(self.limits.max_routed),
+                    0,
+                );
+            };
+            if let Some(told) = group.told.get(&place).filter(|told| told.firing.contains(&print)) {
+                let warning = group
+                    .remarks
+                    .get(&place)
+                    .and_then(|remarks| remarks.warning.as_deref());
+                return delivery(
+                    kind,
+                    DeliveryState::Delivered,
+                    warning.unwrap_or_default(),
+                    told.at_ms,
+                );
+            }
+            match errors.get(&(&target.id, place)) {
+                Some(error) => delivery(kind, DeliveryState::Retrying, error, 0),
+                None if group.was_flushed => delivery(kind, DeliveryState::Pending, "", 0),
+                None => delivery(kind, DeliveryState::Pending, "", group.next_flush_ms),
+            }
+        };
+        (0..).zip(integrations).map(of_integration).collect()
+    }
+}

@@ -1,0 +1,174 @@
+//! Brings the changes of all tenants into the log.
+//!
+//! A tenant waits with at most one part at a time, and parts are taken in their order. So a change of any size delays
+//! that of another tenant by one entry.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use quorate_api::{ApiError, off_worker};
+use quorate_fault::mutant;
+use quorate_proto::ErrorCode;
+use tokio::sync::{mpsc, oneshot};
+
+use crate::ground::Log;
+use crate::rows::Formats;
+use crate::table::{Change, Row, decode_reply, stage};
+
+/// An entry at its limit holds so many parts.
+const PARTS_OF_ENTRY: usize = 8;
+/// What an entry has besides its rows.
+const FRAME_BYTES: usize = 64;
+
+/// Rows that go into one entry.
+struct Part {
+    rows: Vec<Row>,
+    unpack: Option<u64>,
+    committed: oneshot::Sender<()>,
+}
+
+fn bytes_of(rows: &[Row]) -> usize {
+    rows.iter().map(Row::bytes).sum()
+}
+
+fn internal(what: String) -> ApiError {
+    ApiError::new(ErrorCode::Internal, what)
+}
+
+pub(super) struct Committer {
+    log: Arc<dyn Log>,
+    parts: mpsc::UnboundedSender<Part>,
+    next_id: AtomicU64,
+}
+
+impl Committer {
+    /// The future proposes entries, beginning at the state `number`, until one fails.
+    pub(super) fn new(
+        log: Arc<dyn Log>,
+        number: u64,
+    ) -> (Committer, impl Future<Output = Result<(), ApiError>>) {
+        let (parts, waiting) = mpsc::unbounded_channel();
+        let committer = Committer {
+            log: log.clone(),
+            parts,
+            next_id: AtomicU64::new(0),
+        };
+        (committer, propose_all(log, number, waiting))
+    }
+
+    /// The largest row that can be stored at the formats in force.
+    pub(super) fn max_row_bytes(&self) -> usize {
+        match self.log.formats() {
+            Formats::Level3 => self.log.max_entry_bytes() - FRAME_BYTES,
+            Formats::Level6 => usize::MAX,
+        }
+    }
+
+    /// Commits rows. From format level 6 on they count together, however many they are.
+    pub(super) async fn commit(&self, rows: Vec<Row>) -> Result<(), ApiError> {
+        let part_bytes = self.log.max_entry_bytes() / PARTS_OF_ENTRY;
+        if rows.is_empty() {
+            return Ok(());
+        }
+        if bytes_of(&rows) <= part_bytes || mutant!("oversized_change_retried") {
+            return self.send(rows, None).await;
+        }
+        if self.log.formats() == Formats::Level3 {
+            return self.commit_in_turn(rows).await;
+        }
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        let mut parts = off_worker(true, || stage(id, rows, part_bytes))
+            .map_err(internal)?
+            .into_iter();
+        while let Some(part) = parts.next() {
+            self.send(vec![part], (parts.len() == 0).then_some(id)).await?;
+        }
+        Ok(())
+    }
+
+    /// During an upgrade a large change counts entry by entry. A new leader repairs what it finds half done.
+    async fn commit_in_turn(&self, rows: Vec<Row>) -> Result<(), ApiError> {
+        let (most, mut entry, mut bytes) = (self.log.max_entry_bytes() - FRAME_BYTES, Vec::new(), 0);
+        for mut row in rows {
+            if row.bytes() > most {
+                tracing::warn!(
+                    bytes = row.bytes(),
+                    "the alerts of a rule or group are too many to be stored before `quorate cluster finalize`; they \
+                     are sent, but another leader would send them again"
+                );
+                row.value = None;
+            }
+            if row.bytes() > most {
+                continue;
+            }
+            if bytes + row.bytes() > most {
+                self.send(std::mem::take(&mut entry), None).await?;
+                bytes = 0;
+            }
+            bytes += row.bytes();
+            entry.push(row);
+        }
+        self.send(entry, None).await
+    }
+
+    async fn send(&self, rows: Vec<Row>, unpack: Option<u64>) -> Result<(), ApiError> {
+        let (committed, done) = oneshot::channel();
+        // If the part can't be sent, its sender is dropped with it.
+        let _ = self.parts.send(Part {
+            rows,
+            unpack,
+            committed,
+        });
+        let failed = |_| {
+            ApiError::new(
+                ErrorCode::NoLeader,
+                "a change of rules and alerts was not committed",
+            )
+        };
+        done.await.map_err(failed)
+    }
+}
+
+async fn propose_all(
+    log: Arc<dyn Log>,
+    mut number: u64,
+    mut waiting: mpsc::UnboundedReceiver<Part>,
+) -> Result<(), ApiError> {
+    let mut next = waiting.recv().await;
+    while let Some(first) = next.take() {
+        let mut bytes = bytes_of(&first.rows);
+        let mut parts = vec![first];
+        while let Ok(part) = waiting.try_recv() {
+            bytes += bytes_of(&part.rows);
+            if bytes > log.max_entry_bytes() / 4 {
+                next = Some(part);
+                break;
+            }
+            parts.push(part);
+        }
+        let change = Change {
+            from: number,
+            rows: parts
+                .iter_mut()
+                .flat_map(|part| std::mem::take(&mut part.rows))
+                .collect(),
+            unpack: parts.iter().filter_map(|part| part.unpack).collect(),
+        };
+        let reply = log.propose(change.encode().map_err(internal)?).await;
+        let reply = reply
+            .inspect_err(|error| tracing::warn!(%error, "a change of rules and alerts is not committed"))?;
+        number = decode_reply(&reply).map_err(|found| {
+            ApiError::new(
+                ErrorCode::NotLeader,
+                format!("the state has changed from {number} to {found}"),
+            )
+        })?;
+        for part in parts {
+            let _ = part.committed.send(());
+        }
+        if next.is_none() {
+            next = waiting.recv().await;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,128 @@
+//! A worker's notifications go from their queues to attempts, and their outcomes come back.
+
+use std::time::Duration;
+
+use quorate_alerting::notify::{Fate, Notifications, Remarks, Verdict};
+
+use super::outbox::Ticket;
+use super::worker::Worker;
+use crate::attempt::{self, Attempted, Sending, Turn};
+
+/// `Retry-After` is obeyed up to this: a wrong header must not keep people from being notified for hours.
+const LONGEST_PAUSE: Duration = Duration::from_secs(600);
+
+fn ticket(notifications: &Notifications, id: String, attempts: u32) -> Option<Ticket> {
+    let intent = notifications
+        .intents
+        .get(&id)
+        .filter(|intent| intent.fate == Fate::Open)?;
+    let first = intent.alerts.as_ref().and_then(|alerts| alerts.first());
+    let labels = first.map(|alert| &alert.labels);
+    let labels = labels.or_else(|| Some(&notifications.groups.get(&intent.group)?.labels))?;
+    Some(Ticket {
+        place: (intent.group.receiver.clone(), intent.integration),
+        topic: labels.get("alertname").unwrap_or_default().to_owned(),
+        id,
+        attempts,
+    })
+}
+
+impl Worker {
+    fn enqueue(&mut self, ids: Vec<String>) {
+        for ticket in ids
+            .into_iter()
+            .filter_map(|id| ticket(&self.tenant.notifications, id, 0))
+        {
+            self.outbox.push(ticket);
+        }
+    }
+
+    /// After a change of the configuration, what waits is tried at once: the change may be the repair.
+    pub(super) fn requeue_all(&mut self) {
+        self.outbox.clear();
+        self.enqueue(self.tenant.notifications.open_intents());
+    }
+
+    /// The attempts whose turn has come. They begin after the next commit.
+    pub(super) fn claim_attempts(&mut self) -> Vec<Sending> {
+        if !self.outbox.held.is_empty() && *self.lead.handed_over.borrow() {
+            let held = std::mem::take(&mut self.outbox.held);
+            self.with_notifications(|notifications, context| {
+                held.iter().for_each(|id| notifications.release(id, context))
+            });
+            self.enqueue(held);
+        }
+        let opened = self.tenant.notifications.take_opened();
+        self.enqueue(opened);
+        let (watch, tenant) = (&self.lead.watch, &mut self.tenant);
+        let context = watch.context(&tenant.config, &self.url);
+        let (mut attempts, mut taken) = (Vec::new(), Vec::new());
+        self.outbox.take_due(context.now_ms, |ticket| {
+            let Some(turn) = Turn::take(watch, &self.name, &ticket.id) else {
+                taken.push(ticket);
+                return false;
+            };
+            let Some(notification) = tenant.notifications.claim(&ticket.id, context) else {
+                return false;
+            };
+            attempts.push(Sending {
+                turn,
+                ticket,
+                config: tenant.config.clone(),
+                notification,
+            });
+            true
+        });
+        // This node is still sending them, from before it began anew.
+        for ticket in taken {
+            self.outbox.push_later(ticket, context.now_ms);
+        }
+        attempts
+    }
+
+    pub(super) fn send(&self, attempts: Vec<Sending>) {
+        attempt::begin_all(&self.lead, attempts, &self.outbox.reporter);
+    }
+
+    pub(super) fn attempted(
+        &mut self,
+        Attempted {
+            ticket: old,
+            outcome,
+            noted,
+        }: Attempted,
+    ) {
+        self.uncommitted.noted.push(noted);
+        let (now_ms, id) = (self.now_ms(), &old.id);
+        let attempts = old.attempts + u32::from(outcome.is_some());
+        let (mut is_up, mut pause) = (true, Duration::ZERO);
+        self.with_notifications(|notifications, context| {
+            let Some(outcome) = outcome else {
+                return notifications.unclaim(id);
+            };
+            let (fate, may_have_arrived, why) = match outcome.verdict {
+                Verdict::Delivered => {
+                    let (receipt, warning) = (outcome.receipt, outcome.warning);
+                    return notifications.delivered(id, attempts, Remarks { receipt, warning }, context);
+                }
+                Verdict::Never(why) => (Fate::Failed, false, why),
+                Verdict::Later(why) => (Fate::Open, false, why),
+                Verdict::Unknown(why) => (Fate::Open, true, why),
+                Verdict::RetryAfter(why, wait) => {
+                    pause = wait.min(LONGEST_PAUSE);
+                    (Fate::Open, false, why)
+                }
+            };
+            is_up = fate != Fate::Open;
+            if attempts.is_power_of_two() {
+                tracing::warn!(receiver = &*old.place.0, attempts, why, "a notification waits");
+            }
+            notifications.failed(id, fate, may_have_arrived, &why, context);
+        });
+        let pause_ms = i64::try_from(pause.as_millis()).unwrap_or_default();
+        self.outbox.ended(&old.place, is_up, now_ms + pause_ms, now_ms);
+        if let Some(ticket) = ticket(&self.tenant.notifications, old.id, attempts) {
+            self.outbox.push_later(ticket, now_ms);
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! In which order and at what pace a tenant's notifications are attempted. Each integration has a queue of its own.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+
+use crate::attempt::Attempted;
+
+/// Most attempts that are under way to one integration.
+const MAX_OF_QUEUE: usize = 64;
+/// Most attempts of a tenant, but each integration can always have one.
+const MAX_OF_TENANT: usize = 256;
+/// An integration whose last attempts have all failed gets one at a time, with a pause in between.
+const DOWN_AFTER: u32 = 64;
+const DOWN_PAUSE_MS: i64 = 100;
+/// First and longest wait between two attempts of one notification.
+const BACKOFF_MS: (i64, i64) = (1_000, 60_000);
+
+/// A receiver, and the place of an integration in it.
+pub(crate) type Place = (Arc<str>, u32);
+
+/// A notification that waits for an attempt.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Ticket {
+    pub(crate) id: String,
+    pub(crate) place: Place,
+    /// The name of its first alert.
+    pub(crate) topic: String,
+    /// How many attempts have been made.
+    pub(crate) attempts: u32,
+}
+
+#[derive(Default)]
+struct Queue {
+    /// Topics take turns, so that an alert doesn't wait behind the storm of another.
+    by_topic: BTreeMap<String, VecDeque<Ticket>>,
+    last_topic: String,
+    running: usize,
+    failures: u32,
+    paused_until_ms: i64,
+}
+
+impl Queue {
+    fn has_room(&self, running_of_tenant: usize) -> bool {
+        let is_free =
+            self.failures < DOWN_AFTER && self.running < MAX_OF_QUEUE && running_of_tenant < MAX_OF_TENANT;
+        !self.by_topic.is_empty() && (self.running == 0 || is_free)
+    }
+
+    fn pop(&mut self) -> Option<Ticket> {
+        use std::ops::Bound::{Excluded, Unbounded};
+        let after = self
+            .by_topic
+            .range::<str, _>((Excluded(self.last_topic.as_str()), Unbounded));
+        self.last_topic = after.chain(&self.by_topic).next()?.0.clone();
+        let tickets = self.by_topic.get_mut(&self.last_topic)?;
+        let ticket = tickets.pop_front();
+        if tickets.is_empty() {
+            self.by_topic.remove(&self.last_topic);
+        }
+        ticket
+    }
+}
+
+pub(super) struct Outbox {
+    /// The ids of notifications that the leader before may still be sending.
+    pub(super) held: Vec<String>,
+    pub(super) results: mpsc::UnboundedReceiver<Attempted>,
+    pub(super) reporter: mpsc::UnboundedSender<Attempted>,
+    queues: HashMap<Place, Queue>,
+    /// By the time of their next attempt.
+    later: BTreeSet<(i64, Ticket)>,
+    running: usize,
+}
+
+impl Outbox {
+    pub(super) fn new(held: Vec<String>) -> Outbox {
+        let (reporter, results) = mpsc::unbounded_channel();
+        Outbox {
+            held,
+            results,
+            reporter,
+            queues: HashMap::new(),
+            later: BTreeSet::new(),
+            running: 0,
+        }
+    }
+
+    pub(super) fn push(&mut self, ticket: Ticket) {
+        let queue = self.queues.entry(ticket.place.clone()).or_default();
+        queue
+            .by_topic
+            .entry(ticket.topic.clone())
+            .or_default()
+            .push_back(ticket);
+    }
+
+    /// Queues a notification again after a wait that doubles with its attempts.
+    pub(super) fn push_later(&mut self, ticket: Ticket, now_ms: i64) {
+        let wait_ms = BACKOFF_MS.0 << ticket.attempts.saturating_sub(1).min(10);
+        self.later.insert((now_ms + wait_ms.min(BACKOFF_MS.1), ticket));
+    }
+
+    /// Forgets all that waits, and all that is known of receivers: the configuration has changed.
+    pub(super) fn clear(&mut self) {
+        self.later.clear();
+        self.queues.retain(|_, queue| {
+            *queue = Queue {
+                running: queue.running,
+                ..Queue::default()
+            };
+            queue.running > 0
+        });
+    }
+
+    /// Offers each notification whose turn has come to `begin`, which says whether an attempt begins.
+    pub(super) fn take_due(&mut self, now_ms: i64, mut begin: impl FnMut(Ticket) -> bool) {
+        while self.later.first().is_some_and(|(at_ms, _)| *at_ms <= now_ms)
+            && let Some((_, ticket)) = self.later.pop_first()
+        {
+            self.push(ticket);
+        }
+        for queue in self
+            .queues
+            .values_mut()
+            .filter(|queue| queue.paused_until_ms <= now_ms)
+        {
+            while queue.has_room(self.running)
+                && let Some(ticket) = queue.pop()
+            {
+                if begin(ticket) {
+                    queue.running += 1;
+                    self.running += 1;
+                }
+            }
+        }
+    }
+
+    /// Notes the end of an attempt. `is_up` is whether the receiver works; it wants no attempt before `pause_until_ms`.
+    pub(super) fn ended(&mut self, place: &Place, is_up: bool, pause_until_ms: i64, now_ms: i64) {
+        self.running -= 1;
+        let Some(queue) = self.queues.get_mut(place) else {
+            return;
+        };
+        queue.running -= 1;
+        queue.failures = if is_up {
+            0
+        } else {
+            queue.failures.saturating_add(1)
+        };
+        let pause_ms = if queue.failures < DOWN_AFTER {
+            0
+        } else {
+            DOWN_PAUSE_MS
+        };
+        queue.paused_until_ms = queue.paused_until_ms.max(pause_until_ms).max(now_ms + pause_ms);
+    }
+
+    /// When the next attempt is due, unless one ends before, Unix milliseconds.
+    pub(super) fn next_ms(&self) -> Option<i64> {
+        let queues = self.queues.values().filter(|queue| queue.has_room(self.running));
+        let later = self.later.first().map(|(at_ms, _)| *at_ms);
+        queues.map(|queue| queue.paused_until_ms).chain(later).min()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn push(outbox: &mut Outbox, receiver: &str, topic: &str, count: usize) {
+        for number in 0..count {
+            outbox.push(Ticket {
+                id: number.to_string(),
+                place: (receiver.into(), 0),
+                topic: topic.to_owned(),
+                attempts: 0,
+            });
+        }
+    }
+
+    fn due(outbox: &mut Outbox, now_ms: i64) -> Vec<Ticket> {
+        let mut tickets = Vec::new();
+        outbox.take_due(now_ms, |ticket| {
+            tickets.push(ticket);
+            true
+        });
+        tickets
+    }
+
+    #[test]
+    fn neither_hanging_receivers_nor_a_storm_hold_up_another_alert() {
+        let mut outbox = Outbox::new(Vec::new());
+        for receiver in ["a", "b", "c", "d"] {
+            push(&mut outbox, receiver, "Storm", 1_000);
+        }
+        assert_eq!(due(&mut outbox, 0).len(), MAX_OF_TENANT);
+        assert_eq!(outbox.next_ms(), None);
+        push(&mut outbox, "e", "Storm", 5);
+        assert_eq!(due(&mut outbox, 0).len(), 1);
+        push(&mut outbox, "a", "Urgent", 1);
+        (0..2).for_each(|_| outbox.ended(&("a".into(), 0), true, 0, 0));
+        outbox.ended(&("e".into(), 0), true, 1, 0);
+        assert!(due(&mut outbox, 0).iter().any(|ticket| ticket.topic == "Urgent"));
+    }
+
+    #[test]
+    fn a_receiver_that_is_down_is_tried_slowly_until_it_answers() {
+        let (mut outbox, place) = (Outbox::new(Vec::new()), ("a".into(), 0));
+        push(&mut outbox, "a", "Storm", 1_000);
+        for _ in due(&mut outbox, 0) {
+            outbox.ended(&place, false, 0, 0);
+        }
+        assert_eq!(outbox.next_ms(), Some(DOWN_PAUSE_MS));
+        assert_eq!(due(&mut outbox, DOWN_PAUSE_MS).len(), 1);
+        outbox.ended(&place, true, 0, DOWN_PAUSE_MS);
+        assert_eq!(due(&mut outbox, DOWN_PAUSE_MS).len(), MAX_OF_QUEUE);
+    }
+}

@@ -1,0 +1,423 @@
+//! A tenant's rule groups at the leader: their evaluations begin, count, are postponed, or are suspended.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_alerting::rules::{ActiveAlert, Rule, RuleGroup, RuleKind};
+use quorate_api::{ApiError, RuleAlerts};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::JoinSet;
+
+use super::Lead;
+use super::worker::Worker;
+use crate::ask::Ask;
+use crate::evaluate::{Job, Scope, end_of, news};
+use crate::record::AlertSeries;
+use crate::room::Room;
+use crate::rows::Formats;
+use crate::schedule::Schedule;
+use crate::tenant::{GroupName, Progress};
+
+/// After so many evaluations in a row whose leader died, a group is suspended.
+const MAX_UNFINISHED: u32 = 3;
+/// For how long a tick may be postponed, as during an election, before its rules show the error.
+const QUIET_FOR_MS: i64 = 2_000;
+/// The longest error of a rule, in bytes.
+const MAX_ERROR_BYTES: usize = 2_000;
+/// A rule with more alerts makes a large row.
+const MANY_ALERTS: usize = 500;
+
+/// Groups that are evaluated together.
+pub(super) struct Bundle {
+    jobs: Vec<Job>,
+    /// Held by a group that is close to its suspension.
+    suspect: Option<OwnedSemaphorePermit>,
+}
+
+/// What came of a bundle's evaluation.
+pub(super) struct Evaluated {
+    jobs: Vec<Job>,
+    result: Result<(), ApiError>,
+}
+
+pub(super) struct Evaluations {
+    pub(super) schedule: Schedule,
+    pub(super) running: JoinSet<Evaluated>,
+    pub(super) room: Arc<Room>,
+    series: AlertSeries,
+    /// No other tenant can take this turn.
+    own_turn: Arc<Semaphore>,
+    /// The sum of [`ActiveAlert::bytes`].
+    active_bytes: usize,
+    /// Whether the metrics of rules have to be counted again.
+    are_metrics_old: bool,
+}
+
+impl Evaluations {
+    pub(super) fn new(lead: &Lead, tenant: &Arc<str>) -> Evaluations {
+        Evaluations {
+            schedule: Schedule::default(),
+            running: JoinSet::new(),
+            room: Room::new(lead.watch.options.max_alerts_bytes),
+            series: lead.evaluator.alert_series(tenant),
+            own_turn: Arc::new(Semaphore::new(1)),
+            active_bytes: 0,
+            are_metrics_old: true,
+        }
+    }
+}
+
+fn bytes_of(alerts: &[ActiveAlert]) -> usize {
+    alerts.iter().map(ActiveAlert::bytes).sum()
+}
+
+fn micros(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
+}
+
+/// A name for each rule that stays when the rule is edited or moves, as its alerts do.
+fn identities(name: &GroupName, group: &RuleGroup) -> Vec<Arc<str>> {
+    let mut seen = HashMap::new();
+    let identities = group.rules.iter().map(|rule| {
+        let same: &mut u32 = seen
+            .entry((rule.kind == RuleKind::Alerting, &rule.name, &rule.labels))
+            .or_default();
+        *same += 1;
+        let identity = (
+            &name.namespace,
+            &name.group,
+            rule.kind,
+            &rule.name,
+            &rule.labels,
+            *same,
+        );
+        format!("{identity:?}").into()
+    });
+    identities.collect()
+}
+
+impl Worker {
+    /// Schedules the groups that were loaded.
+    pub(super) fn schedule_all(&mut self) {
+        let tenant = &mut self.tenant;
+        let has_rule = |(name, at): &(GroupName, u32)| {
+            tenant
+                .rules
+                .get(name)
+                .is_some_and(|group| (*at as usize) < group.rules.len())
+        };
+        let orphans: Vec<_> = tenant
+            .active
+            .iter()
+            .map(|(key, _)| key)
+            .filter(|key| !has_rule(key))
+            .cloned()
+            .collect();
+        for key in orphans {
+            tenant.active.remove(&key);
+        }
+        self.evaluations.active_bytes = tenant.active.iter().map(|(_, alerts)| bytes_of(alerts)).sum();
+        for (name, group) in tenant.rules.iter() {
+            let unknown = vec![None; group.rules.len()];
+            let (watch, identities) = (&self.lead.watch, identities(name, group));
+            self.evaluations
+                .schedule
+                .add(watch, (&self.name, tenant), (name, group), identities, unknown);
+        }
+    }
+
+    /// The groups whose tick has come. That their evaluation begins is a change, which is committed first.
+    pub(super) fn take_due(&mut self) -> Vec<Bundle> {
+        // A tick may not overtake the alerts of the one before.
+        if self.backlog.len() > 0 {
+            return Vec::new();
+        }
+        let (mut bundles, lead) = (Vec::new(), self.lead.clone());
+        for mut jobs in self.evaluations.schedule.take_due(&lead.watch, &self.tenant) {
+            for job in jobs
+                .extract_if(.., |job| !self.may_run_in_company(job))
+                .collect::<Vec<_>>()
+            {
+                bundles.extend(self.alone(job));
+            }
+            bundles.extend((!jobs.is_empty()).then_some(Bundle { jobs, suspect: None }));
+        }
+        for job in bundles.iter().flat_map(|bundle| &bundle.jobs) {
+            let name = &job.version.name;
+            self.tenant
+                .unfinished
+                .put(name.clone(), self.unfinished(name) + 1);
+        }
+        bundles
+    }
+
+    fn unfinished(&self, name: &GroupName) -> u32 {
+        self.tenant.unfinished.get(name).copied().unwrap_or_default()
+    }
+
+    fn may_run_in_company(&self, job: &Job) -> bool {
+        self.lead.watch.options.evaluates_rules && self.unfinished(&job.version.name) + 1 < MAX_UNFINISHED
+    }
+
+    /// A group that gets its last chance, or none.
+    fn alone(&mut self, job: Job) -> Option<Bundle> {
+        let (watch, name) = (self.lead.watch.clone(), &job.version.name);
+        let why = if !watch.options.evaluates_rules {
+            let node = watch.neighbours.own();
+            format!("not evaluated: node {node} leads, and was started with alerting.evaluate_rules: false")
+        } else if self.unfinished(name) >= MAX_UNFINISHED {
+            tracing::error!(
+                tenant = &*self.name,
+                name.namespace,
+                name.group,
+                "a rule group is suspended"
+            );
+            format!(
+                "suspended: the evaluating node died {MAX_UNFINISHED} times in a row while it evaluated this group; \
+                 change the group, or delete it and apply it again"
+            )
+        } else if let Ok(turn) = self.lead.suspects.clone().try_acquire_owned() {
+            return Some(Bundle {
+                jobs: vec![job],
+                suspect: Some(turn),
+            });
+        } else {
+            self.evaluations.schedule.postpone(&watch, &job);
+            return None;
+        };
+        self.evaluations.schedule.suspend(&job);
+        self.fail_all_rules(&job, &why);
+        None
+    }
+
+    fn fail_all_rules(&mut self, job: &Job, why: &str) {
+        let name = &job.version.name;
+        let known = self.tenant.progress.get(name);
+        let progress = Progress {
+            last_tick_ms: known.map_or(job.tick_ms - 1, |known| known.last_tick_ms),
+            rules: vec![(shortened(why), 0); job.rules.len()],
+        };
+        self.tenant.progress.put(name.clone(), progress);
+        self.evaluations.are_metrics_old = true;
+    }
+
+    /// Begins evaluations whose beginning is committed.
+    pub(super) fn evaluate(&mut self, bundles: Vec<Bundle>) {
+        for Bundle { mut jobs, suspect } in bundles {
+            let scope = Scope {
+                tenant: self.name.clone(),
+                url: self.url.clone(),
+                labeling: self.labeling.clone(),
+                room: self.evaluations.room.clone(),
+                series: self.evaluations.series.clone(),
+            };
+            let (lead, own_turn) = (self.lead.clone(), self.evaluations.own_turn.clone());
+            self.evaluations.running.spawn(async move {
+                let _turn = tokio::select! {
+                    biased;
+                    turn = own_turn.acquire() => turn,
+                    turn = lead.turns.acquire() => turn,
+                };
+                let result = lead.evaluator.run(&scope, &mut jobs).await;
+                drop(suspect);
+                Evaluated { jobs, result }
+            });
+        }
+    }
+
+    pub(super) fn evaluated(&mut self, Evaluated { jobs, result }: Evaluated) {
+        let watch = self.lead.watch.clone();
+        for job in jobs {
+            if let Err(error) = &result {
+                let Some(for_ms) = self.evaluations.schedule.postpone(&watch, &job) else {
+                    continue;
+                };
+                watch.metrics.failed_ticks.inc();
+                self.survived(&job.version.name);
+                if for_ms >= QUIET_FOR_MS {
+                    self.fail_all_rules(&job, &format!("the evaluation is postponed: {}", error.message));
+                }
+            } else if self.evaluations.schedule.done(&watch, &job) {
+                self.count(job);
+            }
+        }
+    }
+
+    /// An evaluation has ended without a result, and without ending a process.
+    pub(super) fn survived(&mut self, name: &GroupName) {
+        match self.unfinished(name) {
+            0 | 1 => drop(self.tenant.unfinished.remove(name)),
+            count => self.tenant.unfinished.put(name.clone(), count - 1),
+        }
+        self.evaluations.schedule.resume(name);
+        self.evaluations.are_metrics_old = true;
+    }
+
+    /// Takes what a tick made into the state.
+    fn count(&mut self, job: Job) {
+        self.lead.watch.metrics.tick(&job, self.now_ms());
+        let version = &job.version;
+        let took = job
+            .rules
+            .iter()
+            .map(|rule| (shortened(&rule.error), micros(rule.took)));
+        let progress = Progress {
+            last_tick_ms: job.tick_ms,
+            rules: took.collect(),
+        };
+        self.tenant.progress.put(version.name.clone(), progress);
+        self.tenant.unfinished.remove(&version.name);
+        self.evaluations.are_metrics_old = true;
+        for ((at, done), rule) in (0..).zip(job.rules).zip(&version.group.rules) {
+            if rule.kind == RuleKind::Recording {
+                continue;
+            }
+            let generator_url = self.link(&rule.expr);
+            self.set_active((version.name.clone(), at), done.alerts.clone());
+            self.backlog.push(done.news, job.tick_ms, generator_url.clone());
+            self.uncommitted.rule_alerts.push(RuleAlerts {
+                tenant: self.name.clone(),
+                rule: version.identities[at as usize].clone(),
+                tick_ms: job.tick_ms,
+                interval_ms: version.interval_ms,
+                generator_url,
+                alerts: done.alerts,
+                is_deleted: false,
+            });
+            // Before the rule's reservation ends.
+            self.update_room();
+        }
+    }
+
+    /// Sets the alerts of a rule, and returns those that it had.
+    fn set_active(&mut self, key: (GroupName, u32), alerts: Arc<[ActiveAlert]>) -> Arc<[ActiveAlert]> {
+        let before = self.tenant.active.get(&key).cloned().unwrap_or_default();
+        if Arc::ptr_eq(&before, &alerts) {
+            return before;
+        }
+        self.evaluations.active_bytes = self.evaluations.active_bytes + bytes_of(&alerts) - bytes_of(&before);
+        self.uncommitted.is_large |= alerts.len() > MANY_ALERTS;
+        if alerts.is_empty() {
+            self.tenant.active.remove(&key);
+        } else {
+            self.tenant.active.put(key, alerts);
+        }
+        before
+    }
+
+    /// A rule group was added, changed or removed; `old` is what it was. A rule that has the same name and labels keeps
+    /// its alerts, wherever it stands now. Alerts and series of the other old rules end.
+    pub(super) fn replaced(&mut self, name: &GroupName, old: &RuleGroup) {
+        self.tenant.unfinished.remove(name);
+        self.evaluations.are_metrics_old = true;
+        let mut left = HashMap::new();
+        let written = self.evaluations.schedule.remove(name);
+        for (((at, rule), written), identity) in (0..).zip(&old.rules).zip(written).zip(identities(name, old))
+        {
+            left.insert(
+                identity,
+                (rule, self.set_active((name.clone(), at), Arc::default()), written),
+            );
+        }
+        if let Some(group) = self.tenant.rules.get(name).cloned() {
+            let (identities, mut all_written) = (identities(name, &group), Vec::new());
+            for (at, identity) in (0..).zip(&identities) {
+                let (alerts, written) = left
+                    .remove(identity)
+                    .map(|(_, alerts, written)| (alerts, written))
+                    .unzip();
+                self.set_active((name.clone(), at), alerts.unwrap_or_default());
+                all_written.push(written.flatten());
+            }
+            // Errors go by the place of their rule, which may be another's now.
+            self.tenant.progress.change(name, |progress| {
+                progress.rules.iter_mut().for_each(|rule| rule.0.clear())
+            });
+            let (watch, tenant) = (&self.lead.watch, (&*self.name, &self.tenant));
+            self.evaluations
+                .schedule
+                .add(watch, tenant, (name, &group), identities, all_written);
+        } else {
+            self.tenant.progress.remove(name);
+        }
+        // A tick may have begun in this very millisecond.
+        let end_ms = self.now_ms() + 1 - self.lead.watch.query_offset_ms(old);
+        for (identity, (rule, alerts, written)) in left {
+            let ends = written
+                .iter()
+                .flat_map(|written| written.iter())
+                .map(|labels| (end_ms, end_of(labels)));
+            // If this fails, the series end with the lookback of queries.
+            drop(self.evaluations.series.write(ends.collect(), Default::default()));
+            self.deleted(identity, rule, &alerts, self.lead.watch.interval_ms(old));
+        }
+    }
+
+    fn deleted(&mut self, identity: Arc<str>, rule: &Rule, alerts: &[ActiveAlert], interval_ms: i64) {
+        if rule.kind == RuleKind::Alerting {
+            let (now_ms, generator_url) = (self.now_ms(), self.link(&rule.expr));
+            self.backlog
+                .push(news(alerts, &[]), now_ms, generator_url.clone());
+            self.uncommitted.rule_alerts.push(RuleAlerts {
+                tenant: self.name.clone(),
+                rule: identity,
+                tick_ms: now_ms,
+                interval_ms,
+                generator_url,
+                alerts: Arc::default(),
+                is_deleted: true,
+            });
+        }
+    }
+
+    fn update_room(&self) {
+        // A firing alert of a rule is in both, and shares its texts.
+        let used = self
+            .evaluations
+            .active_bytes
+            .max(self.tenant.notifications.bytes());
+        self.evaluations.room.set_used(used);
+    }
+
+    pub(super) fn update_metrics(&mut self) {
+        self.update_room();
+        let metrics = &self.lead.watch.metrics;
+        metrics
+            .not_routed
+            .inc_by(self.tenant.notifications.take_not_routed());
+        if std::mem::take(&mut self.evaluations.are_metrics_old) && !self.tenant.rules.is_empty() {
+            let rules = self
+                .tenant
+                .progress
+                .iter()
+                .flat_map(|(_, progress)| &progress.rules);
+            let failing = rules.filter(|(error, _)| !error.is_empty()).count();
+            let suspended = self.evaluations.schedule.suspended();
+            let suspended = suspended
+                .filter(|name| self.unfinished(name) >= MAX_UNFINISHED)
+                .count();
+            metrics.set_rules(&self.name, Some((failing, suspended)));
+        } else if self.tenant.rules.is_empty() {
+            metrics.set_rules(&self.name, None);
+        }
+    }
+}
+
+/// A leader that outlives its lead tells the next one that its evaluations have ended no process.
+impl Drop for Worker {
+    fn drop(&mut self) {
+        let groups: Vec<GroupName> = self.evaluations.schedule.busy().cloned().collect();
+        if !groups.is_empty()
+            && self.lead.log.formats() == Formats::Level6
+            && let Ok(runtime) = tokio::runtime::Handle::try_current()
+        {
+            let (watch, tenant) = (self.lead.watch.clone(), self.name.to_string());
+            runtime.spawn(async move { watch.report(Ask::Survived { tenant, groups }).await });
+        }
+    }
+}
+
+fn shortened(error: &str) -> String {
+    error[..error.floor_char_boundary(MAX_ERROR_BYTES)].to_owned()
+}

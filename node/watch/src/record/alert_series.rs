@@ -1,0 +1,124 @@
+//! Writes `ALERTS` and `ALERTS_FOR_STATE` behind the evaluation, since no alert may depend on storage having room.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use prometheus_client::metrics::counter::Counter;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
+
+use super::{Sample, is_lack_of_room, write_each};
+use crate::ground::Recorder;
+
+/// Most samples of a tenant that wait. Two rules at `alerting.max_alerts` have so many.
+const MAX_WAITING: usize = 400_000;
+/// Writes that wait are joined up to this many samples. With more in the queue, no evaluation waits for it.
+const JOINED: usize = 10_000;
+/// A write is repeated for so long while a shard has no leader.
+const RETRY_FOR: Duration = Duration::from_secs(30);
+const RETRY: Duration = Duration::from_millis(250);
+
+/// Why the last samples of a rule were not stored; empty if they were.
+pub(crate) type Problem = Arc<Mutex<String>>;
+
+struct Write {
+    samples: Vec<Sample>,
+    problem: Problem,
+    /// It is dropped when the write has ended.
+    _ended: oneshot::Sender<()>,
+}
+
+#[derive(Default)]
+struct Shared {
+    waiting: AtomicUsize,
+    is_failing: AtomicBool,
+    not_stored: Counter,
+}
+
+/// The queue of a tenant. Samples are written in their order; the writer ends with the last clone.
+#[derive(Clone)]
+pub(crate) struct AlertSeries {
+    writes: mpsc::UnboundedSender<Write>,
+    shared: Arc<Shared>,
+}
+
+impl AlertSeries {
+    pub(crate) fn new(recorder: Arc<dyn Recorder>, tenant: Arc<str>, not_stored: Counter) -> AlertSeries {
+        let (writes, waiting) = mpsc::unbounded_channel();
+        let shared = Arc::new(Shared {
+            not_stored,
+            ..Shared::default()
+        });
+        tokio::spawn(write_all(recorder, tenant, shared.clone(), waiting));
+        AlertSeries { writes, shared }
+    }
+
+    /// Queues samples. The answer is closed when they are written, or given up.
+    pub(crate) fn write(&self, samples: Vec<Sample>, problem: Problem) -> oneshot::Receiver<()> {
+        let (_ended, ended) = oneshot::channel();
+        if samples.is_empty() {
+            problem.lock().clear();
+        } else if self.shared.waiting.load(Ordering::Relaxed) >= MAX_WAITING {
+            self.shared.not_stored.inc_by(samples.len() as u64);
+            *problem.lock() = format!("more than {MAX_WAITING} earlier samples still wait to be written");
+        } else {
+            self.shared.waiting.fetch_add(samples.len(), Ordering::Relaxed);
+            // The writer lives as long as this sender.
+            let _ = self.writes.send(Write {
+                samples,
+                problem,
+                _ended,
+            });
+        }
+        ended
+    }
+
+    /// Whether what is queued now is likely to be written at once.
+    pub(crate) fn is_prompt(&self) -> bool {
+        self.shared.waiting.load(Ordering::Relaxed) <= JOINED
+            && !self.shared.is_failing.load(Ordering::Relaxed)
+    }
+}
+
+async fn write_all(
+    recorder: Arc<dyn Recorder>,
+    tenant: Arc<str>,
+    shared: Arc<Shared>,
+    mut waiting: mpsc::UnboundedReceiver<Write>,
+) {
+    while let Some(first) = waiting.recv().await {
+        let (mut count, mut writes) = (first.samples.len(), vec![first]);
+        while count < JOINED
+            && let Ok(write) = waiting.try_recv()
+        {
+            count += write.samples.len();
+            writes.push(write);
+        }
+        let rules: Vec<&[Sample]> = writes.iter().map(|write| write.samples.as_slice()).collect();
+        let until = Instant::now() + RETRY_FOR;
+        let written = loop {
+            let written = write_each(&*recorder, &tenant, &rules).await;
+            let was_failing = shared.is_failing.swap(written.is_err(), Ordering::Relaxed);
+            let Err(error) = &written else { break written };
+            if !was_failing {
+                tracing::warn!(%tenant, %error, "the series ALERTS can't be written; alerts are sent all the same");
+            }
+            if is_lack_of_room(error) || Instant::now() >= until {
+                break written;
+            }
+            tokio::time::sleep(RETRY).await;
+        };
+        for (at, write) in writes.iter().enumerate() {
+            let (samples, problem) = match written.as_ref().map(|refusals| &refusals[at]) {
+                Ok(Some(refusal)) if !refusal.are_duplicates => (refusal.samples, refusal.text.clone()),
+                Ok(_) => (0, String::new()),
+                Err(error) => (write.samples.len() as u64, error.message.clone()),
+            };
+            shared.not_stored.inc_by(samples);
+            *write.problem.lock() = problem;
+        }
+        shared.waiting.fetch_sub(count, Ordering::Relaxed);
+    }
+}

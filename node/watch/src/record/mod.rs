@@ -1,0 +1,68 @@
+//! Stores what rules make, and finds out which rule's samples were refused.
+
+mod alert_series;
+mod shards;
+
+use std::sync::Arc;
+
+pub(crate) use alert_series::{AlertSeries, Problem};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorate_alerting::rules::RuleResult;
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+pub(crate) use shards::Shards;
+
+use crate::ground::Recorder;
+
+/// How many rules write at a time when each has to write alone.
+const AT_A_TIME: usize = 32;
+
+/// A sample with its time in Unix milliseconds.
+pub(crate) type Sample = (i64, RuleResult);
+
+/// Samples that were refused for good.
+#[derive(Debug, Clone)]
+pub(crate) struct Refusal {
+    pub(crate) text: String,
+    pub(crate) samples: u64,
+    /// Whether all of them met another value at their time, as when a tick is evaluated again.
+    pub(crate) are_duplicates: bool,
+}
+
+/// Whether storage refuses for want of memory or disk, or for a limit: waiting a moment doesn't help.
+pub(crate) fn is_lack_of_room(error: &ApiError) -> bool {
+    matches!(
+        error.code,
+        ErrorCode::Overloaded | ErrorCode::DiskReserve | ErrorCode::RateLimited
+    )
+}
+
+/// Writes the samples of several rules, and says for each what was refused.
+pub(crate) async fn write_each(
+    recorder: &dyn Recorder,
+    tenant: &Arc<str>,
+    rules: &[&[Sample]],
+) -> Result<Vec<Option<Refusal>>, ApiError> {
+    let write = async |rules: &[&[Sample]]| {
+        let samples: Vec<&Sample> = rules.iter().copied().flatten().collect();
+        let count = samples.len() as u64;
+        if count == 0 {
+            return Ok(None);
+        }
+        match recorder.write(tenant, samples).await {
+            Err(error) if !error.code.retryable() => Ok(Some(Refusal {
+                text: error.message,
+                samples: count,
+                are_duplicates: false,
+            })),
+            written => written,
+        }
+    };
+    let refusal = write(rules).await?;
+    if refusal.is_none() || rules.len() == 1 {
+        return Ok(vec![refusal; rules.len()]);
+    }
+    // A report doesn't say whose samples they were. Writing the others again changes nothing.
+    let alone: Vec<_> = rules.chunks(1).map(&write).collect();
+    stream::iter(alone).buffered(AT_A_TIME).try_collect().await
+}

@@ -1,0 +1,119 @@
+//! What rules make goes to the shards by the way of any sample.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_api::{ApiError, Caller, WriteApi, WriteReport, off_worker};
+use quorate_ingest::{BucketSpan, HistogramRef, WireCount};
+use quorate_series::histogram::{Histogram, Span};
+
+use super::{Refusal, Sample};
+use crate::ground::Recorder;
+
+/// Name of the way by which rules write, in metrics.
+const PROTOCOL: &str = "rules";
+/// Most samples of one write.
+const MAX_SAMPLES: usize = 10_000;
+/// Most bytes of labels and buckets in one write, so that it fits an entry even if it is all for one shard.
+const MAX_BYTES: usize = 2 << 20;
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The shards of the cluster.
+pub(crate) struct Shards(pub(crate) Arc<dyn WriteApi>);
+
+impl Recorder for Shards {
+    fn write<'a>(
+        &'a self,
+        tenant: &'a Arc<str>,
+        samples: Vec<&'a Sample>,
+    ) -> BoxFuture<'a, Result<Option<Refusal>, ApiError>> {
+        async move {
+            let limits = self.0.decode_limits(tenant);
+            let most = limits.max_series_per_request.min(limits.max_samples_per_request);
+            let (mut report, mut rest) = (WriteReport::default(), samples.as_slice());
+            while !rest.is_empty() {
+                let samples;
+                (samples, rest) = rest.split_at(fitting(rest, most.clamp(1, MAX_SAMPLES)));
+                let mut batch = self.0.batch()?;
+                off_worker(samples.len() > MAX_SAMPLES / 10, || {
+                    for (time_ms, sample) in samples {
+                        let number = sample.histogram.is_none().then_some((*time_ms, sample.value));
+                        batch.push_series(sample.labels.iter(), number, &limits)?;
+                        if let Some(histogram) = &sample.histogram {
+                            push_histogram(histogram, *time_ms, |histogram| {
+                                batch.push_histogram(histogram, &limits)
+                            })?;
+                        }
+                    }
+                    Ok::<(), ApiError>(())
+                })?;
+                let caller = Caller {
+                    tenant: tenant.clone(),
+                    deadline: Instant::now() + WRITE_TIMEOUT,
+                };
+                let outcome = self.0.store(PROTOCOL, &caller, &batch).await;
+                outcome.failure.map_or(Ok(()), Err)?;
+                report.add(outcome.report);
+            }
+            Ok(report.refusals().map(|text| Refusal {
+                text,
+                samples: report.refused_samples(),
+                are_duplicates: report
+                    .rejections
+                    .iter()
+                    .all(|refused| refused.reason == "duplicate_timestamp"),
+            }))
+        }
+        .boxed()
+    }
+}
+
+/// How many of the first samples go into one write: at least one.
+fn fitting(samples: &[&Sample], most: usize) -> usize {
+    let mut bytes = 0;
+    let fits = samples.iter().take(most).take_while(|(_, sample)| {
+        let buckets = sample.histogram.as_ref().map_or(0, |histogram| {
+            histogram.positive_buckets.len()
+                + histogram.negative_buckets.len()
+                + histogram.custom_values.len()
+        });
+        bytes += sample.labels.as_bytes().len() + buckets * size_of::<f64>();
+        bytes <= MAX_BYTES
+    });
+    fits.count().max(1)
+}
+
+/// Gives a histogram in the form of the way in.
+fn push_histogram<T>(
+    histogram: &Histogram,
+    timestamp_ms: i64,
+    push: impl FnOnce(&HistogramRef<'_>) -> T,
+) -> T {
+    let spans = |spans: &[Span]| -> Vec<BucketSpan> {
+        let spans = spans.iter();
+        spans
+            .map(|span| BucketSpan {
+                offset: span.offset,
+                length: span.length,
+            })
+            .collect()
+    };
+    push(&HistogramRef {
+        timestamp_ms,
+        count: WireCount::Float(histogram.count),
+        sum: histogram.sum,
+        schema: histogram.schema,
+        zero_threshold: histogram.zero_threshold,
+        zero_count: WireCount::Float(histogram.zero_count),
+        reset_hint: 0,
+        negative_spans: &spans(&histogram.negative_spans),
+        negative_deltas: &[],
+        negative_counts: &histogram.negative_buckets,
+        positive_spans: &spans(&histogram.positive_spans),
+        positive_deltas: &[],
+        positive_counts: &histogram.positive_buckets,
+        custom_values: &histogram.custom_values,
+    })
+}

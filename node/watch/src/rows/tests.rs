@@ -1,0 +1,183 @@
+use quorate_alerting::notify::{Event, EventKind, Remarks, Told};
+use quorate_alerting::rules::RuleGroup;
+
+use super::*;
+use crate::tenant::Progress;
+
+fn name() -> GroupName {
+    GroupName {
+        namespace: "n".into(),
+        group: "g".into(),
+    }
+}
+
+fn group_id() -> GroupId {
+    GroupId {
+        key: "k".into(),
+        receiver: "r".into(),
+    }
+}
+
+/// The rows that a tenant has changed.
+fn saved(tenant: &mut Tenant, formats: Formats) -> Vec<(Bytes, Bytes)> {
+    let rows = take_changes(tenant, "t", formats).into_iter();
+    rows.map(|row| (row.key.0, row.value.unwrap().0)).collect()
+}
+
+fn row(key: &[u8], value: &[u8]) -> (Bytes, Bytes) {
+    ([b"\x01t", key].concat().into(), value.to_vec().into())
+}
+
+#[test]
+fn tenants_are_loaded_as_they_were_saved() {
+    let mut tenant = Tenant::default();
+    tenant.rules.put(name(), RuleGroup::default());
+    tenant.progress.put(name(), Progress::default());
+    let mut rows: table::Rows = saved(&mut tenant, Formats::Level6).into_iter().collect();
+    assert_eq!(saved(&mut tenant, Formats::Level6), []);
+    rows.insert(STAGED.into(), "part".into());
+    let (mut tenants, staged) = by_tenant(rows);
+    assert_eq!((tenants.len(), staged.len()), (1, 1));
+    let loaded = load(tenants.remove("t").unwrap(), 0).unwrap();
+    assert_eq!((loaded.rules.len(), loaded.progress.len()), (1, 1));
+    assert!(!prefix("tt").starts_with(&prefix("t")));
+    tenant.rules.remove(&name());
+    assert_eq!(
+        take_changes(&mut tenant, "t", Formats::Level6),
+        [Row::new(&b"\x01t\0\x01n\x01g"[..], None)]
+    );
+}
+
+#[test]
+fn kinds_are_the_numbers_in_keys() {
+    for (kind, about) in [
+        (Kind::Rules, About::Rules(name())),
+        (Kind::Progress, About::Progress(name())),
+        (Kind::Active, About::Active(name(), 0)),
+        (Kind::Source, About::Source),
+        (Kind::Alert, About::Alert(Blob(Bytes::new()))),
+        (Kind::Group, About::Group(group_id())),
+        (Kind::Silence, About::Silence(String::new())),
+        (Kind::Intent, About::Intent(String::new())),
+        (Kind::Event, About::Event(0)),
+    ] {
+        assert_eq!(postcard::to_allocvec(&about).unwrap()[0], kind as u8);
+    }
+}
+
+fn notified_tenant() -> Tenant {
+    let mut tenant = Tenant::default();
+    tenant.unfinished.put(name(), 2);
+    let remarks = Remarks {
+        receipt: Some("x".into()),
+        warning: None,
+    };
+    let group = Group {
+        labels: Labels::empty(),
+        next_flush_ms: 1,
+        was_flushed: true,
+        told: [(0, Told::default())].into(),
+        leaving: [5].into(),
+        quiet: BTreeMap::new(),
+        remarks: [(0, remarks)].into(),
+    };
+    tenant.notifications.groups.put(group_id(), group);
+    let intent = Intent {
+        group: group_id(),
+        integration: 3,
+        firing: [5].into(),
+        resolved: BTreeSet::new(),
+        created_at_ms: 2,
+        reason: Reason::Repeat,
+        fate: Fate::Open,
+        is_in_doubt: true,
+        error: "e".into(),
+        is_claimed: false,
+        was_tried: false,
+        alerts: None,
+    };
+    tenant.notifications.intents.put("i".into(), intent);
+    let event = Event {
+        at_ms: -1,
+        kind: EventKind::Notified,
+        subject: "s".into(),
+        receiver: String::new(),
+        detail: String::new(),
+    };
+    tenant.notifications.events.put(4, event);
+    tenant
+}
+
+#[test]
+fn rows_of_level_6_have_the_same_bytes_for_ever() {
+    let rows = saved(&mut notified_tenant(), Formats::Level6);
+    let golden = [
+        row(b"\x09\x01n\x01g", &[1, 2]),
+        row(
+            b"\x05\x01k\x01r",
+            &[2, 0, 2, 1, 1, 0, 0, 0, 0, 1, 5, 0, 1, 0, 1, 1, b'x', 0],
+        ),
+        row(
+            b"\x07\x01i",
+            &[2, 1, b'k', 1, b'r', 3, 1, 5, 0, 4, 4, 0, 1, 1, b'e'],
+        ),
+        row(b"\x08\x04", &[1, 1, 2, 1, b's', 0, 0]),
+    ];
+    assert_eq!(rows, golden);
+    let (loaded, expected) = (load(rows, 0).unwrap(), notified_tenant());
+    assert!(loaded.unfinished.iter().eq(expected.unfinished.iter()));
+    assert!(
+        loaded
+            .notifications
+            .groups
+            .iter()
+            .eq(expected.notifications.groups.iter())
+    );
+    assert!(
+        loaded
+            .notifications
+            .intents
+            .iter()
+            .eq(expected.notifications.intents.iter())
+    );
+}
+
+#[test]
+fn below_level_6_only_rows_of_level_3_are_written() {
+    let rows = saved(&mut notified_tenant(), Formats::Level3);
+    let intent = |texts: &[u8], fate| [&[1, 1, b'k', 1, b'r', 3][..], texts, &[1, 5, 0, 4, 4, fate]].concat();
+    let golden = [
+        row(b"\x05\x01k\x01r", &[1, 0, 2, 1, 1, 0, 0, 0, 0, 1, 5, 0]),
+        row(b"\x07\x01i", &intent(b"\x04open", 2)),
+        row(b"\x08\x04", &[1, 1, 2, 1, b's', 0, 0]),
+    ];
+    assert_eq!(rows, golden);
+    let fate = |rows| {
+        load(rows, 0)
+            .unwrap()
+            .notifications
+            .intents
+            .get(&"i".into())
+            .unwrap()
+            .fate
+    };
+    assert_eq!(fate(rows), Fate::Open);
+    for (stored, expected) in [(0, Fate::Open), (1, Fate::Failed), (2, Fate::Unknown)] {
+        assert_eq!(
+            fate(vec![row(b"\x07\x01i", &intent(b"\x02{}", stored))]),
+            expected
+        );
+    }
+}
+
+proptest::proptest! {
+    #[test]
+    fn no_damage_makes_the_reader_panic(at: proptest::sample::Index, byte: u8) {
+        let mut rows = saved(&mut notified_tenant(), Formats::Level6);
+        let (_, value) = at.get_mut(&mut rows);
+        let mut damaged = value.to_vec();
+        *at.get_mut(&mut damaged) = byte;
+        *value = damaged.into();
+        let _ = load(rows, 0);
+    }
+}

@@ -1,0 +1,154 @@
+//! Changes of rows, as they stand in the log.
+//!
+//! A change that is too large for one entry is compressed and cut into parts. Each part is stored as a row of its own,
+//! so that flushes and snapshots carry it, and the entry with the last one has them all unpacked: the change counts as
+//! a whole or not at all.
+
+use std::fmt;
+
+use bytes::Bytes;
+use quorate_cluster::framed;
+use serde::de::Visitor;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::Rows;
+
+const MAGIC: &[u8; 4] = b"QWCH";
+const PLAIN: u8 = 1;
+/// From format level 6 on.
+const UNPACKING: u8 = 2;
+/// The keys of parts begin with it. Those of tenants begin with the length of a name, which is never 0.
+pub(crate) const STAGED: &[u8] = &[0];
+
+/// A key with its new value; without one it is deleted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Row {
+    pub(crate) key: Blob,
+    pub(crate) value: Option<Blob>,
+}
+
+impl Row {
+    pub(crate) fn new(key: impl Into<Bytes>, value: Option<Bytes>) -> Row {
+        Row {
+            key: Blob(key.into()),
+            value: value.map(Blob),
+        }
+    }
+
+    /// At least what it takes in an entry.
+    pub(crate) fn bytes(&self) -> usize {
+        const LENGTHS: usize = 11;
+        LENGTHS + self.key.0.len() + self.value.as_ref().map_or(0, |value| value.0.len())
+    }
+}
+
+/// The payload of an entry.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Change {
+    /// The number of the state that it was made from.
+    pub(crate) from: u64,
+    pub(crate) rows: Vec<Row>,
+    /// The ids of staged changes that are complete with these rows.
+    pub(crate) unpack: Vec<u64>,
+}
+
+impl Change {
+    pub(crate) fn encode(&self) -> Result<Bytes, String> {
+        let bytes = if self.unpack.is_empty() {
+            framed::encode(MAGIC, PLAIN, &(self.from, &self.rows))
+        } else {
+            framed::encode(MAGIC, UNPACKING, &(self.from, &self.rows, &self.unpack))
+        };
+        bytes.map(Bytes::from)
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Change, String> {
+        let (from, rows, unpack) = if bytes.get(MAGIC.len()) == Some(&PLAIN) {
+            let (from, rows) = framed::decode(MAGIC, PLAIN, bytes)?;
+            (from, rows, Vec::new())
+        } else {
+            framed::decode(MAGIC, UNPACKING, bytes)?
+        };
+        Ok(Change { from, rows, unpack })
+    }
+
+    pub(super) fn apply_to(self, rows: &mut Rows) -> Result<(), String> {
+        put_all(self.rows, rows);
+        for id in self.unpack {
+            let prefix = staged_prefix(id);
+            let parts = rows
+                .range(prefix.clone()..)
+                .take_while(|(key, _)| key.starts_with(&prefix));
+            let keys: Vec<Bytes> = parts.map(|(key, _)| key.clone()).collect();
+            let parts: Vec<Bytes> = keys.iter().filter_map(|key| rows.remove(key)).collect();
+            put_all(unpack(&parts.concat())?, rows);
+        }
+        Ok(())
+    }
+}
+
+fn put_all(changed: Vec<Row>, rows: &mut Rows) {
+    for Row { key, value } in changed {
+        match value {
+            Some(value) => rows.insert(key.0, value.0),
+            None => rows.remove(&key.0),
+        };
+    }
+}
+
+fn staged_prefix(id: u64) -> Bytes {
+    [STAGED, &id.to_be_bytes()].concat().into()
+}
+
+/// The rows that stage a change under `id`, each with at most `part_bytes` of it.
+pub(crate) fn stage(id: u64, rows: Vec<Row>, part_bytes: usize) -> Result<Vec<Row>, String> {
+    let whole = Change {
+        rows,
+        ..Change::default()
+    };
+    let packed = lz4_flex::block::compress_prepend_size(&whole.encode()?);
+    let part = |(number, part): (u32, &[u8])| {
+        let key = [&staged_prefix(id)[..], &number.to_be_bytes()].concat();
+        Row::new(key, Some(Bytes::copy_from_slice(part)))
+    };
+    Ok((0..).zip(packed.chunks(part_bytes)).map(part).collect())
+}
+
+fn unpack(packed: &[u8]) -> Result<Vec<Row>, String> {
+    /// LZ4 makes at most so many bytes of one.
+    const MAX_RATIO: usize = 256;
+    let (size, block) = lz4_flex::block::uncompressed_size(packed).map_err(|error| error.to_string())?;
+    if size / MAX_RATIO > block.len() {
+        return Err("a staged change claims an impossible size".to_owned());
+    }
+    let whole = lz4_flex::block::decompress(block, size).map_err(|error| error.to_string())?;
+    Ok(Change::decode(&whole)?.rows)
+}
+
+/// Bytes that are copied as a whole. Postcard writes them as it writes a list of bytes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Blob(pub(crate) Bytes);
+
+impl Serialize for Blob {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(&self.0)
+    }
+}
+
+impl<'de> Deserialize<'de> for Blob {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Blob, D::Error> {
+        struct Copies;
+        impl Visitor<'_> for Copies {
+            type Value = Blob;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("bytes")
+            }
+
+            fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Blob, E> {
+                Ok(Blob(Bytes::copy_from_slice(bytes)))
+            }
+        }
+        deserializer.deserialize_bytes(Copies)
+    }
+}
