@@ -1,6 +1,6 @@
 //! Alertmanager's configuration file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use quorate_yaml::{Fields, Mistake, Mistakes, Node, Value};
 
@@ -139,18 +139,6 @@ impl NotifyConfig {
             Failure::Template(error) => error,
             other => TemplateError::at("text", 1, other),
         })
-    }
-
-    /// Receivers that routes use but that nothing can be sent to.
-    pub fn unreachable(&self) -> Vec<String> {
-        let used: BTreeSet<&str> = self.routes.iter().map(|route| route.receiver.as_str()).collect();
-        let used = used.into_iter();
-        let kinds = used.flat_map(|name| {
-            let all = self.receivers.get(name).into_iter().flatten();
-            let reasons = all.filter_map(Integration::why_unreachable);
-            reasons.map(move |why| format!("receiver {name:?}: {why}"))
-        });
-        kinds.collect()
     }
 }
 

@@ -73,11 +73,6 @@ trait Receiver: Sized + Send + Sync + 'static {
     fn drops_on_doubt(&self) -> bool {
         false
     }
-
-    /// Why nothing can be sent, if the keys are right for Alertmanager but not enough here.
-    fn why_unreachable(&self) -> Option<&'static str> {
-        None
-    }
 }
 
 type ReadKind = fn(&mut Fields<'_>, &Globals, &Findings) -> Vec<Integration>;
@@ -129,7 +124,6 @@ pub struct Integration {
     kind: &'static str,
     timeout: Option<Duration>,
     drops_on_doubt: bool,
-    why_unreachable: Option<&'static str>,
     /// A stored configuration may hold an integration with a mistake, which is the error here.
     receiver: Result<Arc<dyn AnyReceiver>, Arc<str>>,
 }
@@ -167,11 +161,6 @@ impl Integration {
         self.drops_on_doubt
     }
 
-    /// Why nothing can be sent to it, although it can be read.
-    pub(super) fn why_unreachable(&self) -> Option<&'static str> {
-        self.why_unreachable
-    }
-
     /// Renders a notification and tries once to deliver it. `now_ms` is Unix milliseconds, for signatures.
     pub async fn send(
         &self,
@@ -204,7 +193,6 @@ fn read_kind<R: Receiver>(fields: &mut Fields<'_>, globals: &Globals, all: &Find
             kind: R::KIND,
             timeout: receiver.timeout(),
             drops_on_doubt: receiver.drops_on_doubt(),
-            why_unreachable: receiver.why_unreachable(),
             receiver: match all.add(own) {
                 None => Ok(Arc::new(receiver)),
                 Some(mistake) => Err(mistake.to_string().into()),

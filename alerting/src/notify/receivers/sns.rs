@@ -63,10 +63,14 @@ impl Receiver for Sns {
                 Err(error) => keys.mistake(error),
             }
         }
+        let sigv4 = keys.section("sigv4", SigV4::read).unwrap_or_default();
+        if let Some(why) = sigv4.why_missing() {
+            keys.warn(format!("nothing is delivered: {why}"));
+        }
         Sns {
             http: keys.http_config(globals),
             api_url: keys.template("api_url", ""),
-            sigv4: keys.section("sigv4", SigV4::read).unwrap_or_default(),
+            sigv4,
             destination: destinations.pop().unwrap_or_default(),
             subject: keys.template("subject", r#"{{ template "sns.default.subject" . }}"#),
             message: keys.template("message", r#"{{ template "sns.default.message" . }}"#),
@@ -96,10 +100,6 @@ impl Receiver for Sns {
             parameters,
         };
         call.send(sending, &self.http, &credentials).await.map(drop)
-    }
-
-    fn why_unreachable(&self) -> Option<&'static str> {
-        self.sigv4.why_missing()
     }
 }
 

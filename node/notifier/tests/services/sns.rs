@@ -50,7 +50,11 @@ async fn credentials_of_the_node_come_only_from_a_file_that_needs_the_right() {
     assert_eq!(requests[0]["authorization"], "AKIDPROFILE in cn-north-1");
 
     let without = receiver("profile: ops", TOPIC);
-    assert!(read(&mocks.fill(&without)).unwrap().unreachable()[0].contains("sigv4.access_key"));
+    assert!(
+        read(&mocks.fill(&without)).unwrap().warnings[0]
+            .what
+            .contains("sigv4.access_key")
+    );
     let (outcome, requests) = mocks.send(&without, &firing(1)).await;
     assert!(matches!(outcome.verdict, Verdict::Never(_)) && requests.is_empty());
 }

@@ -11,7 +11,7 @@ use super::query_api::{Call, Credentials, element, endpoint};
 use crate::notify::receivers::keys::Secret;
 use crate::notify::receivers::{Keys, Sending, Verdict};
 
-const MISSING: &str = "sns_configs needs sigv4.access_key and secret_key, or sigv4.credentials_file; the environment and the role of the machine are not used";
+const MISSING: &str = "SNS needs sigv4.access_key and secret_key, or sigv4.credentials_file; the environment and the role of the machine are not used";
 
 #[derive(Default)]
 pub(super) struct SigV4 {
