@@ -46,9 +46,9 @@ for seeds in "${all_seeds[@]}"; do
     log="$out/$target.log"
     TIMEFORMAT="cpu: %0U s"
     # The stack is that of a node's threads.
-    if { time (ulimit -s 2048 && TARGET="$target" exec "$fuzzer" -max_total_time="$seconds" -max_len=32768 \
+    if (ulimit -s 2048 && time TARGET="$target" "$fuzzer" -max_total_time="$seconds" -max_len=32768 \
         -len_control=20 -timeout="${FUZZ_TIMEOUT_S:-10}" -rss_limit_mb=2048 -report_slow_units=3600 \
-        -artifact_prefix="$seeds/" "$out/corpus/$target" "$seeds"); } 2>"$log"; then
+        -artifact_prefix="$seeds/" "$out/corpus/$target" "$seeds") 2>"$log"; then
         printf '%-18s %s, %s\n' "$target" "$(grep -a '^Done' "$log")" "$(tail -n 1 "$log")"
     else
         printf '%-18s FAILED, see %s\n' "$target" "$log"

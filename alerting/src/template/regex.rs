@@ -8,8 +8,11 @@ use quorate_series::regex::Search;
 use super::budget::{Budget, Failure};
 use super::value::Value;
 
-/// How many compiled expressions a run keeps. Each may grow a cache of about a mebibyte.
-const KEPT: usize = 16;
+/// How many compiled expressions a run keeps. Templates that escape Markdown use a short one for each sign.
+const KEPT: usize = 128;
+/// How many of them may have more than [`SHORT_POSITIONS`]. Each of those may grow a cache of about a mebibyte.
+const KEPT_LONG: usize = 16;
+const SHORT_POSITIONS: usize = 6;
 /// Steps of compiling the smallest expression, and of each further position.
 const COMPILE_STEPS: usize = 100;
 const COMPILE_STEPS_A_POSITION: usize = 2;
@@ -100,6 +103,7 @@ impl Searches {
     fn compiled(&mut self, pattern: &Arc<str>, budget: &mut Budget) -> Result<&Compiled, Failure> {
         budget.work(pattern.len())?;
         let known = self.0.iter().position(|known| known.pattern == *pattern);
+        budget.work(known.unwrap_or(self.0.len()) * pattern.len())?;
         let compiled = match known.and_then(|at| self.0.remove(at)) {
             Some(compiled) => compiled,
             None => {
@@ -108,7 +112,7 @@ impl Searches {
                 budget.room_below(2 * size.nesting)?;
                 budget.steps(COMPILE_STEPS + pattern.len())?;
                 budget.steps(size.positions.saturating_mul(COMPILE_STEPS_A_POSITION))?;
-                self.0.truncate(KEPT - 1);
+                self.make_room();
                 let kept = self.0.iter().map(|known| known.size.bytes());
                 budget.room_for(kept.fold(size.bytes(), usize::saturating_add))?;
                 Compiled {
@@ -120,6 +124,16 @@ impl Searches {
         };
         self.0.push_front(compiled);
         Ok(&self.0[0])
+    }
+
+    fn make_room(&mut self) {
+        let mut long = 0;
+        self.0.truncate(KEPT - 1);
+        self.0.retain(|known| {
+            let is_long = known.size.positions > SHORT_POSITIONS;
+            long += usize::from(is_long);
+            !is_long || long < KEPT_LONG
+        });
     }
 }
 

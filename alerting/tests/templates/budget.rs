@@ -222,6 +222,17 @@ fn an_honest_template_takes_steps_in_proportion_to_its_alerts() {
 }
 
 #[test]
+fn expressions_are_compiled_once_in_a_run() {
+    let signs = "_*[]()~>#+-=|{}.!&%".chars();
+    let escapes: String = signs
+        .map(|sign| format!(" | reReplaceAll `\\{sign}` `\\$0`"))
+        .collect();
+    let source = format!("{{{{range .Alerts}}}}{{{{.Labels.a{escapes}}}}}{{{{end}}}}");
+    let written = text(&source, &group(500), Bounds::default()).unwrap();
+    assert_eq!(written, r"salt\&pepper\+1 <b\>".repeat(500));
+}
+
+#[test]
 fn times_cannot_overflow() {
     const MOST: i64 = i64::MAX;
     let data = Value::structure(&["First", "Last"], [i64::MIN, MOST].map(Value::time_ms));
