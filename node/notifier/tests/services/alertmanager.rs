@@ -21,7 +21,7 @@ const PROGRAM: &str = "prometheus-alertmanager";
 const NAMES: &str = r#"{{ define "__alertmanager" }}Sender{{ end }}
 {{ define "__alertmanagerURL" }}{{ .ExternalURL }}/page?receiver={{ .Receiver | urlquery }}{{ end }}"#;
 /// Alertmanager opens a connection for each notification, so it gets only so many groups at once.
-const GROUPS_AT_ONCE: usize = 40;
+const GROUPS_AT_ONCE: usize = 50;
 
 /// Requests by the service's way and the group's name, in the order of their arrival.
 type Requests = BTreeMap<(String, String), Vec<Json>>;
@@ -87,6 +87,8 @@ async fn start_alertmanager(mocks: &Mocks, config: &str) -> (Process, String) {
         .arg(format!("--web.listen-address={address}"))
         .arg(format!("--web.external-url={EXTERNAL_URL}"))
         .env("AWS_EC2_METADATA_DISABLED", "true")
+        // Alertmanager copies all templates for each text, and would spend most of its time collecting them.
+        .env("GOGC", "400")
         .env_remove("AWS_CA_BUNDLE")
         .current_dir(folder)
         .stdin(Stdio::null())
@@ -127,7 +129,7 @@ impl Senders {
 
     /// Lets both notify of the groups' beginning or end, and compares their requests.
     async fn compare(&self, groups: &mut [Group], reason: Reason, tally: &mut Tally) {
-        let integrations = self.config.receivers["ops"].len();
+        let integrations = |group: &Group| self.config.receivers[group.receiver].len();
         for batch in groups.chunks_mut(GROUPS_AT_ONCE) {
             for group in &mut *batch {
                 match reason {
@@ -137,7 +139,7 @@ impl Senders {
                 }
                 self.post(group).await;
             }
-            tally.notifications += batch.len() * integrations;
+            tally.notifications += batch.iter().map(integrations).sum::<usize>();
             let deadline = Instant::now() + TIMEOUT;
             while self.delivered_by_alertmanager().await < tally.notifications {
                 assert!(
@@ -151,7 +153,7 @@ impl Senders {
         let mut theirs = sort(self.mocks.taken().await, groups);
         for group in groups {
             let notification = group.notification(reason, now_ms());
-            for index in 0..integrations {
+            for index in 0..integrations(group) {
                 let outcome = self
                     .mocks
                     .attempt(&self.config, index, &notification, TIMEOUT)

@@ -4,16 +4,47 @@ global:
   smtp_from: Watch <watch@example.test>
   smtp_require_tls: false
 templates: [names.tmpl]
-route: {receiver: ops, group_by: [alertname], group_wait: 2s, group_interval: 1s, repeat_interval: 1h}
+route:
+  receiver: defaults
+  group_by: [alertname]
+  group_wait: 2s
+  group_interval: 1s
+  repeat_interval: 1h
+  routes: [{receiver: keys, matchers: ['with="keys"']}]
 receivers:
-  - name: ops
+  - name: defaults
     webhook_configs:
       - url: http://%HTTP%/webhook
+    email_configs:
+      - {to: email@example.test, smarthost: "%RELAY%", send_resolved: true}
+    slack_configs:
+      - {api_url: "http://%HTTP%/slack", send_resolved: true}
+    pagerduty_configs:
+      - {url: "http://%HTTP%/pagerduty", routing_key: key}
+    opsgenie_configs:
+      - {api_url: "http://%HTTP%/opsgenie/", api_key: key}
+    wechat_configs:
+      - {api_url: "http://%HTTP%/wechat/", api_secret: secret, corp_id: corp, send_resolved: true}
+    victorops_configs:
+      - {api_url: "http://%HTTP%/victorops/", api_key: key, routing_key: ops}
+    pushover_configs:
+      - {token: token, user_key: user, http_config: %PROXY%}
+    sns_configs:
+      - api_url: http://%HTTP%/sns
+        sigv4: &sigv4 {region: eu-west-1, access_key: AKIDCONFIG, secret_key: config/secret+1}
+        topic_arn: arn:aws:sns:eu-west-1:123456789012:alerts
+    telegram_configs:
+      - {api_url: "http://%HTTP%/telegram", bot_token: "1:a", chat_id: -100123, parse_mode: HTML}
+    discord_configs:
+      - {webhook_url: "http://%HTTP%/discord"}
+    webex_configs:
+      - {api_url: "http://%HTTP%/webex", room_id: room, http_config: &bearer {authorization: {credentials: token}}}
+  - name: keys
+    webhook_configs:
       - url: http://%HTTP%/webhook-keys?a=b%20c
         max_alerts: 2
         http_config: {basic_auth: {username: ann, password: "p:ä"}}
     email_configs:
-      - {to: email@example.test, smarthost: "%RELAY%", send_resolved: true}
       - to: 'email-keys@example.test, {{ range .Alerts }}"On, call" <{{ .Labels.instance }}@example.test>, {{ end }}'
         from: watch@example.test (The watch)
         smarthost: "%PLAIN%"
@@ -26,7 +57,6 @@ receivers:
         text: &text "{{ range .Alerts }}{{ .Labels.alertname }} is {{ .Status }}: {{ .Annotations.description }}\n{{ end }}"
         html: &html '{{ range .Alerts }}<b>{{ .Labels.alertname }}</b> <a href="{{ .GeneratorURL }}">{{ .Annotations.description }}</a>{{ end }}'
     slack_configs:
-      - {api_url: "http://%HTTP%/slack", send_resolved: true}
       - api_url: http://%HTTP%/slack-keys
         send_resolved: true
         channel: "#{{ .CommonLabels.severity }}"
@@ -46,7 +76,6 @@ receivers:
           - {type: button, text: Open, url: "{{ .ExternalURL }}", style: primary}
           - {type: button, text: Ack, name: ack, value: *title, confirm: {text: "Sure?", ok_text: "Yes"}}
     pagerduty_configs:
-      - {url: "http://%HTTP%/pagerduty", routing_key: key}
       - url: http://%HTTP%/pagerduty-keys
         routing_key: "key-{{ .CommonLabels.severity }}"
         description: *text
@@ -60,7 +89,6 @@ receivers:
         images: [{src: "http://example.test/a.png", alt: *title}, {src: "{{ .CommonLabels.none }}"}]
       - {service_key: key, http_config: %PROXY%}
     opsgenie_configs:
-      - {api_url: "http://%HTTP%/opsgenie/", api_key: key}
       - api_url: http://%HTTP%/opsgenie-keys
         api_key: "key-{{ .CommonLabels.severity }}"
         message: *text
@@ -74,7 +102,6 @@ receivers:
         note: *summary
         priority: P2
     wechat_configs:
-      - {api_url: "http://%HTTP%/wechat/", api_secret: secret, corp_id: corp, send_resolved: true}
       - api_url: http://%HTTP%/wechat-keys/
         send_resolved: true
         api_secret: other
@@ -85,7 +112,6 @@ receivers:
         to_user: "{{ .CommonLabels.team }}"
         to_party: "2"
     victorops_configs:
-      - {api_url: "http://%HTTP%/victorops/", api_key: key, routing_key: ops}
       - api_url: http://%HTTP%/victorops-keys/
         api_key: key
         routing_key: "{{ .CommonLabels.severity }}"
@@ -94,7 +120,6 @@ receivers:
         entity_display_name: *title
         custom_fields: {team: "{{ .CommonLabels.team }}"}
     pushover_configs:
-      - {token: token, user_key: user, http_config: %PROXY%}
       - token: keys
         user_key: "user-{{ .CommonLabels.severity }}"
         http_config: %PROXY%
@@ -107,9 +132,6 @@ receivers:
         retry: 45s
         expire: 2h
     sns_configs:
-      - api_url: http://%HTTP%/sns
-        sigv4: &sigv4 {region: eu-west-1, access_key: AKIDCONFIG, secret_key: config/secret+1}
-        topic_arn: arn:aws:sns:eu-west-1:123456789012:alerts
       - api_url: http://%HTTP%/sns-keys
         sigv4: *sigv4
         topic_arn: "arn:aws:sns:eu-west-1:123456789012:{{ .CommonLabels.severity }}.fifo"
@@ -118,11 +140,8 @@ receivers:
         attributes: {team: "{{ .CommonLabels.team }}", "is_{{ .Status }}": "yes"}
       - {api_url: "http://%HTTP%/sns-phone", sigv4: *sigv4, phone_number: "+15550100", subject: "", message: *text}
     telegram_configs:
-      - {api_url: "http://%HTTP%/telegram", bot_token: "1:a", chat_id: -100123, parse_mode: HTML}
       - {api_url: "http://%HTTP%/telegram-keys", bot_token: "1:a", chat_id: 7, parse_mode: MarkdownV2, message: *text, disable_notifications: true}
     discord_configs:
-      - {webhook_url: "http://%HTTP%/discord"}
       - {webhook_url: "http://%HTTP%/discord-keys", title: *title, message: *text}
     webex_configs:
-      - {api_url: "http://%HTTP%/webex", room_id: room, http_config: &bearer {authorization: {credentials: token}}}
       - {api_url: "http://%HTTP%/webex-keys", room_id: room, message: *text, http_config: *bearer}

@@ -34,6 +34,8 @@ const TEXTS: &[&str] = &[
 /// Alerts that share an `alertname`, which is [`Group::name`].
 pub(crate) struct Group {
     pub(crate) name: String,
+    /// `defaults` or `keys`.
+    pub(crate) receiver: &'static str,
     /// In Alertmanager's order. Those with an end are resolved from the start.
     alerts: Vec<Alert>,
     /// Whether all its alerts end after the first notification.
@@ -43,7 +45,7 @@ pub(crate) struct Group {
 pub(crate) fn random(seed: u64, count: usize) -> Vec<Group> {
     let mut random = StdRng::seed_from_u64(seed);
     (0..count)
-        .map(|number| Group::random(format!("Group{number:04}"), &mut random))
+        .map(|number| Group::random(number, &mut random))
         .collect()
 }
 
@@ -52,7 +54,8 @@ fn text(random: &mut StdRng) -> String {
 }
 
 impl Group {
-    fn random(name: String, random: &mut StdRng) -> Group {
+    fn random(number: usize, random: &mut StdRng) -> Group {
+        let (name, receiver) = (format!("Group{number:04}"), ["defaults", "keys"][number % 2]);
         let (team, summary) = (text(random), text(random));
         let severity = *["critical", "warning", "info"].choose(random).unwrap();
         let mut alerts = Vec::new();
@@ -60,6 +63,7 @@ impl Group {
             let mut labels = BTreeMap::from([("alertname", name.clone()), ("severity", severity.to_owned())]);
             labels.insert("instance", format!("host-{number}"));
             labels.insert("team", team.clone());
+            labels.insert("with", receiver.to_owned());
             if random.random_bool(0.5) {
                 labels.insert("path", text(random));
             }
@@ -94,6 +98,7 @@ impl Group {
         }
         Group {
             name,
+            receiver,
             alerts,
             ends: random.random_bool(0.35),
         }
@@ -118,7 +123,12 @@ impl Group {
     }
 
     pub(crate) fn key(&self) -> String {
-        format!("{{}}:{{alertname=\"{}\"}}", self.name)
+        let route = if self.receiver == "keys" {
+            r#"{}/{with="keys"}"#
+        } else {
+            "{}"
+        };
+        format!("{route}:{{alertname=\"{}\"}}", self.name)
     }
 
     /// The alerts as Alertmanager's API takes them.
@@ -138,8 +148,8 @@ impl Group {
     pub(crate) fn notification(&self, reason: Reason, now_ms: i64) -> Notification {
         Notification {
             id: format!("{}-{now_ms}", self.name),
-            receiver: "ops".to_owned(),
-            route: 0,
+            receiver: self.receiver.to_owned(),
+            route: usize::from(self.receiver == "keys"),
             group_key: self.key(),
             group_labels: Labels::from_pairs([("alertname", &self.name)]).unwrap(),
             alerts: self.alerts.iter().cloned().map(Arc::new).collect(),

@@ -122,8 +122,6 @@ def serve(request: Request) -> Answer:
         return 200, answer
     host = request.headers["host"]
     way = request.path.split("/")[1] if host.startswith("127.") else host
-    if "pushover" in way and b"token=keys" in request.body + request.query.encode():
-        way += "-keys"
     if request.path.endswith("/gettoken"):
         return 200, {"access_token": "-".join(value for _, value in sorted(parse_qsl(request.query))), "expires_in": 7200}
     note = {
@@ -246,6 +244,7 @@ async def smtp(
 
 async def main() -> None:
     logging.getLogger("mail.log").setLevel(logging.CRITICAL)
+    logging.getLogger("asyncio").setLevel(logging.ERROR)
     mutual = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=sys.argv[1])
     mutual.load_cert_chain(sys.argv[1], sys.argv[2])
     mutual.verify_mode = ssl.CERT_REQUIRED
