@@ -38,7 +38,7 @@ function deliveryText({ state, detail, time }: api.Delivery): string {
   const agoMs = time ? Date.now() - Date.parse(time) : 0;
   if (state === 'delivered' && agoMs > 0) return `delivered ${lengthText(agoMs)} ago`;
   if (state === 'pending' && agoMs < 0) return `pending, due in ${lengthText(-agoMs)}`;
-  return detail ? `${state} (${detail})` : state;
+  return detail ? `${state} (${detail.replace(/:\s*$/, '')})` : state;
 }
 
 function Deliveries({ routing }: { routing: api.Routing }) {
