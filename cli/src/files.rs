@@ -88,9 +88,14 @@ pub(crate) fn read_seed(config: &Config) -> anyhow::Result<(Vec<WatchRequest>, V
             ignores_unknown_keys: false,
         };
         let rules = RuleSet::read(std::slice::from_ref(path), &Naming::default(), reading).checked()?;
-        for (namespace, rules) in rules.namespaces {
-            let groups = rules.groups;
-            seed.push(WatchRequest::ReplaceRules { namespace, groups });
+        if !rules.namespaces.is_empty() {
+            let namespaces = rules.namespaces.into_iter();
+            seed.push(WatchRequest::ApplyRules {
+                namespaces: namespaces
+                    .map(|(name, namespace)| (name, namespace.groups))
+                    .collect(),
+                prune: false,
+            });
         }
         warnings.extend(rules.warnings.into_iter().chain(rules.empty));
     }
@@ -149,12 +154,11 @@ mod tests {
         let mut config = Config::default();
         config.alerting.rule_files = Some(tmp.path().join("*/alerts.yml"));
         let seed = seed(&config).unwrap();
-        let namespaces = seed.iter().map(|request| match request {
-            WatchRequest::ReplaceRules { namespace, .. } => namespace.as_str(),
-            other => panic!("{other:?}"),
-        });
+        let [WatchRequest::ApplyRules { namespaces, .. }] = seed.as_slice() else {
+            panic!("{seed:?}")
+        };
         assert_eq!(
-            namespaces.collect::<Vec<_>>(),
+            namespaces.keys().collect::<Vec<_>>(),
             ["db/alerts.yml", "web/alerts.yml"]
         );
     }
