@@ -101,7 +101,8 @@ fn a_folder_is_applied_as_a_whole_or_not_at_all() {
         rules("k", "up")
     );
     desk.put("git/k.yaml", &manifest);
-    desk.ok("rules apply old.yml");
+    // A development cluster begins with rules of its own.
+    desk.ok("rules apply old.yml --prune");
 
     assert!(
         desk.fails("rules apply git/db/alerts.yml git/web/alerts.yml")
