@@ -205,13 +205,14 @@ impl Task {
                     .for_each(|sender| sender.lead_ended());
             });
         }
-        for evaluation in inbox.into_evaluations() {
-            let alerts = evaluation.alerts.len() + self.rules.alerts_of(&evaluation.rule);
-            off_worker(alerts > MANY_ALERTS, || {
+        let evaluations: Vec<_> = inbox.into_evaluations().collect();
+        let work = |it: &RuleAlerts| 1 + it.alerts.len() + self.rules.alerts_of(&it.rule);
+        off_worker(evaluations.iter().map(work).sum::<usize>() > MANY_ALERTS, || {
+            for evaluation in evaluations {
                 let due = self.rules.evaluated(&evaluation, self.shared.clock.now_ms());
                 self.send(due);
-            });
-        }
+            }
+        });
     }
 
     fn send(&self, alerts: Vec<Alert>) {
