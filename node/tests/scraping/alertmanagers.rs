@@ -1,6 +1,11 @@
 //! The section `alerting` of a `prometheus.yml`, on a real node.
 
+use std::io::Read as _;
+use std::net::TcpStream;
+use std::sync::atomic::{AtomicU32, Ordering};
+
 use super::*;
+use support::{Prometheus, is_missing};
 
 #[test]
 fn alertmanagers_are_found_listed_and_deleted() {
@@ -44,4 +49,175 @@ alerting:
     assert!(metrics.contains("quorate_alertmanagers_discovered{tenant=\"default\"} 1\n"));
     node.run("scrape delete").unwrap();
     wait_for("their end", || (list() == none).then_some(()));
+}
+
+const RULES: &str = r#"
+groups:
+- name: ovens
+  interval: 1s
+  rules:
+  - alert: OvenHot
+    expr: oven_celsius > 200
+    labels: {severity: page}
+    annotations: {summary: '{{ $labels.oven }} in {{ $externalLabels.site }} has {{ $value }} °C & "smokes"'}
+"#;
+
+const BESIDE_PROMETHEUS: &str = "
+global: {scrape_interval: 1s, external_labels: {site: north, replica: one, severity: none}}
+rule_files: [rules.yml]
+scrape_configs: [{job_name: ovens, static_configs: [{targets: ['TARGET']}]}]
+alerting:
+  alert_relabel_configs:
+  - {action: labeldrop, regex: replica}
+  - {source_labels: [oven], regex: spare, action: drop}
+  - {source_labels: [site, oven], separator: /, target_label: place}
+  alertmanagers:
+  - path_prefix: am/
+    basic_auth: {username: me, password: hush}
+    static_configs: [{targets: ['RECORDER']}]
+";
+
+/// An alert as it was posted, with the request's first line and its headers in lower case.
+#[derive(Clone, Debug)]
+struct Posted {
+    head: Vec<String>,
+    alert: Value,
+}
+
+impl Posted {
+    fn header(&self, name: &str) -> &str {
+        let value = self
+            .head
+            .iter()
+            .find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
+        value.unwrap_or_default()
+    }
+
+    fn time_ms(&self, key: &str) -> i64 {
+        self.alert[key]
+            .as_str()
+            .unwrap()
+            .parse::<jiff::Timestamp>()
+            .unwrap()
+            .as_millisecond()
+    }
+
+    fn lasts_ms(&self) -> i64 {
+        self.time_ms("endsAt") - self.time_ms("startsAt")
+    }
+
+    /// Times are equal in their form only, and links lead to different servers.
+    fn comparable(&self) -> Value {
+        let mut alert = self.alert.clone();
+        for key in ["startsAt", "endsAt"] {
+            alert[key] = alert[key]
+                .as_str()
+                .unwrap()
+                .replace(|letter: char| letter.is_ascii_digit(), "0")
+                .into();
+        }
+        alert["generatorURL"] = alert["generatorURL"]
+            .as_str()
+            .unwrap()
+            .contains("oven_celsius")
+            .into();
+        json!([
+            self.head[0],
+            self.header("content-type"),
+            self.header("authorization"),
+            alert
+        ])
+    }
+}
+
+/// Starts a server on loopback that takes alerts, and returns its address.
+fn record(posted: Arc<Mutex<Vec<Posted>>>) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let take = move |mut stream: &TcpStream| {
+        let mut reader = BufReader::new(stream);
+        let lines = reader
+            .by_ref()
+            .lines()
+            .map_while(Result::ok)
+            .take_while(|line| !line.is_empty());
+        let head: Vec<String> = lines.map(|line| line.to_lowercase()).collect();
+        let length = head
+            .iter()
+            .find_map(|line| line.strip_prefix("content-length: ")?.parse().ok())?;
+        let alerts: Vec<Value> = serde_json::from_reader(reader.take(length)).ok()?;
+        posted.lock().extend(alerts.into_iter().map(|alert| Posted {
+            head: head.clone(),
+            alert,
+        }));
+        write!(
+            stream,
+            "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
+        )
+        .ok()
+    };
+    std::thread::spawn(move || listener.incoming().flatten().for_each(|stream| _ = take(&stream)));
+    address
+}
+
+#[test]
+fn the_same_file_posts_the_same_alerts_as_prometheus() {
+    if is_missing("alerts beside Prometheus", &["prometheus"]) {
+        return;
+    }
+    static CELSIUS: AtomicU32 = AtomicU32::new(20);
+    let target = serve(|_, _| {
+        let line = |oven| {
+            format!(
+                "oven_celsius{{oven=\"{oven}\"}} {}\n",
+                CELSIUS.load(Ordering::Relaxed)
+            )
+        };
+        (200, "text/plain", line("left") + &line("spare"))
+    });
+    let posted = Arc::<Mutex<Vec<Posted>>>::default();
+    let config = BESIDE_PROMETHEUS
+        .replace("TARGET", &target)
+        .replace("RECORDER", &record(posted.clone()));
+    let node = Node::start(&[]);
+    node.write("rules.yml", RULES);
+    let prometheus = Prometheus::start(node.dir.path(), &config, &[]);
+    node.apply(&config);
+    node.run("rules apply rules.yml").unwrap();
+    wait_for("the same Alertmanagers", || {
+        let list = |address| data(address, "/api/v1/alertmanagers", &[]);
+        (list(node.http()) == list(&prometheus.address)).then_some(())
+    });
+    let next_from = |program: &str, is_resolved: bool| {
+        wait_for(&format!("an alert from {program}"), || {
+            let mut posted = posted.lock();
+            let is_wanted = |it: &Posted| {
+                it.header("user-agent").starts_with(program)
+                    && it.alert["labels"]["alertname"] == "OvenHot"
+                    && (it.time_ms("endsAt") <= support::now_ms()) == is_resolved
+            };
+            posted.iter().position(is_wanted).map(|at| posted.remove(at))
+        })
+    };
+
+    CELSIUS.store(250, Ordering::Relaxed);
+    let [ours, theirs] = ["quorate", "prometheus"].map(|program| next_from(program, false));
+    assert_eq!(ours.comparable(), theirs.comparable());
+    assert_eq!((ours.lasts_ms(), theirs.lasts_ms()), (240_000, 240_000));
+    assert_eq!(ours.alert["labels"]["place"], "north/left");
+
+    // The very first tick after a start has the labels too.
+    let Node { cluster, dir } = node;
+    cluster.stop();
+    let _node = Node::start_in(dir, &[]);
+    let again = next_from("quorate", false);
+    assert_eq!(
+        (again.comparable(), &again.alert["startsAt"]),
+        (ours.comparable(), &ours.alert["startsAt"])
+    );
+
+    CELSIUS.store(20, Ordering::Relaxed);
+    let [ours, theirs] = ["quorate", "prometheus"].map(|program| next_from(program, true));
+    assert_eq!(ours.comparable(), theirs.comparable());
+    assert_eq!(ours.alert["startsAt"], again.alert["startsAt"]);
 }
