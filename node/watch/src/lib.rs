@@ -6,6 +6,7 @@ mod ask;
 mod attempt;
 mod door;
 mod evaluate;
+mod founding;
 mod ground;
 mod leader;
 mod metrics;
@@ -31,12 +32,10 @@ use parking_lot::Mutex;
 use quorate_alerting::notify::{Context, Limits, NotifyConfig};
 use quorate_alerting::rules::RuleGroup;
 use quorate_api::{Clock, ExternalAlerting, RuleQueries, WatchRequest, WriteApi};
-use quorate_cluster::meta::{Command, Reply, WATCH_GROUP};
-use quorate_cluster::{CurrentView, Db, GroupKind, MetaReplica, Peers, View, level};
+use quorate_cluster::{CurrentView, Db, GroupKind, Peers};
 use quorate_proto::DEFAULT_TENANT;
-use quorate_raft_log::{ReplicaId, Role, StateMachine};
+use quorate_raft_log::{ReplicaId, StateMachine};
 use quorate_replica::{Group, KEEP_ENTRIES};
-use quorate_ring::{NodeSpec, place};
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use ask::Call;
@@ -50,7 +49,6 @@ const MAX_CALLS: usize = 256;
 /// Large answers that are made at a time.
 const MAX_LARGE_ANSWERS: usize = 2;
 const FLUSH_INTERVAL: Duration = Duration::from_secs(60);
-const ROUND: Duration = Duration::from_secs(1);
 /// After a failure, before the leader begins anew.
 const RETRY: Duration = Duration::from_millis(200);
 
@@ -220,30 +218,6 @@ impl Watch {
         group.query_offset_ms.unwrap_or(self.options.query_offset_ms)
     }
 
-    /// Adds the group to a cluster that has none, as soon as all nodes know what it is. Also to one that an earlier
-    /// release has formed.
-    pub async fn found(self: Arc<Self>, meta: MetaReplica) {
-        loop {
-            tokio::time::sleep(ROUND).await;
-            let Some(view) = self.view.get() else { continue };
-            if view.groups.contains_key(&WATCH_GROUP) {
-                return;
-            }
-            if view.level < level::WATCHES || meta.group.status().role != Role::Leader {
-                continue;
-            }
-            let command = Command::AddGroup {
-                group: WATCH_GROUP,
-                nodes: holders(&view),
-            };
-            match meta.command(&self.peers, &command).await {
-                Ok(Reply::Done) => tracing::info!("added the group that holds rules and alerts"),
-                Ok(reply) => tracing::warn!(?reply, "the group for rules and alerts isn't there yet"),
-                Err(error) => tracing::debug!(%error, "the group for rules and alerts isn't there yet"),
-            }
-        }
-    }
-
     /// Leads whenever this replica is elected.
     pub fn run(
         self: Arc<Self>,
@@ -340,23 +314,4 @@ impl Watch {
             }
         }
     }
-}
-
-/// Who should hold the group: as many nodes as hold a shard, in as many zones as possible.
-fn holders(view: &View) -> Vec<u64> {
-    let copies = (view.replication_factor as usize).max(1);
-    let nodes: Vec<NodeSpec> = view
-        .nodes
-        .values()
-        .map(|node| NodeSpec {
-            id: node.id,
-            weight: node.weight,
-            zone: node.zone.clone(),
-        })
-        .collect();
-    let placed = place(&[WATCH_GROUP], &nodes, copies.min(nodes.len()));
-    let placed = placed
-        .ok()
-        .and_then(|placement| placement.assignments.get(&WATCH_GROUP).cloned());
-    placed.unwrap_or_else(|| view.nodes.keys().copied().take(copies).collect())
 }
