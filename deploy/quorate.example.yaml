@@ -353,14 +353,20 @@ alerting:
   query_offset: 0s
   # Most rules of a tenant.
   max_rules: 10000
-  # Most alerts of a tenant that others send, such as a Prometheus.
+  # Most alerts of one rule, and most alerts of a tenant that others send, such as a Prometheus.
   max_alerts: 100000
+  # What all alerts of a tenant may take. An alert counts with its labels, its annotations and about 600 bytes more.
+  max_alerts_bytes: 256MiB
+  # Most pairs of an alert and an integration that it is routed to, of a tenant. Further alerts wait.
+  max_routed: 500000
   # Most silences of a tenant.
   max_silences: 10000
   # How many events of a tenant are kept: what fired, who was told.
   max_events: 10000
-  # Most rule groups that are evaluated at a time.
+  # Most rule groups that are evaluated at a time, besides one of each tenant.
   max_concurrent: 16
+  # With false, no rule is evaluated while this node leads. Rules can be changed, and notifications are sent.
+  evaluate_rules: true
   # A node that reaches no majority for this long sends the alert `QuorateNoMajority` by itself. 0s: never.
   no_majority_after: 0s
 

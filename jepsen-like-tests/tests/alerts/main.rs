@@ -97,7 +97,7 @@ receivers:
 - name: nobody
 - name: all
   webhook_configs:
-  - url: http://$http/slow
+  - {url: 'http://$http/slow', timeout: 5s}
   - url: http://$http/limited
   - url: http://$http/busy
   - url: http://$http/refusing
@@ -187,6 +187,70 @@ async fn a_node_without_a_majority_says_so_and_resolves_nothing() -> Result<()> 
         "{told:?}"
     );
     nodes[0].kill()
+}
+
+/// Their change takes several entries, and they wait in a queue when the leader dies.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_storm_is_delivered_though_its_leader_dies() -> Result<()> {
+    const ALERTS: usize = 4_000;
+    let _turn = turn::take()?;
+    let Some(receivers) = Receivers::start()? else {
+        return Ok(());
+    };
+    let mut cluster = Cluster::start(3)?;
+    await_leaders(&cluster, HEAL).await?;
+    let client = client_of_all(cluster.nodes()).connect()?;
+    let config = "route: {receiver: all, group_by: [round], group_wait: 0s}\n\
+                  receivers: [{name: all, webhook_configs: [{url: 'http://$http/'}]}]";
+    receivers.configure(&client, config).await?;
+    let (now_ms, padding) = (now_ms()?, "x".repeat(1_000));
+    let series = (0..ALERTS).map(|round| {
+        let series = Series::new("broken").label("round", round.to_string());
+        series.label("padding", &padding).sample(now_ms, 1.0)
+    });
+    for part in series.collect::<Vec<_>>().chunks(1_000) {
+        client.write(part.to_vec()).await?;
+    }
+    watch(&client, 5_000, "broken == 1").await?;
+    receivers.first("/", "firing")?;
+    cluster.kill(evaluating(&cluster)?)?;
+    let told = wait::until("all alerts", HEAL, || {
+        let told = receivers.told("/")?;
+        let subjects: BTreeSet<_> = told.iter().map(|told| &told.subject).collect();
+        ensure!(subjects.len() == ALERTS, "{} have arrived", subjects.len());
+        Ok(told)
+    })?;
+    let ids: BTreeSet<_> = told.iter().map(|told| &told.id).collect();
+    ensure!(ids.len() == ALERTS, "{} ids for {ALERTS} alerts", ids.len());
+    cluster.stop()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_five_replicas_alerts_survive_the_loss_of_two() -> Result<()> {
+    let _turn = turn::take()?;
+    let Some(receivers) = Receivers::start()? else {
+        return Ok(());
+    };
+    let folder = tempfile::tempdir()?;
+    let mut servers = Server::cluster(5, folder.path())?;
+    for server in &mut servers {
+        server.settings.push(("replication_factor".into(), "5".into()));
+    }
+    let mut nodes = start_all(&servers, HEAL)?;
+    for server in &servers {
+        let http = Http::new(&server.as_node().http, HEAL);
+        wait::until("a replica", HEAL, || {
+            http.figure("quorate_group_leads{group=\"65536\"}")
+        })?;
+    }
+    let client = servers[0].client()?;
+    receivers.configure(&client, CONFIG).await?;
+    for node in &mut nodes[3..] {
+        node.kill()?;
+    }
+    watch(&client, 1_000, "vector(1)").await?;
+    receivers.first("/", "firing")?;
+    nodes[..3].iter_mut().try_for_each(|node| node.kill())
 }
 
 /// Applies a rule, and waits for its first tick.

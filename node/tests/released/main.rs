@@ -13,6 +13,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod alerting;
 mod answers;
 mod archive;
 mod commands;
@@ -140,6 +141,11 @@ async fn what_a_release_stored_is_answered_alike() {
     }
 }
 
+#[test]
+fn the_rules_and_alerts_of_a_release_go_on() {
+    releases().iter().for_each(|release| alerting::check(release));
+}
+
 #[tokio::test]
 #[ignore = "writes the folder of a new release"]
 async fn record_a_release() {
@@ -152,6 +158,7 @@ async fn record_a_release() {
         std::fs::write(release.join(file), lines.join("\n") + "\n").unwrap();
     }
 
+    alerting::record(program(), &release);
     let dir = tempfile::tempdir().unwrap();
     let answers = content::record(&program, dir.path()).await;
     answers.write(&release.join("answers.json"));

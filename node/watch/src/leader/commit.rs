@@ -1,4 +1,4 @@
-//! Brings the changes of all tenants into the log.
+//! Brings the changes of all tenants into the log, whatever their size (ALR-2).
 //!
 //! A tenant waits with at most one part at a time, and parts are taken in their order. So a change of any size delays
 //! that of another tenant by one entry.

@@ -1,4 +1,4 @@
-//! The loop of one tenant: take what has come, do a slice of the work that waits, commit, and only then act.
+//! The loop of one tenant: take what has come, do a slice of the work that waits, commit, and only then act (ALR-1).
 
 use std::sync::Arc;
 use std::time::Duration;

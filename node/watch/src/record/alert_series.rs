@@ -1,4 +1,4 @@
-//! Writes `ALERTS` and `ALERTS_FOR_STATE` behind the evaluation, since no alert may depend on storage having room.
+//! Writes `ALERTS` and `ALERTS_FOR_STATE` behind the evaluation, since no alert may depend on storage having room (ALR-3).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

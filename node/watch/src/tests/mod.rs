@@ -1,5 +1,6 @@
 //! Alerts and notifications while leaders are killed, paused and cut off at every step, in virtual time. Rules, state
-//! and sending are those of a node; the log, the network, the stored series and the receiver are simulated.
+//! and sending are those of a node; the log, the network, the stored series and the receiver are simulated
+//! (ALR-1, ALR-2, ALR-3).
 
 mod limits;
 mod schedule;

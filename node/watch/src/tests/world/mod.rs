@@ -201,7 +201,8 @@ impl World {
             world.state.lock().steps_left = 20;
             let (began, mut failed) = (Instant::now(), 0);
             // A storm uses up the steps of many leaders.
-            while failed < failures || began.elapsed().as_millis() < 2 * PERIOD_MS.unsigned_abs() as u128 {
+            while failed < failures || began.elapsed().as_millis() < u128::from(2 * PERIOD_MS.unsigned_abs())
+            {
                 sleep(Duration::from_secs(1)).await;
                 failed = world.state.lock().failures.len();
             }

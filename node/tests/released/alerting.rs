@@ -1,0 +1,138 @@
+//! Rules, alerts, a silence and a notification that waits, as a release has stored them.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::Command;
+
+use quorate_proto::TENANT_HEADER;
+use serde_json::{Value, json};
+
+use super::archive;
+use super::support::{Cluster, agent, wait_for};
+
+const ARCHIVE: &str = "alerting.tar.gz";
+const ANSWERS: &str = "alerting.json";
+const TENANT: &str = "on-call";
+/// The file is missing while the release runs, so its notification stays open.
+const CONFIG: &str = "
+route: {receiver: hook, group_wait: 0s}
+receivers: [{name: hook, webhook_configs: [{url_file: hook-url}]}]
+";
+const RULES: &str = "
+name: always
+interval: 1s
+rules:
+- {alert: Firing, expr: vector(1), annotations: {summary: 'The value is {{ $value }}'}}
+- {alert: Silenced, expr: vector(1)}
+- {alert: Pending, expr: vector(1), for: 100y}
+";
+
+fn post(cluster: &Cluster, path: &str, body: &str) {
+    wait_for(path, || {
+        let request = agent().post(format!("http://{}{path}", cluster.http(0)));
+        let answer = request.header(TENANT_HEADER, TENANT).send(body).unwrap();
+        answer.status().is_success().then_some(())
+    });
+}
+
+fn get(cluster: &Cluster, path: &str) -> String {
+    wait_for(path, || {
+        let request = agent().get(format!("http://{}{path}", cluster.http(0)));
+        let mut answer = request.header(TENANT_HEADER, TENANT).call().unwrap();
+        answer
+            .status()
+            .is_success()
+            .then(|| answer.body_mut().read_to_string().unwrap())
+    })
+}
+
+/// These fields of each item of a list.
+fn listed(cluster: &Cluster, path: &str, list: &str, fields: &[&str]) -> Value {
+    let answer: Value = serde_json::from_str(&get(cluster, path)).unwrap();
+    let items = answer.pointer(list).unwrap().as_array().unwrap().iter();
+    items
+        .map(|item| {
+            fields
+                .iter()
+                .map(|field| item.pointer(field).cloned())
+                .collect::<Value>()
+        })
+        .collect()
+}
+
+fn answers(cluster: &Cluster) -> Value {
+    let alerts = ["/labels", "/annotations", "/startsAt", "/status/silencedBy"];
+    let silences = ["/id", "/matchers", "/startsAt", "/endsAt", "/comment"];
+    json!({
+        "rules": get(cluster, "/config/v1/rules"),
+        "active": listed(cluster, "/api/v1/alerts", "/data/alerts", &["/labels", "/state", "/activeAt"]),
+        "alerts": listed(cluster, "/alertmanager/api/v2/alerts", "", &alerts),
+        "silences": listed(cluster, "/alertmanager/api/v2/silences", "", &silences),
+    })
+}
+
+/// Has a released program write the files of its folder.
+pub(crate) fn record(program: Command, release: &Path) {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start_by(program, dir.path(), 1, &[]);
+    let silence = json!({
+        "matchers": [{"name": "alertname", "value": "Sil.*", "isRegex": true}],
+        "startsAt": "2020-01-01T00:00:00Z",
+        "endsAt": "2200-01-01T00:00:00Z",
+        "createdBy": "me",
+        "comment": "for long",
+    });
+    post(&cluster, "/alertmanager/api/v2/silences", &silence.to_string());
+    post(
+        &cluster,
+        "/alertmanager/api/v1/alerts",
+        &json!({"alertmanager_config": CONFIG}).to_string(),
+    );
+    post(&cluster, "/config/v1/rules/file", RULES);
+    wait_for("an attempt", || {
+        get(&cluster, "/metrics")
+            .contains("outcome=\"failed\"")
+            .then_some(())
+    });
+    std::fs::write(release.join(ANSWERS), format!("{:#}\n", answers(&cluster))).unwrap();
+    cluster.stop();
+    archive::pack(dir.path(), &release.join(ARCHIVE));
+}
+
+/// Opens what a release has stored, if it had alerts.
+pub(crate) fn check(release: &Path) {
+    let Ok(expected) = std::fs::read(release.join(ANSWERS)) else {
+        return;
+    };
+    let expected: Value = serde_json::from_slice(&expected).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    archive::unpack(&release.join(ARCHIVE), dir.path());
+    let hook = TcpListener::bind("127.0.0.1:0").unwrap();
+    hook.set_nonblocking(true).unwrap();
+    let url = format!("http://{}/", hook.local_addr().unwrap());
+    std::fs::write(dir.path().join("node-1/data/hook-url"), url).unwrap();
+    let cluster = Cluster::start_with(dir.path(), 1, &[]);
+    let (mut connection, _) = wait_for("the notification that waited", || hook.accept().ok());
+    connection.set_nonblocking(false).unwrap();
+    let mut request = BufReader::new(connection.try_clone().unwrap());
+    let mut line = String::new();
+    while line != "\r\n" {
+        line.clear();
+        assert!(
+            request.read_line(&mut line).unwrap() > 0,
+            "the request has no body"
+        );
+    }
+    let body: Value = serde_json::Deserializer::from_reader(request)
+        .into_iter()
+        .next()
+        .unwrap()
+        .unwrap();
+    assert_eq!(body["commonAnnotations"]["summary"], "The value is 1");
+    connection
+        .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
+        .unwrap();
+    assert_eq!(answers(&cluster), expected, "{}", release.display());
+    cluster.stop();
+}
