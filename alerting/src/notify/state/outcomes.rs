@@ -23,12 +23,12 @@ impl Notifications {
         std::mem::take(&mut self.opened)
     }
 
-    /// The ids of all intents that are being sent.
+    /// The ids of all intents that wait for an attempt.
     pub fn open_intents(&self) -> Vec<String> {
         let open = self
             .intents
             .iter()
-            .filter(|(_, intent)| intent.fate == Fate::Open);
+            .filter(|(_, intent)| intent.fate == Fate::Open && !intent.is_claimed);
         open.map(|(name, _)| name.clone()).collect()
     }
 
