@@ -150,6 +150,25 @@ fn a_folder_is_applied_as_a_whole_or_not_at_all() {
 }
 
 #[test]
+fn a_file_may_be_larger_than_a_usual_grpc_message() {
+    let desk = Desk::start();
+    let rule = format!(
+        "{{alert: A, expr: up == 0, annotations: {{text: {}}}}}",
+        "x".repeat(5_000)
+    );
+    let groups = (0..1_000).map(|at| format!("- {{name: g{at}, interval: 1h, rules: [{rule}]}}\n"));
+    desk.put("large.yml", &format!("groups:\n{}", groups.collect::<String>()));
+    assert_eq!(
+        desk.ok("rules apply large.yml").0,
+        "large.yml: 1000 rules in 1000 groups\n"
+    );
+    assert_eq!(
+        desk.ok("rules apply large.yml --dry-run").0,
+        "nothing would change\n"
+    );
+}
+
+#[test]
 fn the_past_is_backfilled_and_replayed() {
     let desk = Desk::start();
     let start = desk.store_load(&[1, 9, 1, 9, 9, 9, 9, 1, 1, 1, 1, 9]);

@@ -122,11 +122,16 @@ impl Node {
 
     /// Reads all documents of a file that aren't empty. Lines count from the beginning of the file.
     pub fn parse_all(text: &str) -> Result<Vec<Node>, SyntaxError> {
-        if text.len() > MAX_FILE_BYTES {
+        Node::parse_all_within(text, MAX_FILE_BYTES)
+    }
+
+    /// As [`Node::parse_all`], for a kind of file that may have `max_bytes`.
+    pub fn parse_all_within(text: &str, max_bytes: usize) -> Result<Vec<Node>, SyntaxError> {
+        if text.len() > max_bytes {
             return Err(SyntaxError {
                 line: 1,
                 column: 1,
-                message: format!("the file has {} bytes, more than {MAX_FILE_BYTES}", text.len()),
+                message: format!("the file has {} bytes, more than {max_bytes}", text.len()),
             });
         }
         let mut options = budget::options(text);

@@ -111,7 +111,7 @@ pub fn read_rule_group(text: &str, reading: Reading) -> Result<RuleGroup, Vec<Mi
 
 /// Has the documents of a rule file read. Fails with all mistakes, in order of their places.
 pub(super) fn gather<T>(text: &str, read: impl FnOnce(&[Node], &Mistakes) -> T) -> Result<T, Vec<Mistake>> {
-    let roots = Node::parse_all(text).map_err(|error| {
+    let roots = Node::parse_all_within(text, MAX_RULE_BYTES).map_err(|error| {
         vec![Mistake {
             line: error.line,
             column: error.column,
