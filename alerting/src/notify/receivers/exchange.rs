@@ -153,7 +153,10 @@ impl Answer {
 
     /// The text is shortened when the attempt ends, after secrets have been taken out of it.
     fn show(&self) -> String {
-        format!("status {}: {}", self.status, self.body.trim())
+        match self.body.trim() {
+            "" => format!("status {}", self.status),
+            body => format!("status {}: {body}", self.status),
+        }
     }
 }
 
