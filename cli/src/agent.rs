@@ -64,12 +64,7 @@ fn write_url(text: &str) -> Result<String, &'static str> {
 /// Runs `quorate agent` until a signal ends it.
 pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
     ensure!(!args.interval.is_zero(), "--interval has to be longer than 0");
-    let read = || {
-        args.scrape
-            .as_deref()
-            .map(|file| scrape::read(file).map(|(_, config)| config))
-            .transpose()
-    };
+    let read = || args.scrape.as_deref().map(scrape::read_jobs).transpose();
     let config = read()?.unwrap_or_default();
     let (mut hangup, mut interrupt, mut terminate) = (
         signal(SignalKind::hangup())?,

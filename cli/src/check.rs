@@ -47,7 +47,7 @@ pub async fn run(args: CheckArgs) -> anyhow::Result<()> {
             let (_, config) = crate::scrape::read(&file)?;
             print::line(format!(
                 "the configuration is right\n  jobs: {}",
-                config.job_names().join(", ")
+                crate::scrape::contents(&config.job_names(), &config).join("\n  ")
             ))
         }
         What::Config { file } => {

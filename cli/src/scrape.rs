@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use quorate_access::Descriptors;
 use quorate_client::{ScrapeJob, ScrapeTarget};
 use quorate_config::Config;
-use quorate_scrape::{Reading, ScrapeConfig, ScrapeOptions};
+use quorate_scrape::{Mistake, Reading, ScrapeConfig, ScrapeOptions};
 use serde_json::{Value, json};
 
 use super::connect::ConnectArgs;
@@ -28,7 +28,8 @@ pub struct ScrapeArgs {
 
 #[derive(Debug, Subcommand)]
 enum ScrapeCommand {
-    /// Scrape as a configuration file of Prometheus says. It replaces all jobs of the tenant.
+    /// Scrape as a configuration file of Prometheus says. It replaces the tenant's jobs, external labels and section
+    /// `alerting`.
     Apply {
         /// The file.
         file: PathBuf,
@@ -39,7 +40,7 @@ enum ScrapeCommand {
     Show(ConnectArgs),
     /// List the targets, who scrapes them, and what is wrong.
     Targets(TargetsArgs),
-    /// End all scraping for the tenant. Its samples stay.
+    /// End all scraping for the tenant, and remove its external labels and section `alerting`. Its samples stay.
     Delete(ConnectArgs),
 }
 
@@ -81,7 +82,7 @@ pub async fn run(args: ScrapeArgs) -> anyhow::Result<()> {
             print::line(format!(
                 "jobs of tenant {}: {}",
                 connect.tenant(),
-                jobs.join(", ")
+                contents(&jobs, &config).join("\n")
             ))
         }
         ScrapeCommand::Show(connect) => {
@@ -97,7 +98,7 @@ pub async fn run(args: ScrapeArgs) -> anyhow::Result<()> {
                 .set_scrape_config(connect.tenant(), "")
                 .await?;
             print::line(format!(
-                "nothing is scraped for tenant {} any more",
+                "nothing is scraped for tenant {} any more, and it has no external labels and no section `alerting`",
                 connect.tenant()
             ))
         }
@@ -117,8 +118,54 @@ pub fn options(config: &Config) -> ScrapeOptions {
     }
 }
 
-/// The text of a file, and its jobs with those of the files that it includes. Prints what is ignored.
+/// The jobs, and a line for each thing that a file says about alerts.
+pub(crate) fn contents(jobs: &[String], config: &ScrapeConfig) -> Vec<String> {
+    let mut lines = vec![if jobs.is_empty() {
+        "none".into()
+    } else {
+        jobs.join(", ")
+    }];
+    let alerting = &config.alerting;
+    if !alerting.external_labels.is_empty() {
+        lines.push(format!("external labels: {}", alerting.external_labels));
+    }
+    if !alerting.relabelling.is_empty() {
+        lines.push("alerts of rules are relabelled".into());
+    }
+    if !alerting.sets.is_empty() {
+        lines.push("alerts of rules are sent to `alertmanagers`; /api/v1/alertmanagers lists them".into());
+    }
+    lines
+}
+
+/// The text of a file for a cluster, and what it says with the files that it includes. Prints what is ignored.
 pub(crate) fn read(file: &Path) -> anyhow::Result<(String, ScrapeConfig)> {
+    let (text, config) = read_by(file, ScrapeConfig::read)?;
+    ensure!(
+        !config.is_empty(),
+        "{} has no jobs in `scrape_configs`, no `external_labels` and nothing in `alerting`",
+        file.display()
+    );
+    Ok((text, config))
+}
+
+/// The jobs of a file for an agent. Prints what is ignored.
+pub(crate) fn read_jobs(file: &Path) -> anyhow::Result<ScrapeConfig> {
+    let (_, config) = read_by(file, |text, reading| {
+        ScrapeConfig::read_without_alerting(text, reading, "an agent evaluates no rules")
+    })?;
+    ensure!(
+        !config.job_names().is_empty(),
+        "{} has no jobs in `scrape_configs`",
+        file.display()
+    );
+    Ok(config)
+}
+
+fn read_by(
+    file: &Path,
+    read: fn(&str, &Reading) -> Result<ScrapeConfig, Vec<Mistake>>,
+) -> anyhow::Result<(String, ScrapeConfig)> {
     let text = quorate_config::read_file(file)?;
     let reading = Reading {
         folder: std::path::absolute(file)?.with_file_name(""),
@@ -130,7 +177,7 @@ pub(crate) fn read(file: &Path) -> anyhow::Result<(String, ScrapeConfig)> {
             print::note(format_args!("warning: {}:{warning}", file.display()));
         }
     };
-    let mut config = ScrapeConfig::read(&text, &reading).map_err(|mistakes| wrong(file, &mistakes))?;
+    let mut config = read(&text, &reading).map_err(|mistakes| wrong(file, &mistakes))?;
     warn(file, &mut config);
     for pattern in config.includes.clone() {
         let found = matching(&reading.folder, Path::new(&pattern))?;
@@ -148,11 +195,6 @@ pub(crate) fn read(file: &Path) -> anyhow::Result<(String, ScrapeConfig)> {
             warn(&file, &mut config);
         }
     }
-    ensure!(
-        !config.job_names().is_empty(),
-        "{} has no jobs in `scrape_configs`",
-        file.display()
-    );
     Ok((text, config))
 }
 

@@ -20,7 +20,7 @@ fn what_a_killed_agent_has_buffered_arrives() {
         _ => (503, "text/plain", String::new()),
     });
     let node = Node::start(&[]);
-    node.write("jobs.yml", &format!("scrape_configs: [{{job_name: j, scrape_interval: 1s, static_configs: [{{targets: ['{server}']}}]}}]"));
+    node.write("jobs.yml", &format!("alerting: {{alertmanagers: [{{api_version: v1}}]}}\nscrape_configs: [{{job_name: j, scrape_interval: 1s, static_configs: [{{targets: ['{server}']}}]}}]"));
     let start = |flags: String| {
         let words = format!("agent --buffer-dir buffer --interval 1h --instance here {flags}");
         Agent(

@@ -16,7 +16,6 @@ fn alertmanagers_are_found_listed_and_deleted() {
     node.write("found.json", "not yet");
     node.apply(
         "
-scrape_configs: [{job_name: idle}]
 alerting:
   alertmanagers:
   - file_sd_configs: [{files: [found.json], refresh_interval: 100ms}]
