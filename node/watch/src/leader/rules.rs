@@ -118,9 +118,25 @@ impl Worker {
             tenant.active.remove(&key);
         }
         self.evaluations.active_bytes = tenant.active.iter().map(|(_, alerts)| bytes_of(alerts)).sum();
+        let tenant = &self.tenant;
         for (name, group) in tenant.rules.iter() {
-            let unknown = vec![None; group.rules.len()];
             let (watch, identities) = (&self.lead.watch, identities(name, group));
+            // The tenant's own Alertmanagers must hear of the end of what the leader before has sent them.
+            for ((_, at), alerts) in tenant.active.range((name.clone(), 0)..(name.clone(), u32::MAX)) {
+                self.uncommitted.rule_alerts.push(RuleAlerts {
+                    tenant: self.name.clone(),
+                    rule: identities[*at as usize].clone(),
+                    tick_ms: tenant
+                        .progress
+                        .get(name)
+                        .map_or(0, |progress| progress.last_tick_ms),
+                    interval_ms: watch.interval_ms(group),
+                    generator_url: self.link(&group.rules[*at as usize].expr),
+                    alerts: alerts.clone(),
+                    is_deleted: false,
+                });
+            }
+            let unknown = vec![None; group.rules.len()];
             self.evaluations
                 .schedule
                 .add(watch, (&self.name, tenant), (name, group), identities, unknown);
