@@ -29,7 +29,7 @@ enum MailError {
     #[error("the server offers no STARTTLS; set `require_tls: false` to send without encryption")]
     NoStartTls,
     #[error(
-        "the server offers no TLS, and a password is sent without it only to localhost; turn TLS on there, or remove auth_username"
+        "the server offers no TLS, and PLAIN sends a password without it only to localhost; turn TLS on there, or remove auth_username"
     )]
     PasswordInClear,
     #[error(
@@ -110,7 +110,10 @@ impl Delivery<'_> {
                 Err(MailError::PasswordInClear)
             );
             if !(needs_tls && extensions.has("STARTTLS")) {
-                return self.finish(session, &extensions, is_local).await;
+                // Alertmanager refuses only PLAIN without TLS, and relays that have only LOGIN rely on that.
+                let prefers_login = matches!(self.mechanism(&extensions, true), Ok(Some(Mechanism::Login)));
+                let may_send_password = is_local || (needs_tls && prefers_login);
+                return self.finish(session, &extensions, may_send_password).await;
             }
         }
         if !extensions.has("STARTTLS") {

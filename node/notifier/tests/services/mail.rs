@@ -75,12 +75,13 @@ async fn each_login_works_and_a_relay_needs_none() {
 }
 
 #[tokio::test]
-async fn a_password_leaves_the_machine_only_encrypted() {
+async fn a_password_leaves_the_machine_unencrypted_only_as_with_alertmanager() {
     let Some(mocks) = Mocks::start() else { return };
     let keys = format!("require_tls: false, {LOGIN}, tls_config: {{ca_file: cert.pem}}");
     assert_refused(&mocks, &receiver("FAR_CLEAR", "a@b", &keys), "only to localhost").await;
     let mail = delivered(&mocks, "FAR_CLEAR", &format!("{keys}, auth_secret: hush")).await;
     assert_eq!(mail["login"], "CRAM-MD5");
+    assert_eq!(delivered(&mocks, "FAR_LOGIN", &keys).await["login"], "LOGIN");
     let mail = delivered(&mocks, "FAR_TLS", &keys).await;
     assert_eq!(
         (&mail["login"], &mail["encrypted"]),

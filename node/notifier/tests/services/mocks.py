@@ -261,7 +261,8 @@ async def main() -> None:
         "SLOW": await smtp(kind=Slow),
         "OLD": await smtp(kind=Old),
         # Only 127.0.0.1 counts as localhost.
-        "FAR_CLEAR": await smtp("PLAIN LOGIN CRAM-MD5", "127.0.0.2"),
+        "FAR_CLEAR": await smtp("PLAIN CRAM-MD5", "127.0.0.2"),
+        "FAR_LOGIN": await smtp("LOGIN", "127.0.0.2"),
         "FAR_TLS": await smtp("PLAIN", "127.0.0.2", tls_context=tls),
     }
     print(json.dumps(addresses), flush=True)
