@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde_saphyr::budget::BudgetBreach;
 use serde_saphyr::{Error, Options, Spanned};
 
-use crate::SyntaxError;
+use crate::error::SyntaxError;
 
 /// Values that any text may have once its aliases are replaced, however short it is.
 const BASE_VALUES: usize = 250_000;

@@ -2,11 +2,13 @@
 //! of them at once.
 
 mod budget;
+mod error;
 mod fields;
 mod node;
 mod write;
 
 pub use budget::deserialize;
+pub use error::SyntaxError;
 pub use fields::{Fields, Mistake, Mistakes};
-pub use node::{Key, MAX_FILE_BYTES, Node, SyntaxError, Value};
+pub use node::{Key, MAX_FILE_BYTES, Node, Value};
 pub use write::{scalar, write};

@@ -7,6 +7,7 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
 
 use crate::budget;
+use crate::error::SyntaxError;
 
 /// Largest configuration file, in bytes.
 pub const MAX_FILE_BYTES: usize = 1 << 20;
@@ -50,41 +51,7 @@ pub struct Key {
     pub name: String,
 }
 
-/// Why the text is no YAML document.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SyntaxError {
-    /// From 1.
-    pub line: u64,
-    /// From 1.
-    pub column: u64,
-    /// The parser's message, one line.
-    pub message: String,
-}
-
 impl SyntaxError {
-    /// `message` at the place of the parser's error.
-    pub(crate) fn of(error: &serde_saphyr::Error, message: String) -> SyntaxError {
-        let (line, column) = error
-            .location()
-            .map_or((1, 1), |location| (location.line(), location.column()));
-        SyntaxError {
-            line: line.max(1),
-            column: column.max(1),
-            message,
-        }
-    }
-
-    pub(crate) fn second_document(line: u64) -> SyntaxError {
-        SyntaxError {
-            line,
-            column: 1,
-            message:
-                "a second YAML document begins here, but the file may have only one; remove the `---` above, \
-                      or move the rest to another file"
-                    .to_owned(),
-        }
-    }
-
     fn explain(error: &serde_saphyr::Error, text: &str) -> SyntaxError {
         if let Some(message) = budget::exceeded(error, text) {
             return SyntaxError::of(error, message);

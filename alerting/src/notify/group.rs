@@ -53,14 +53,65 @@ pub struct Group {
     /// Whether anybody could have been told already.
     pub was_flushed: bool,
     /// What was told, by the place of the integration in its receiver.
-    pub told: BTreeMap<u32, Told>,
+    pub told: ByPlace<Told>,
     /// Resolved alerts that leave when all that is being said has arrived.
     pub leaving: BTreeSet<u64>,
     /// Alerts that nobody is told of, and why.
     pub quiet: BTreeMap<u64, String>,
     /// By the place of the integration. They are stored behind the other fields, from format level 6 on.
     #[serde(skip)]
-    pub remarks: BTreeMap<u32, Remarks>,
+    pub remarks: ByPlace<Remarks>,
+}
+
+/// Values by the place of an integration in its receiver. It is stored as a map, but a map's first node would take more
+/// memory than all the rest of a group of one alert.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ByPlace<T>(Vec<(u32, T)>);
+
+impl<T> Default for ByPlace<T> {
+    fn default() -> Self {
+        ByPlace(Vec::new())
+    }
+}
+
+impl<T> ByPlace<T> {
+    fn find(&self, place: u32) -> Result<usize, usize> {
+        self.0.binary_search_by_key(&place, |(place, _)| *place)
+    }
+
+    /// The value of a place.
+    pub fn get(&self, place: u32) -> Option<&T> {
+        self.find(place).ok().map(|at| &self.0[at].1)
+    }
+
+    /// Sets the value of a place.
+    pub fn insert(&mut self, place: u32, value: T) {
+        match self.find(place) {
+            Ok(at) => self.0[at].1 = value,
+            Err(at) => {
+                self.0.reserve_exact(1);
+                self.0.insert(at, (place, value));
+            }
+        }
+    }
+
+    /// Whether no place has a value.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn remove(&mut self, place: u32) -> Option<T> {
+        self.find(place).ok().map(|at| self.0.remove(at).1)
+    }
+
+    /// Moves each value to its new place, or drops it.
+    pub(super) fn renumber(&mut self, new_place: impl Fn(u32) -> Option<u32>) {
+        for (before, value) in std::mem::take(&mut self.0) {
+            if let Some(place) = new_place(before) {
+                self.insert(place, value);
+            }
+        }
+    }
 }
 
 /// What is known of a delivered notification besides its alerts.

@@ -26,7 +26,7 @@ pub use config::{NotifyConfig, TemplateFile};
 pub use delivery::{Delivery, DeliveryState};
 pub use event::{Event, EventKind};
 pub use functions::NotifyFunctions;
-pub use group::{Group, GroupId, Remarks, Told};
+pub use group::{ByPlace, Group, GroupId, Remarks, Told};
 pub use intent::{Fate, Intent};
 pub use mask::{file_key, mask_secrets};
 pub use matchers::{all_match, parse_matchers, show_matcher};

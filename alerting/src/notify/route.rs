@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_query::parse::parse_duration;
-use quorate_series::{Labels, LabelsBuilder, Matcher};
+use quorate_series::{Labels, Matcher};
 use quorate_yaml::{Fields, Mistakes, Node};
 
 use super::matchers::{all_match, read_matchers, show_matcher};
@@ -268,11 +268,9 @@ impl Route {
 
     /// The labels that an alert's group has here.
     pub fn group_labels(&self, labels: &Labels) -> Labels {
-        let mut group = LabelsBuilder::from(labels);
-        if let Some(names) = &self.group_by {
-            let names: Vec<&str> = names.iter().map(String::as_str).collect();
-            group.keep(&names);
+        match &self.group_by {
+            Some(names) => labels.filter(|name| names.iter().any(|kept| kept.as_bytes() == name)),
+            None => labels.clone(),
         }
-        group.build()
     }
 }

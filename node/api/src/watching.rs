@@ -62,6 +62,8 @@ pub enum WatchRequest {
         /// Whether all other namespaces are deleted.
         prune: bool,
     },
+    /// As `Rules`, but the rules need not have their alerts, which can be many.
+    RuleGroups,
 }
 
 /// Alertmanager's configuration with its templates.

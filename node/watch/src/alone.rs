@@ -9,13 +9,13 @@ use quorate_alerting::notify::{Alert, Integration, Notification, Notifications, 
 use quorate_series::{Labels, LabelsBuilder};
 use tokio::time::{Instant, sleep};
 
-use crate::attempt::{LEASE, new_id, once};
+use crate::send::{new_id, once};
 use crate::tenant::Tenant;
 use crate::{Replica, Watch, rows};
 
 /// How often the majority is asked for, and how long it may take to answer.
 const ROUND: Duration = Duration::from_secs(2);
-/// Between two attempts to deliver.
+/// How long an attempt to deliver may take, and the pause before the next one.
 const RETRY: Duration = Duration::from_secs(30);
 /// Most names of alerts in the text.
 const MAX_NAMES: usize = 20;
@@ -60,7 +60,7 @@ async fn attempt(watch: &Watch, notice: Notice) -> Option<Notice> {
         &notice.config,
         &notice.integration,
         &notice.notification,
-        LEASE,
+        RETRY,
     )
     .await
     .verdict;

@@ -81,8 +81,11 @@ impl Ask {
 
 /// Whether a request changes nothing.
 pub(crate) fn is_question(request: &WatchRequest) -> bool {
-    use WatchRequest::{Alerts, Config, Events, Rules, Silences, Test};
-    matches!(request, Rules | Alerts | Silences | Config | Events | Test { .. })
+    use WatchRequest::{Alerts, Config, Events, RuleGroups, Rules, Silences, Test};
+    matches!(
+        request,
+        Rules | RuleGroups | Alerts | Silences | Config | Events | Test { .. }
+    )
 }
 
 /// A change for the leader.

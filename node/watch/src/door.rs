@@ -41,6 +41,11 @@ impl WatchApi for Watch {
                 WatchRequest::ApplyRules { namespaces, prune } if view.level < level::STAGED_CHANGES => {
                     self.apply_in_turn(tenant, namespaces, prune).await
                 }
+                // A node of an earlier release may have to answer.
+                WatchRequest::RuleGroups => {
+                    let request = WatchRequest::Rules;
+                    self.call(Ask::Request { tenant, request }).await
+                }
                 request => self.call(Ask::Request { tenant, request }).await,
             }
         }

@@ -19,9 +19,9 @@ use quorate_query::value::{Value, VectorSample};
 use quorate_series::Labels;
 use tokio::runtime::Handle;
 
-use crate::ground::Recorder;
+use crate::ground::{Recorder, Sample};
 use crate::plan::{Planned, plan};
-use crate::record::{AlertSeries, Problem, Sample, is_lack_of_room, write_each};
+use crate::record::{AlertSeries, Problem, is_lack_of_room, write_each};
 use crate::room::{Reservation, Room};
 use crate::tenant::GroupName;
 
@@ -29,6 +29,8 @@ use crate::tenant::GroupName;
 const MIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// While storage is well, a stage waits so long for its `ALERTS`, so that later rules and users see them.
 const ALERTS_WITHIN: Duration = Duration::from_millis(500);
+/// Storing more samples of `ALERTS` at once would take the CPU that their notifications need.
+const DEFERRED_FROM: usize = 10_000;
 /// The alerts of a rule may always take so many bytes: a storm must not keep a tenant from hearing of something else.
 const ALWAYS_BYTES: usize = 16 << 10;
 
@@ -86,6 +88,8 @@ pub(crate) struct RuleDone {
     pub(crate) alerts: Arc<[ActiveAlert]>,
     /// How they differ from those of the tick before.
     pub(crate) news: Vec<News>,
+    /// So many samples of `ALERTS` that they are written only when the alerts have been routed.
+    pub(crate) deferred: Vec<Sample>,
     /// What they take more, until the tenant has counted them.
     pub(crate) reservation: Option<Reservation>,
     /// `None` if this node didn't evaluate it.
@@ -335,7 +339,13 @@ impl Evaluator {
 
 /// Has `ALERTS` written, and waits for that only while it is quick.
 async fn write_alerts(scope: &Scope, mut steps: Vec<&mut Step<'_>>) {
-    let writes = steps.iter_mut().map(|step| {
+    let (large, mut small): (Vec<_>, Vec<_>) = steps
+        .iter_mut()
+        .partition(|step| step.samples.len() >= DEFERRED_FROM);
+    for step in large {
+        step.done.deferred = std::mem::take(&mut step.samples);
+    }
+    let writes = small.iter_mut().map(|step| {
         scope.series.write(
             std::mem::take(&mut step.samples),
             step.version.problems[step.at].clone(),

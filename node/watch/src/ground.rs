@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use quorate_alerting::rules::RuleResult;
 use quorate_api::ApiError;
 use quorate_cluster::meta::WATCH_GROUP;
 use quorate_cluster::{CurrentView, Peers, Purpose, level, propose_error};
@@ -16,7 +17,6 @@ use quorate_proto::{ErrorCode, code_of};
 use quorate_raft_log::{GroupConfig, GroupStatus, Role};
 use quorate_replica::Group;
 
-use crate::record::{Refusal, Sample};
 use crate::rows::Formats;
 
 /// The log of the watch group, at one replica.
@@ -175,6 +175,18 @@ impl Neighbours for Network {
         }
         .boxed()
     }
+}
+
+/// A sample with its time in Unix milliseconds.
+pub(crate) type Sample = (i64, RuleResult);
+
+/// Samples that were refused for good.
+#[derive(Debug, Clone)]
+pub(crate) struct Refusal {
+    pub(crate) text: String,
+    pub(crate) samples: u64,
+    /// Whether all of them met another value at their time, as when a tick is evaluated again.
+    pub(crate) are_duplicates: bool,
 }
 
 /// Stores what rules make.

@@ -3,7 +3,6 @@
 
 mod alone;
 mod ask;
-mod attempt;
 mod door;
 mod evaluate;
 mod founding;
@@ -16,6 +15,7 @@ mod record;
 mod room;
 mod rows;
 mod schedule;
+mod send;
 mod table;
 mod tenant;
 #[cfg(test)]

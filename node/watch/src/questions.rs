@@ -14,7 +14,7 @@ use quorate_series::Labels;
 use crate::rows::{self, Kind};
 use crate::table::Table;
 use crate::tenant::Tenant;
-use crate::{Watch, attempt};
+use crate::{Watch, send};
 
 /// How long a receiver may take to answer a test.
 pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -30,6 +30,7 @@ pub(crate) async fn look(
 ) -> Result<WatchAnswer, ApiError> {
     let kinds: &[Kind] = match request {
         WatchRequest::Rules => &[Kind::Rules, Kind::Progress, Kind::Active],
+        WatchRequest::RuleGroups => &[Kind::Rules, Kind::Progress],
         WatchRequest::Alerts => &[
             Kind::Source,
             Kind::Alert,
@@ -75,7 +76,7 @@ fn answer(
     tenant.notifications.limits = watch.notification_limits();
     let notifications = &tenant.notifications;
     Ok(match request {
-        WatchRequest::Rules => WatchAnswer::Rules(watched(watch, &tenant)),
+        WatchRequest::Rules | WatchRequest::RuleGroups => WatchAnswer::Rules(watched(watch, &tenant)),
         WatchRequest::Alerts => {
             let alerts = notifications
                 .statuses(watch.context(&tenant.config, url))
@@ -175,8 +176,8 @@ async fn test(
         generator_url: url.clone(),
     };
     let tests = integrations.iter().map(async |integration| {
-        let notification = Notifications::single(attempt::new_id(), receiver, alert.clone(), context);
-        let outcome = attempt::once(watch, config, integration, &notification, TEST_TIMEOUT).await;
+        let notification = Notifications::single(send::new_id(), receiver, alert.clone(), context);
+        let outcome = send::once(watch, config, integration, &notification, TEST_TIMEOUT).await;
         let error = match outcome.verdict {
             Verdict::Delivered => outcome.warning.map(|warning| format!("delivered, but {warning}")),
             Verdict::Later(why)

@@ -65,6 +65,7 @@ impl Scheduled {
             took: Duration::ZERO,
             alerts,
             news: Vec::new(),
+            deferred: Vec::new(),
             reservation: None,
             written,
         });

@@ -268,7 +268,7 @@ impl Notifications {
         } else {
             Reason::SomeResolved
         };
-        let told = self.groups.get(id).and_then(|group| group.told.get(&place));
+        let told = self.groups.get(id).and_then(|group| group.told.get(place));
         let repeat_until_ms = now_ms.saturating_sub(route.repeat_interval_ms);
         let reason = Told::reason(
             told,

@@ -9,7 +9,7 @@ use super::{Context, Index, Notifications};
 use crate::notify::alert::{Alert, fingerprint, show_labels};
 use crate::notify::config::NotifyConfig;
 use crate::notify::event::EventKind;
-use crate::notify::group::{Group, GroupId};
+use crate::notify::group::{ByPlace, Group, GroupId};
 use crate::notify::receivers::Integration;
 
 /// A group that an alert belongs to.
@@ -132,8 +132,8 @@ impl Notifications {
             .collect::<Vec<_>>()
         {
             self.groups.change(&id, |group| {
-                renumber(&mut group.told, |before| place(&id, before));
-                renumber(&mut group.remarks, |before| place(&id, before));
+                group.told.renumber(|before| place(&id, before));
+                group.remarks.renumber(|before| place(&id, before));
             });
         }
         let intents = self
@@ -174,7 +174,9 @@ impl Notifications {
             } else {
                 EventKind::Resolved
             };
-            self.note(kind, &show_labels(&alert.labels), "", "", context);
+            if context.max_events > 0 {
+                self.note(kind, &show_labels(&alert.labels), "", "", context);
+            }
             self.route(&alert, context);
         }
     }
@@ -259,10 +261,10 @@ impl Notifications {
                 labels,
                 next_flush_ms: first_flush_ms,
                 was_flushed: false,
-                told: BTreeMap::new(),
+                told: ByPlace::default(),
                 leaving: Default::default(),
                 quiet: BTreeMap::new(),
-                remarks: BTreeMap::new(),
+                remarks: ByPlace::default(),
             };
             return self.groups.put(id, group);
         };
@@ -353,11 +355,4 @@ fn new_places(before: &[Integration], now: &[Integration]) -> Vec<Option<u32>> {
         .iter()
         .map(|integration| by_kind.get_mut(integration.kind())?.pop())
         .collect()
-}
-
-fn renumber<T>(by_place: &mut BTreeMap<u32, T>, place: impl Fn(u32) -> Option<u32>) {
-    let before = std::mem::take(by_place).into_iter();
-    *by_place = before
-        .filter_map(|(before, value)| Some((place(before)?, value)))
-        .collect();
 }

@@ -38,7 +38,7 @@ pub struct Context<'a> {
     pub external_url: &'a str,
     /// Unix milliseconds.
     pub now_ms: i64,
-    /// How many events are kept.
+    /// How many events are kept. With 0, nothing is noted.
     pub max_events: usize,
 }
 
@@ -151,6 +151,9 @@ impl Notifications {
     }
 
     fn note(&mut self, kind: EventKind, subject: &str, receiver: &str, detail: &str, context: Context<'_>) {
+        if context.max_events == 0 {
+            return;
+        }
         let next = self.events.iter().next_back().map_or(0, |(number, _)| number + 1);
         let event = Event {
             at_ms: context.now_ms,

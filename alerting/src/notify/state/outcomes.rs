@@ -97,7 +97,7 @@ impl Notifications {
             decided_at_ms: intent.created_at_ms,
             receipt: group
                 .remarks
-                .get(&intent.integration)
+                .get(intent.integration)
                 .and_then(|remarks| remarks.receipt.clone()),
         };
         if integration.drops_on_doubt() {
@@ -221,7 +221,7 @@ impl Notifications {
             resolved: intent.resolved,
         };
         self.groups.change(&id, |group| {
-            let before = group.remarks.remove(&place).unwrap_or_default();
+            let before = group.remarks.remove(place).unwrap_or_default();
             let remarks = Remarks {
                 // A group that fires again is another incident, with another message.
                 receipt: remarks

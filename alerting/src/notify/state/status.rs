@@ -114,10 +114,10 @@ impl Notifications {
                     0,
                 );
             };
-            if let Some(told) = group.told.get(&place).filter(|told| told.firing.contains(&print)) {
+            if let Some(told) = group.told.get(place).filter(|told| told.firing.contains(&print)) {
                 let warning = group
                     .remarks
-                    .get(&place)
+                    .get(place)
                     .and_then(|remarks| remarks.warning.as_deref());
                 return delivery(
                     kind,

@@ -382,9 +382,9 @@ impl PushgatewayApi for Fake {
 
 impl WatchApi for Fake {
     fn ask(&self, tenant: Arc<str>, request: WatchRequest) -> BoxFuture<'_, Result<WatchAnswer, ApiError>> {
-        use WatchRequest::{Alerts, Config, Events, Rules, Silences};
+        use WatchRequest::{Alerts, Config, Events, RuleGroups, Rules, Silences};
         let answer = match &request {
-            Rules => WatchAnswer::Rules(Vec::new()),
+            Rules | RuleGroups => WatchAnswer::Rules(Vec::new()),
             Alerts => WatchAnswer::Alerts(Vec::new()),
             Silences => WatchAnswer::Silences(BTreeMap::new()),
             Events => WatchAnswer::Events(Vec::new()),

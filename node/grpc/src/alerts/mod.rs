@@ -174,7 +174,7 @@ impl Alerts for AlertsService {
         &self,
         request: Request<ListRulesRequest>,
     ) -> Result<Response<ListRulesResponse>, Status> {
-        let groups = self.groups(&request).await?.into_iter();
+        let groups = self.groups(&request, WatchRequest::Rules).await?.into_iter();
         Ok(Response::new(ListRulesResponse {
             groups: groups.map(|group| rules::group_status(group, true)).collect(),
         }))
@@ -184,7 +184,7 @@ impl Alerts for AlertsService {
         &self,
         request: Request<v1::SearchRulesRequest>,
     ) -> Result<Response<Self::SearchRulesStream>, Status> {
-        let groups = self.groups(&request).await?;
+        let groups = self.groups(&request, WatchRequest::Rules).await?;
         let groups = off_worker(true, || rules::search(groups, request.get_ref()));
         Ok(Response::new(batches(groups.into_iter(), |groups| {
             v1::SearchRulesResponse { groups }

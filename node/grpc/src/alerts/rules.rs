@@ -22,8 +22,12 @@ const COMPARE_TIMEOUT: Duration = Duration::from_secs(1);
 type Namespaces = BTreeMap<String, Vec<RuleGroup>>;
 
 impl AlertsService {
-    pub(super) async fn groups<T>(&self, request: &Request<T>) -> Result<Vec<WatchedGroup>, ApiError> {
-        match self.ask(request, WatchRequest::Rules).await? {
+    pub(super) async fn groups<T>(
+        &self,
+        request: &Request<T>,
+        question: WatchRequest,
+    ) -> Result<Vec<WatchedGroup>, ApiError> {
+        match self.ask(request, question).await? {
             WatchAnswer::Rules(groups) => Ok(groups),
             _ => Err(unexpected()),
         }
@@ -68,9 +72,10 @@ impl AlertsService {
             }
         }
         let in_force = if *dry_run {
-            Some(self.groups(request).await?)
+            Some(self.groups(request, WatchRequest::RuleGroups).await?)
         } else {
-            let listed = tokio::time::timeout(COMPARE_TIMEOUT, self.groups(request)).await;
+            let listed =
+                tokio::time::timeout(COMPARE_TIMEOUT, self.groups(request, WatchRequest::RuleGroups)).await;
             listed.ok().and_then(Result::ok)
         };
         let compare =

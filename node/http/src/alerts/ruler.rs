@@ -21,7 +21,7 @@ fn yaml(text: String) -> Response {
 }
 
 async fn groups(app: &App, asked: &Asked) -> Result<Vec<WatchedGroup>, ApiError> {
-    match asked.ask(app, WatchRequest::Rules).await? {
+    match asked.ask(app, WatchRequest::RuleGroups).await? {
         WatchAnswer::Rules(groups) => Ok(groups),
         other => Err(unexpected(&other)),
     }

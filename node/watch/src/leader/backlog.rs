@@ -6,7 +6,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-use quorate_alerting::notify::Alert;
+use quorate_alerting::notify::{Alert, Context};
 use quorate_alerting::rules::{ActiveAlert, AlertState};
 use quorate_series::Labels;
 
@@ -158,6 +158,18 @@ impl Worker {
             updated_at_ms: at_ms,
             generator_url: generator_url.clone(),
         };
-        self.with_notifications(|notifications, context| notifications.put(alert, context));
+        let behind = self.backlog.len;
+        self.with_notifications(|notifications, context| {
+            // The events behind it would push this one out of the history.
+            let is_noted = transition == Transition::Changed || behind <= context.max_events;
+            let max_events = if is_noted { context.max_events } else { 0 };
+            notifications.put(
+                alert,
+                Context {
+                    max_events,
+                    ..context
+                },
+            );
+        });
     }
 }

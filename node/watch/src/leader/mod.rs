@@ -4,6 +4,7 @@
 //! changes it there, and commits the changes before anybody hears of them: before an answer, and before a notification
 //! is sent. Workers share only the log. If a commit fails, the leader begins anew from the table.
 
+mod attempt;
 mod backlog;
 mod changes;
 mod commit;
@@ -17,9 +18,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use attempt::LEASE;
 use bytes::Bytes;
 use commit::Committer;
-pub(crate) use outbox::Ticket;
 use quorate_api::{ApiError, off_worker};
 use quorate_fault::mutant;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
@@ -28,7 +29,6 @@ use tokio::task::JoinSet;
 use worker::Worker;
 
 use crate::ask::Call;
-use crate::attempt::LEASE;
 use crate::evaluate::Evaluator;
 use crate::ground::Log;
 use crate::table::{Row, Table};
@@ -40,10 +40,10 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_CALLS: usize = 256;
 
 /// What the workers of one term share.
-pub(crate) struct Lead {
-    pub(crate) watch: Arc<Watch>,
-    pub(crate) log: Arc<dyn Log>,
-    pub(crate) term: u64,
+struct Lead {
+    watch: Arc<Watch>,
+    log: Arc<dyn Log>,
+    term: u64,
     evaluator: Evaluator,
     committer: Committer,
     /// Evaluations beyond the one that each tenant can always run.

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use quorate_alerting::notify::{Fate, Notifications, Remarks, Verdict};
 
+use super::attempt::{self, Attempted, Sending, Turn};
 use super::outbox::Ticket;
 use super::worker::Worker;
-use crate::attempt::{self, Attempted, Sending, Turn};
 
 /// `Retry-After` is obeyed up to this: a wrong header must not keep people from being notified for hours.
 const LONGEST_PAUSE: Duration = Duration::from_secs(600);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 
-use crate::attempt::Attempted;
+use super::attempt::Attempted;
 
 /// Most attempts that are under way to one integration.
 const MAX_OF_QUEUE: usize = 64;
@@ -18,17 +18,17 @@ const DOWN_PAUSE_MS: i64 = 100;
 const BACKOFF_MS: (i64, i64) = (1_000, 60_000);
 
 /// A receiver, and the place of an integration in it.
-pub(crate) type Place = (Arc<str>, u32);
+pub(super) type Place = (Arc<str>, u32);
 
 /// A notification that waits for an attempt.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Ticket {
-    pub(crate) id: String,
-    pub(crate) place: Place,
+pub(super) struct Ticket {
+    pub(super) id: String,
+    pub(super) place: Place,
     /// The name of its first alert.
-    pub(crate) topic: String,
+    pub(super) topic: String,
     /// How many attempts have been made.
-    pub(crate) attempts: u32,
+    pub(super) attempts: u32,
 }
 
 #[derive(Default)]

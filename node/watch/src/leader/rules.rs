@@ -13,7 +13,8 @@ use super::Lead;
 use super::worker::Worker;
 use crate::ask::Ask;
 use crate::evaluate::{Job, Scope, end_of, news};
-use crate::record::AlertSeries;
+use crate::ground::Sample;
+use crate::record::{AlertSeries, Problem};
 use crate::room::Room;
 use crate::rows::Formats;
 use crate::schedule::Schedule;
@@ -46,6 +47,8 @@ pub(super) struct Evaluations {
     pub(super) running: JoinSet<Evaluated>,
     pub(super) room: Arc<Room>,
     series: AlertSeries,
+    /// Samples of `ALERTS` that wait until the backlog is empty.
+    deferred: Vec<(Vec<Sample>, Problem)>,
     /// No other tenant can take this turn.
     own_turn: Arc<Semaphore>,
     /// The sum of [`ActiveAlert::bytes`].
@@ -61,6 +64,7 @@ impl Evaluations {
             running: JoinSet::new(),
             room: Room::new(lead.watch.options.max_alerts_bytes),
             series: lead.evaluator.alert_series(tenant),
+            deferred: Vec::new(),
             own_turn: Arc::new(Semaphore::new(1)),
             active_bytes: 0,
             are_metrics_old: true,
@@ -148,6 +152,9 @@ impl Worker {
         // A tick may not overtake the alerts of the one before.
         if self.backlog.len() > 0 {
             return Vec::new();
+        }
+        for (samples, problem) in self.evaluations.deferred.drain(..) {
+            drop(self.evaluations.series.write(samples, problem));
         }
         let (mut bundles, lead) = (Vec::new(), self.lead.clone());
         for mut jobs in self.evaluations.schedule.take_due(&lead.watch, &self.tenant) {
@@ -288,6 +295,11 @@ impl Worker {
         for ((at, done), rule) in (0..).zip(job.rules).zip(&version.group.rules) {
             if rule.kind == RuleKind::Recording {
                 continue;
+            }
+            if !done.deferred.is_empty() {
+                self.evaluations
+                    .deferred
+                    .push((done.deferred, version.problems[at as usize].clone()));
             }
             let generator_url = self.link(&rule.expr);
             self.set_active((version.name.clone(), at), done.alerts.clone());

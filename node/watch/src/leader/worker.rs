@@ -12,12 +12,13 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinError;
 
 use super::Lead;
+use super::attempt::Attempted;
 use super::backlog::Backlog;
 use super::outbox::Outbox;
 use super::rules::{Evaluated, Evaluations};
 use crate::ask::Call;
-use crate::attempt::{Attempted, new_id};
 use crate::rows;
+use crate::send::new_id;
 use crate::tenant::Tenant;
 
 /// Alerts that are taken in, and flushed, between two commits. Silences and other changes come in between.

@@ -7,27 +7,14 @@ use std::sync::Arc;
 
 pub(crate) use alert_series::{AlertSeries, Problem};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_alerting::rules::RuleResult;
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 pub(crate) use shards::Shards;
 
-use crate::ground::Recorder;
+use crate::ground::{Recorder, Refusal, Sample};
 
 /// How many rules write at a time when each has to write alone.
 const AT_A_TIME: usize = 32;
-
-/// A sample with its time in Unix milliseconds.
-pub(crate) type Sample = (i64, RuleResult);
-
-/// Samples that were refused for good.
-#[derive(Debug, Clone)]
-pub(crate) struct Refusal {
-    pub(crate) text: String,
-    pub(crate) samples: u64,
-    /// Whether all of them met another value at their time, as when a tick is evaluated again.
-    pub(crate) are_duplicates: bool,
-}
 
 /// Whether storage refuses for want of memory or disk, or for a limit: waiting a moment doesn't help.
 pub(crate) fn is_lack_of_room(error: &ApiError) -> bool {

@@ -9,8 +9,7 @@ use quorate_api::{ApiError, Caller, WriteApi, WriteReport, off_worker};
 use quorate_ingest::{BucketSpan, HistogramRef, WireCount};
 use quorate_series::histogram::{Histogram, Span};
 
-use super::{Refusal, Sample};
-use crate::ground::Recorder;
+use crate::ground::{Recorder, Refusal, Sample};
 
 /// Name of the way by which rules write, in metrics.
 const PROTOCOL: &str = "rules";

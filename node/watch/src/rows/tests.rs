@@ -1,4 +1,4 @@
-use quorate_alerting::notify::{Event, EventKind, Remarks, Told};
+use quorate_alerting::notify::{ByPlace, Event, EventKind, Remarks, Told};
 use quorate_alerting::rules::RuleGroup;
 
 use super::*;
@@ -65,6 +65,12 @@ fn kinds_are_the_numbers_in_keys() {
     }
 }
 
+fn first_place<T>(value: T) -> ByPlace<T> {
+    let mut values = ByPlace::default();
+    values.insert(0, value);
+    values
+}
+
 fn notified_tenant() -> Tenant {
     let mut tenant = Tenant::default();
     tenant.unfinished.put(name(), 2);
@@ -76,10 +82,10 @@ fn notified_tenant() -> Tenant {
         labels: Labels::empty(),
         next_flush_ms: 1,
         was_flushed: true,
-        told: [(0, Told::default())].into(),
+        told: first_place(Told::default()),
         leaving: [5].into(),
         quiet: BTreeMap::new(),
-        remarks: [(0, remarks)].into(),
+        remarks: first_place(remarks),
     };
     tenant.notifications.groups.put(group_id(), group);
     let intent = Intent {

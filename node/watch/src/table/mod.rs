@@ -29,6 +29,8 @@ const VERSION: u8 = 1;
 /// Behind the replica's id in a key: the head, or a row.
 const HEAD: u8 = 0;
 const ROW: u8 = 1;
+/// At most what a row takes in a write batch besides its key and value.
+const ROW_BYTES: usize = 32;
 
 /// Values by key.
 pub(crate) type Rows = BTreeMap<Bytes, Bytes>;
@@ -190,8 +192,14 @@ impl Core {
     /// Writes what differs from what is stored.
     fn store(&self, head: &Head, rows: &Rows, before: &Rows) -> io::Result<()> {
         let family = self.family()?;
-        let mut batch = WriteBatch::default();
-        for (key, value) in rows.iter().filter(|(key, value)| before.get(*key) != Some(value)) {
+        let changed = rows.iter().filter(|(key, value)| before.get(*key) != Some(value));
+        let changed: Vec<(&Bytes, &Bytes)> = changed.collect();
+        // A batch that has to grow needs twice its size for a moment, and after a storm that is much.
+        let bytes = changed
+            .iter()
+            .map(|(key, value)| ROW_BYTES + key.len() + value.len());
+        let mut batch = WriteBatch::with_capacity_bytes(bytes.sum::<usize>() + (1 << 20));
+        for (key, value) in changed {
             batch.put_cf(&family, self.key(ROW, key), seal(value));
         }
         for key in before.keys().filter(|key| !rows.contains_key(*key)) {

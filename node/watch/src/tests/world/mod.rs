@@ -29,8 +29,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use crate::ask::Ask;
-use crate::ground::{Log, Neighbours, Post, Recorder};
-use crate::record::{Refusal, Sample};
+use crate::ground::{Log, Neighbours, Post, Recorder, Refusal, Sample};
 use crate::rows::Formats;
 use crate::{Table, Watch, WatchOptions};
 

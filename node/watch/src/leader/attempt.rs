@@ -4,29 +4,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use quorate_alerting::notify::{Integration, Notification, NotifyConfig, Verdict};
-use quorate_notifier::{Attempt, Outcome};
+use quorate_alerting::notify::{Notification, NotifyConfig, Verdict};
+use quorate_notifier::Outcome;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
+use super::Lead;
+use super::outbox::Ticket;
 use crate::Watch;
 use crate::ask::Ask;
-use crate::leader::{Lead, Ticket};
+use crate::send::once;
 
 /// An attempt goes on for so long after the lead was last confirmed. A new leader waits at most as long for the old one.
-pub(crate) const LEASE: Duration = Duration::from_secs(10);
+pub(super) const LEASE: Duration = Duration::from_secs(10);
 /// How long it may take to find out whether this node still leads.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 /// Without a `timeout`, an attempt may take `group_interval`, as in Alertmanager, but within these bounds.
 const ATTEMPT: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
 
-/// An id for a notification.
-pub(crate) fn new_id() -> String {
-    format!("{:032x}", rand::random::<u128>())
-}
-
 /// The right to send a notification from this node.
-pub(crate) struct Turn {
+pub(super) struct Turn {
     watch: Arc<Watch>,
     /// Tenant and id.
     key: (Arc<str>, String),
@@ -34,7 +31,7 @@ pub(crate) struct Turn {
 
 impl Turn {
     /// `None`: the notification is on its way already, even if this node has begun anew since.
-    pub(crate) fn take(watch: &Arc<Watch>, tenant: &Arc<str>, id: &str) -> Option<Turn> {
+    pub(super) fn take(watch: &Arc<Watch>, tenant: &Arc<str>, id: &str) -> Option<Turn> {
         let key = (tenant.clone(), id.to_owned());
         let is_free = watch.sending.lock().insert(key.clone());
         watch.metrics.sending.inc_by(is_free.into());
@@ -53,25 +50,25 @@ impl Drop for Turn {
 }
 
 /// An attempt that is about to begin.
-pub(crate) struct Sending {
-    pub(crate) turn: Turn,
-    pub(crate) ticket: Ticket,
-    pub(crate) config: Arc<NotifyConfig>,
-    pub(crate) notification: Notification,
+pub(super) struct Sending {
+    pub(super) turn: Turn,
+    pub(super) ticket: Ticket,
+    pub(super) config: Arc<NotifyConfig>,
+    pub(super) notification: Notification,
 }
 
 /// What came of an attempt, for the tenant's worker.
-pub(crate) struct Attempted {
-    pub(crate) ticket: Ticket,
+pub(super) struct Attempted {
+    pub(super) ticket: Ticket,
     /// `None`: nothing was sent, since the lead wasn't confirmed.
-    pub(crate) outcome: Option<Outcome>,
+    pub(super) outcome: Option<Outcome>,
     /// Is told when the outcome is committed.
-    pub(crate) noted: oneshot::Sender<()>,
+    pub(super) noted: oneshot::Sender<()>,
 }
 
 /// Begins attempts. The lead is confirmed after their turns were taken, so that a new leader which has found this node
 /// quiet is never wrong.
-pub(crate) fn begin_all(
+pub(super) fn begin_all(
     lead: &Arc<Lead>,
     attempts: Vec<Sending>,
     results: &mpsc::UnboundedSender<Attempted>,
@@ -151,26 +148,4 @@ impl Sending {
             turn.watch.report(delivered).await;
         }
     }
-}
-
-/// Makes one attempt, and counts it.
-pub(crate) async fn once(
-    watch: &Watch,
-    config: &NotifyConfig,
-    integration: &Integration,
-    notification: &Notification,
-    timeout: Duration,
-) -> Outcome {
-    let attempt = Attempt {
-        config,
-        integration,
-        notification,
-        timeout,
-        now_ms: watch.clock.now_ms(),
-    };
-    let outcome = watch.post.attempt(attempt).await;
-    watch
-        .metrics
-        .attempt(integration.kind(), outcome.verdict == Verdict::Delivered);
-    outcome
 }
