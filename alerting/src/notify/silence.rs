@@ -133,7 +133,11 @@ impl Silence {
                 MAX_SILENCE_BYTES >> 20
             ));
         }
-        if matchers.iter().all(Matcher::matches_empty) {
+        // As in Alertmanager, `env!="prod"` alone is enough.
+        if matchers
+            .iter()
+            .all(|matcher| matcher.matches_empty() && !matcher.is_negative())
+        {
             return Err("at least one matcher must not match the empty string".to_owned());
         }
         if self.ends_at_ms <= self.starts_at_ms {

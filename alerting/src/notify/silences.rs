@@ -20,6 +20,8 @@ pub struct Silences {
     compiled: HashMap<String, Arc<Compiled>>,
     /// Each of them stands here under one of its matchers, which an alert without that label can't match.
     by_label: BTreeMap<String, ByValue>,
+    /// Those that have no such matcher.
+    unindexed: Vec<Arc<Compiled>>,
     bytes: usize,
 }
 
@@ -29,7 +31,7 @@ struct Compiled {
     active_ms: std::ops::Range<i64>,
     matchers: Vec<Matcher>,
     /// The place of the matcher by which it is indexed.
-    indexed: usize,
+    indexed: Option<usize>,
 }
 
 type Buckets = HashMap<String, Vec<Arc<Compiled>>>;
@@ -139,9 +141,7 @@ impl Silences {
             .iter()
             .enumerate()
             .filter(|(_, matcher)| !matcher.matches_empty());
-        let Some((indexed, _)) = usable.min_by_key(|(_, matcher)| crowd(matcher)) else {
-            return;
-        };
+        let indexed = usable.min_by_key(|(_, matcher)| crowd(matcher)).map(|(at, _)| at);
         self.bytes += regex_bytes(&matchers);
         let compiled = Arc::new(Compiled {
             id: id.to_owned(),
@@ -149,7 +149,10 @@ impl Silences {
             matchers,
             indexed,
         });
-        let matcher = &compiled.matchers[indexed];
+        self.compiled.insert(id.to_owned(), compiled.clone());
+        let Some(matcher) = indexed.map(|at| &compiled.matchers[at]) else {
+            return self.unindexed.push(compiled);
+        };
         let (buckets, keys) = self
             .by_label
             .entry(matcher.name().to_owned())
@@ -158,7 +161,6 @@ impl Silences {
         for key in keys {
             buckets.entry(key.to_owned()).or_default().push(compiled.clone());
         }
-        self.compiled.insert(id.to_owned(), compiled);
     }
 
     /// Forgets a silence.
@@ -168,7 +170,9 @@ impl Silences {
             return;
         };
         self.bytes = self.bytes.saturating_sub(regex_bytes(&compiled.matchers));
-        let matcher = &compiled.matchers[compiled.indexed];
+        let Some(matcher) = compiled.indexed.map(|at| &compiled.matchers[at]) else {
+            return self.unindexed.retain(|other| !Arc::ptr_eq(other, &compiled));
+        };
         let Some(by_value) = self.by_label.get_mut(matcher.name()) else {
             return;
         };
@@ -195,6 +199,7 @@ impl Silences {
             .filter_map(|(name, value)| Some(self.by_label.get(name)?.candidates(value)));
         indexed
             .flatten()
+            .chain(&self.unindexed)
             .filter(move |silence| {
                 silence.active_ms.contains(&now_ms) && all_match(&silence.matchers, labels)
             })
@@ -253,7 +258,7 @@ mod tests {
             });
             prop_assert_eq!(found, searched.map(|(id, _)| id.as_str()).collect::<Vec<_>>());
             (0..10).for_each(|id| silences.remove(&id.to_string()));
-            prop_assert!(silences.by_label.is_empty() && silences.bytes() == 0);
+            prop_assert!(silences.by_label.is_empty() && silences.unindexed.is_empty() && silences.bytes() == 0);
         }
     }
 }

@@ -488,3 +488,74 @@ fn a_flush_without_news_stores_nothing() {
         "a new leader must keep to group_interval"
     );
 }
+
+#[test]
+fn a_silence_may_have_only_negative_matchers() {
+    let mut bench = Bench::new(CONFIG);
+    bench.silence("env!=prod");
+    bench
+        .state
+        .silences
+        .rows()
+        .get(&"s".to_owned())
+        .unwrap()
+        .check()
+        .unwrap();
+    bench.put(&[("alertname", "Disk")], false);
+    bench.put(&[("alertname", "Disk"), ("env", "prod")], false);
+    assert_eq!(bench.after(10), told("all", 1, 0));
+}
+
+#[test]
+fn a_repaired_configuration_is_tried_at_once() {
+    let mut bench = Bench::new(&with_integrations(HOOK));
+    bench.put(&[("alertname", "Disk")], false);
+    bench.decided(0);
+    bench.with(|state, context| state.failed(&"id1".to_owned(), Fate::Failed, false, "status 403", context));
+    bench.configure(&with_integrations(HOOK).replace(":1/", ":2/"));
+    assert_eq!(bench.after(0), told("r", 1, 0));
+    bench.put(&[("alertname", "Load")], false);
+    bench.configure(&with_integrations(HOOK).replace("1m", "1s"));
+    assert_eq!(bench.after(1), told("r", 2, 0));
+}
+
+#[test]
+fn an_alert_that_fires_again_after_an_end_in_doubt_is_news() {
+    let mut bench = Bench::new(&with_integrations(HOOK));
+    bench.put(&[("alertname", "Disk")], false);
+    bench.after(0);
+    bench.put(&[("alertname", "Disk")], true);
+    bench.decided(60);
+    bench.fail_all(true);
+    bench.put(&[("alertname", "Disk")], false);
+    assert_eq!(bench.after(60), told("r", 1, 0));
+}
+
+#[test]
+fn near_the_limits_those_that_were_notified_hear_of_the_end() {
+    let mut bench = Bench::new(&with_integrations(HOOK));
+    bench.state.limits.max_routed = 1;
+    bench.put(&[("alertname", "Z")], false);
+    assert_eq!(bench.after(1), told("r", 1, 0));
+    bench.put(&[("alertname", "A")], false);
+    bench.fail_over();
+    bench.put(&[("alertname", "Z")], true);
+    assert_eq!(bench.after(3_600), told("r", 0, 1));
+}
+
+#[test]
+fn a_new_leader_does_not_repeat_an_end_that_another_group_still_holds() {
+    let mut bench = Bench::new(&format!(
+        "route: {{receiver: a, group_wait: 0s, routes: [{{group_interval: 1s, continue: true}}, {{receiver: b}}]}}\n\
+         receivers: [{{name: a, {HOOK}}}, {{name: b, {HOOK}}}]"
+    ));
+    bench.put(&[("alertname", "X")], false);
+    bench.after(0);
+    bench.put(&[("alertname", "X")], true);
+    assert_eq!(bench.after(1), told("a", 0, 1));
+    bench.put(&[("alertname", "Y")], false);
+    assert_eq!(bench.after(1), told("a", 1, 0));
+    bench.fail_over();
+    assert_eq!(bench.after(1), []);
+    assert_eq!(bench.after(300), told("b", 1, 1));
+}

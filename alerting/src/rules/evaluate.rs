@@ -15,6 +15,9 @@ use crate::{Annotations, alert_bytes};
 /// The value that ends a series.
 pub const STALE: f64 = f64::from_bits(STALE_NAN_BITS);
 
+/// What the text of a template that fails begins with.
+const TEMPLATE_ERROR: &str = "<error expanding template: ";
+
 /// The fields that templates of rules see.
 const DATA: &[&str] = &["Labels", "ExternalLabels", "ExternalURL", "Value"];
 
@@ -61,6 +64,13 @@ impl ActiveAlert {
     /// What it counts for in `alerting.max_alerts_bytes`.
     pub fn bytes(&self) -> usize {
         alert_bytes(&self.labels, &self.annotations)
+    }
+
+    /// The first label or annotation that holds the error of its template.
+    pub fn template_error(&self) -> Option<&str> {
+        let labels = self.labels.iter().map(|(_, value)| value);
+        let mut texts = labels.chain(self.annotations.values().map(String::as_str));
+        texts.find(|text| text.starts_with(TEMPLATE_ERROR))
     }
 }
 
@@ -135,7 +145,7 @@ impl Text {
         match template(alert, text) {
             Ok(template) => Text::Template(template),
             Err(error) => Text::Broken(format!(
-                "<error expanding template: error parsing template __alert_{alert}: {error}>"
+                "{TEMPLATE_ERROR}error parsing template __alert_{alert}: {error}>"
             )),
         }
     }
@@ -364,7 +374,7 @@ impl Compiled {
                 );
                 written.unwrap_or_else(|error| {
                     let name = &self.name;
-                    format!("<error expanding template: error executing template __alert_{name}: {error}>")
+                    format!("{TEMPLATE_ERROR}error executing template __alert_{name}: {error}>")
                 })
             }
         };

@@ -197,7 +197,7 @@ async fn a_storm_is_delivered_though_its_leader_dies() -> Result<()> {
     let Some(receivers) = Receivers::start()? else {
         return Ok(());
     };
-    let mut cluster = Cluster::start(3)?;
+    let cluster = Cluster::start(3)?;
     await_leaders(&cluster, HEAL).await?;
     let client = client_of_all(cluster.nodes()).connect()?;
     let config = "route: {receiver: all, group_by: [round], group_wait: 0s}\n\

@@ -1,6 +1,7 @@
 //! Evaluates a bundle of rule groups, each at its tick. They go through their stages together, with one read and one
 //! write for each stage.
 
+use std::cell::LazyCell;
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -262,17 +263,19 @@ impl Evaluator {
             external_url: &scope.url,
         };
         let before = done.alerts.clone();
-        let free_bytes = before
-            .iter()
-            .map(ActiveAlert::bytes)
-            .sum::<usize>()
-            .max(ALWAYS_BYTES);
+        let rule = &version.group.rules[step.at];
+        let link_bytes = LazyCell::new(|| quorate_alerting::chart_link(&scope.url, &rule.expr).len());
+        let free_bytes = LazyCell::new(|| bytes_of(&before, *link_bytes).max(ALWAYS_BYTES));
         let mut reservation = scope.room.reservation();
         let mut admit = |size: AlertsSize| {
-            if size.alerts > self.max_alerts {
+            if size.alerts == 0 {
+                Ok(())
+            } else if size.alerts > self.max_alerts {
                 let (limit, found) = (self.max_alerts, size.alerts);
                 Err(RuleError::TooManyAlerts { limit, found })
-            } else if !reservation.grow_to(size.bytes.saturating_sub(free_bytes)) {
+            } else if !reservation
+                .grow_to((size.bytes + size.alerts * *link_bytes).saturating_sub(*free_bytes))
+            {
                 Err(RuleError::TooLarge(scope.room.limit))
             } else if started.elapsed() > version.timeout() {
                 Err(RuleError::TooSlow(version.timeout()))
@@ -376,6 +379,11 @@ fn with_ends(samples: Vec<RuleResult>, written: &mut Written, time_ms: i64) -> V
     }
     all.extend(samples.into_iter().map(|sample| (time_ms, sample)));
     all
+}
+
+/// What the alerts of a rule count for in `alerting.max_alerts_bytes`. Each is stored with the link to its expression.
+pub(crate) fn bytes_of(alerts: &[ActiveAlert], link_bytes: usize) -> usize {
+    alerts.iter().map(|alert| alert.bytes() + link_bytes).sum()
 }
 
 /// What somebody may be notified of after an evaluation.

@@ -36,6 +36,7 @@ pub struct WatchMetrics {
     attempts: Family<Attempt, Counter>,
     pub(crate) not_stored: Counter,
     pub(crate) not_routed: Counter,
+    pub(crate) broken_templates: Counter,
     failing_rules: Family<OfTenant, Gauge>,
     suspended_groups: Family<OfTenant, Gauge>,
 }
@@ -137,6 +138,11 @@ impl WatchMetrics {
             "quorate_rule_samples_not_stored",
             "Samples of recording rules and of ALERTS that storage did not take",
             self.not_stored.clone(),
+        );
+        registry.register(
+            "quorate_rule_template_failures",
+            "Alerts that began to fire with the error of a template in a label or an annotation",
+            self.broken_templates.clone(),
         );
         registry.register(
             "quorate_alerts_not_routed",

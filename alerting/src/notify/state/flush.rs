@@ -103,7 +103,15 @@ impl Notifications {
     fn flush_group(&mut self, id: &GroupId, context: Context<'_>, new_id: &mut dyn FnMut() -> String) {
         let now_ms = context.now_ms;
         if !self.index.unrouted.is_empty() || self.index.bytes > self.limits.max_bytes / 2 {
-            self.leave(id, context, |alert| alert.is_resolved(now_ms - PATIENCE_MS));
+            // An earlier flush has named these ends, and a receiver hasn't taken them.
+            let named = self
+                .groups
+                .get(id)
+                .map(|group| group.leaving.clone())
+                .unwrap_or_default();
+            self.leave(id, context, |alert| {
+                alert.is_resolved(now_ms - PATIENCE_MS) && named.contains(&alert.fingerprint())
+            });
         }
         let (Some((_, route)), Some(members)) = (self.route_of(id, context), self.index.members.get(id))
         else {
@@ -263,6 +271,10 @@ impl Notifications {
             let is_named = |print| last.firing.contains(print) || last.resolved.contains(print);
             last.is_in_doubt && send_resolved && unmuted.resolved.iter().any(is_named)
         });
+        // One that may have heard of the end has to hear that it fires again.
+        let is_back = last
+            .as_ref()
+            .is_some_and(|(_, last)| last.is_in_doubt && !last.resolved.is_disjoint(&unmuted.firing));
         let end = if unmuted.firing.is_empty() {
             Reason::AllResolved
         } else {
@@ -278,6 +290,7 @@ impl Notifications {
         );
         let reason = reason
             .or(is_end.then_some(end))
+            .or(is_back.then_some(Reason::NewAlerts))
             .filter(|_| !unmuted.alerts.is_empty());
         let kept_id = last
             .as_ref()
@@ -296,6 +309,10 @@ impl Notifications {
             };
             self.groups.change(id, |group| group.told.insert(place, told));
             return true;
+        }
+        if is_back {
+            // So it stays news if this attempt fails too.
+            self.groups.change(id, |group| group.told.remove(place));
         }
         let intent = Intent {
             group: id.clone(),

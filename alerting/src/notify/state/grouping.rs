@@ -9,7 +9,8 @@ use super::{Context, Index, Notifications};
 use crate::notify::alert::{Alert, fingerprint, show_labels};
 use crate::notify::config::NotifyConfig;
 use crate::notify::event::EventKind;
-use crate::notify::group::{ByPlace, Group, GroupId};
+use crate::notify::group::{ByPlace, Group, GroupId, Told};
+use crate::notify::intent::Fate;
 use crate::notify::receivers::Integration;
 
 /// A group that an alert belongs to.
@@ -90,7 +91,9 @@ impl Notifications {
             .iter()
             .map(|(id, group)| (group.next_flush_ms, id.clone()));
         self.index.due = due.collect();
-        let alerts: Vec<Arc<Alert>> = self.alerts.iter().map(|(_, alert)| alert.clone()).collect();
+        let mut alerts: Vec<Arc<Alert>> = self.alerts.iter().map(|(_, alert)| alert.clone()).collect();
+        // At the limit, those that had a place keep it.
+        alerts.sort_by_key(|alert| alert.starts_at_ms);
         for alert in &alerts {
             self.index.add(alert, context);
             self.route(alert, context);
@@ -148,6 +151,27 @@ impl Notifications {
             }
         }
         self.regroup(context);
+        // The change may be a repair, or a shorter `group_interval`.
+        let is_refused = |name: &String| {
+            self.intents
+                .get(name)
+                .is_some_and(|intent| intent.fate != Fate::Open)
+        };
+        let sooner = self.index.members.iter().filter_map(|(id, members)| {
+            let group = self.groups.get(id).filter(|group| group.was_flushed)?;
+            let interval_ms = self.route_of(id, context)?.1.group_interval_ms;
+            let wait_ms = if members.intents.iter().any(is_refused) {
+                0
+            } else {
+                interval_ms
+            };
+            let at_ms = context.now_ms.saturating_add(wait_ms);
+            (at_ms < group.next_flush_ms).then(|| (id.clone(), at_ms))
+        });
+        for (id, at_ms) in sooner.collect::<Vec<_>>() {
+            self.set_timer(&id, at_ms);
+            self.groups.change(&id, |_| ());
+        }
     }
 
     /// Takes an alert, or news of one.
@@ -201,7 +225,15 @@ impl Notifications {
     }
 
     fn try_route(&mut self, alert: &Alert, context: Context<'_>) -> bool {
-        let targets = targets(&alert.labels, context);
+        let mut targets = targets(&alert.labels, context);
+        if alert.is_resolved(context.now_ms) {
+            targets.retain(|target| {
+                self.is_member(&target.id, &alert.labels) || !self.has_left(alert, &target.id, context)
+            });
+            if targets.is_empty() {
+                return false;
+            }
+        }
         let is_new = |target: &&Target| !self.is_member(&target.id, &alert.labels);
         let more: usize = targets
             .iter()
@@ -216,6 +248,17 @@ impl Notifications {
             self.join(alert, target, context);
         }
         true
+    }
+
+    /// Whether a group is done with a resolved alert, which another of its groups may still hold.
+    fn has_left(&self, alert: &Alert, id: &GroupId, context: Context<'_>) -> bool {
+        let Some(group) = self.groups.get(id) else {
+            return true;
+        };
+        let knows_end =
+            |told: &Told| told.at_ms >= alert.ends_at_ms && !told.firing.contains(&alert.fingerprint());
+        let mut places = (0..).take(context.integrations(&id.receiver).len());
+        places.all(|place| group.told.get(place).is_some_and(knows_end))
     }
 
     /// Routes up to `most` of the alerts that waited for room.

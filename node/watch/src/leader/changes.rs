@@ -168,6 +168,14 @@ impl Worker {
         self.uncommitted.is_large |= alerts.len() > FEW;
         self.with_notifications(|notifications, context| {
             for mut alert in alerts {
+                // While a rule has the same alert, the rule says when it ends.
+                if notifications
+                    .alerts
+                    .get(&alert.labels)
+                    .is_some_and(|known| known.ends_at_ms == 0)
+                {
+                    continue;
+                }
                 alert.updated_at_ms = context.now_ms;
                 if alert.starts_at_ms == 0 {
                     alert.starts_at_ms = if alert.is_resolved(context.now_ms) {

@@ -19,7 +19,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use attempt::LEASE;
-use bytes::Bytes;
 use commit::Committer;
 use quorate_api::{ApiError, off_worker};
 use quorate_fault::mutant;
@@ -126,7 +125,7 @@ pub(crate) async fn lead(
 }
 
 impl Workers {
-    fn start(&mut self, name: &str, rows: Vec<(Bytes, Bytes)>, is_seeded: bool) -> &mpsc::Sender<Call> {
+    fn start(&mut self, name: &str, rows: rows::Stored, is_seeded: bool) -> &mpsc::Sender<Call> {
         let (inbox, calls) = mpsc::channel(MAX_CALLS);
         self.tasks.spawn(Worker::run(
             self.lead.clone(),
@@ -143,12 +142,19 @@ impl Workers {
         loop {
             let call = tokio::select! {
                 Some(call) = calls.recv() => call,
-                ended = self.tasks.join_next() => {
-                    let ended = ended.unwrap_or(Ok(Ok(())));
-                    return ended.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
+                Some(ended) = self.tasks.join_next() => {
+                    ended.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))??;
+                    if self.inboxes.len() > 2 * self.tasks.len() {
+                        self.inboxes.retain(|_, inbox| !inbox.is_closed());
+                    }
+                    continue;
                 }
             };
-            let inbox = match self.inboxes.get(call.ask.tenant()) {
+            let inbox = match self
+                .inboxes
+                .get(call.ask.tenant())
+                .filter(|inbox| !inbox.is_closed())
+            {
                 Some(inbox) => inbox,
                 None => self.start(call.ask.tenant(), Vec::new(), false),
             };

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use super::Lead;
 use super::worker::Worker;
 use crate::ask::Ask;
-use crate::evaluate::{Job, Scope, end_of, news};
+use crate::evaluate::{Job, News, Scope, Transition, bytes_of, end_of, news};
 use crate::ground::Sample;
 use crate::record::{AlertSeries, Problem};
 use crate::room::Room;
@@ -51,7 +51,8 @@ pub(super) struct Evaluations {
     deferred: Vec<(Vec<Sample>, Problem)>,
     /// No other tenant can take this turn.
     own_turn: Arc<Semaphore>,
-    /// The sum of [`ActiveAlert::bytes`].
+    /// What the alerts of each rule take, and the sum.
+    bytes: HashMap<(GroupName, u32), usize>,
     active_bytes: usize,
     /// Whether the metrics of rules have to be counted again.
     are_metrics_old: bool,
@@ -66,14 +67,20 @@ impl Evaluations {
             series: lead.evaluator.alert_series(tenant),
             deferred: Vec::new(),
             own_turn: Arc::new(Semaphore::new(1)),
+            bytes: HashMap::new(),
             active_bytes: 0,
             are_metrics_old: true,
         }
     }
-}
 
-fn bytes_of(alerts: &[ActiveAlert]) -> usize {
-    alerts.iter().map(ActiveAlert::bytes).sum()
+    fn set_bytes(&mut self, rule: (GroupName, u32), bytes: usize) {
+        let before = if bytes == 0 {
+            self.bytes.remove(&rule)
+        } else {
+            self.bytes.insert(rule, bytes)
+        };
+        self.active_bytes = self.active_bytes + bytes - before.unwrap_or_default();
+    }
 }
 
 fn micros(duration: Duration) -> u64 {
@@ -121,12 +128,14 @@ impl Worker {
         for key in orphans {
             tenant.active.remove(&key);
         }
-        self.evaluations.active_bytes = tenant.active.iter().map(|(_, alerts)| bytes_of(alerts)).sum();
         let tenant = &self.tenant;
         for (name, group) in tenant.rules.iter() {
             let (watch, identities) = (&self.lead.watch, identities(name, group));
             // The tenant's own Alertmanagers must hear of the end of what the leader before has sent them.
             for ((_, at), alerts) in tenant.active.range((name.clone(), 0)..(name.clone(), u32::MAX)) {
+                let generator_url = self.link(&group.rules[*at as usize].expr);
+                self.evaluations
+                    .set_bytes((name.clone(), *at), bytes_of(alerts, generator_url.len()));
                 self.uncommitted.rule_alerts.push(RuleAlerts {
                     tenant: self.name.clone(),
                     rule: identities[*at as usize].clone(),
@@ -135,7 +144,7 @@ impl Worker {
                         .get(name)
                         .map_or(0, |progress| progress.last_tick_ms),
                     interval_ms: watch.interval_ms(group),
-                    generator_url: self.link(&group.rules[*at as usize].expr),
+                    generator_url,
                     alerts: alerts.clone(),
                     is_deleted: false,
                 });
@@ -231,7 +240,7 @@ impl Worker {
             let scope = Scope {
                 tenant: self.name.clone(),
                 url: self.url.clone(),
-                labeling: self.labeling.clone(),
+                labeling: self.lead.evaluator.external.labeling(&self.name),
                 room: self.evaluations.room.clone(),
                 series: self.evaluations.series.clone(),
             };
@@ -303,6 +312,7 @@ impl Worker {
             }
             let generator_url = self.link(&rule.expr);
             self.set_active((version.name.clone(), at), done.alerts.clone());
+            self.count_broken_templates(rule, &done.news);
             self.backlog.push(done.news, job.tick_ms, generator_url.clone());
             self.uncommitted.rule_alerts.push(RuleAlerts {
                 tenant: self.name.clone(),
@@ -318,13 +328,41 @@ impl Worker {
         }
     }
 
+    /// As in Prometheus, the error of a template becomes its text and leaves the rule healthy.
+    fn count_broken_templates(&self, rule: &Rule, news: &[News]) {
+        let alerts = news
+            .iter()
+            .filter(|(transition, _)| *transition != Transition::Ended);
+        let mut errors = alerts.filter_map(|(_, alert)| alert.template_error());
+        if let Some(error) = errors.next() {
+            tracing::warn!(
+                tenant = &*self.name,
+                alert = rule.name,
+                error = shortened(error),
+                "a template of a rule fails"
+            );
+            self.lead
+                .watch
+                .metrics
+                .broken_templates
+                .inc_by(1 + errors.count() as u64);
+        }
+    }
+
     /// Sets the alerts of a rule, and returns those that it had.
     fn set_active(&mut self, key: (GroupName, u32), alerts: Arc<[ActiveAlert]>) -> Arc<[ActiveAlert]> {
         let before = self.tenant.active.get(&key).cloned().unwrap_or_default();
         if Arc::ptr_eq(&before, &alerts) {
             return before;
         }
-        self.evaluations.active_bytes = self.evaluations.active_bytes + bytes_of(&alerts) - bytes_of(&before);
+        let rule = self
+            .tenant
+            .rules
+            .get(&key.0)
+            .and_then(|group| group.rules.get(key.1 as usize));
+        let link_bytes = rule.map_or(0, |rule| self.link(&rule.expr).len());
+        self.evaluations
+            .set_bytes(key.clone(), bytes_of(&alerts, link_bytes));
         self.uncommitted.is_large |= alerts.len() > MANY_ALERTS;
         if alerts.is_empty() {
             self.tenant.active.remove(&key);

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use quorate_alerting::notify::{Context, Notifications};
 use quorate_api::{AlertLabeling, ApiError, RuleAlerts, WatchAnswer, off_worker};
 use quorate_fault::mutant;
@@ -64,11 +63,11 @@ enum Input {
 }
 
 impl Worker {
-    /// Works for a tenant until a commit fails.
+    /// Works for a tenant until a commit fails, or the tenant has nothing left.
     pub(super) async fn run(
         lead: Arc<Lead>,
         name: Arc<str>,
-        rows: Vec<(Bytes, Bytes)>,
+        rows: rows::Stored,
         is_seeded: bool,
         mut calls: mpsc::Receiver<Call>,
     ) -> Result<(), ApiError> {
@@ -82,6 +81,10 @@ impl Worker {
         loop {
             worker.step().await?;
             let mut input = worker.wait(&mut calls).await;
+            if input.is_none() && worker.is_unused() {
+                // Whoever has called just now asks again, and gets a new worker.
+                return Ok(());
+            }
             while let Some(next) = input {
                 worker.take(next)?;
                 let is_full = worker.uncommitted.answers.len() >= super::MAX_CALLS;
@@ -90,12 +93,12 @@ impl Worker {
         }
     }
 
-    fn take_over(lead: Arc<Lead>, name: Arc<str>, rows: Vec<(Bytes, Bytes)>) -> Result<Worker, String> {
+    fn take_over(lead: Arc<Lead>, name: Arc<str>, rows: rows::Stored) -> Result<Worker, String> {
         let mut tenant = rows::load(rows, lead.watch.clock.now_ms())?;
         tenant.notifications.limits = lead.watch.notification_limits();
         let mut worker = Worker {
             url: lead.watch.url_of(&name),
-            labeling: lead.evaluator.external.labeling(&name),
+            labeling: labeling(&lead, &name),
             evaluations: Evaluations::new(&lead, &name),
             backlog: Backlog::default(),
             outbox: Outbox::new(tenant.notifications.hold_open_intents()),
@@ -118,6 +121,17 @@ impl Worker {
                 tracing::error!(%error, "a file of rules or notifications isn't used");
             }
         }
+    }
+
+    /// Whether the tenant has nothing stored, and nothing under way.
+    fn is_unused(&self) -> bool {
+        let (tenant, notifications) = (&self.tenant, &self.tenant.notifications);
+        tenant.rules.is_empty()
+            && tenant.source.is_empty()
+            && notifications.alerts.is_empty()
+            && notifications.silences.rows().is_empty()
+            && notifications.events.is_empty()
+            && self.backlog.len() == 0
     }
 
     pub(super) fn now_ms(&self) -> i64 {
@@ -232,7 +246,7 @@ impl Worker {
 
     /// With other external labels, all alerts of rules are other alerts.
     fn follow_labeling(&mut self) {
-        let labeling = self.lead.evaluator.external.labeling(&self.name);
+        let labeling = labeling(&self.lead, &self.name);
         let address =
             |labeling: &Option<Arc<dyn AlertLabeling>>| labeling.as_ref().map(|one| Arc::as_ptr(one).addr());
         if address(&labeling) != address(&self.labeling) {
@@ -240,6 +254,15 @@ impl Worker {
             self.reconcile();
         }
     }
+}
+
+/// How the alerts of rules are labelled for the tenant's routes. A leader of an earlier release would never resolve an
+/// alert whose labels aren't its rule's.
+fn labeling(lead: &Lead, tenant: &str) -> Option<Arc<dyn AlertLabeling>> {
+    lead.evaluator
+        .external
+        .labeling(tenant)
+        .filter(|_| lead.log.formats() == rows::Formats::Level6)
 }
 
 /// A tenant whose rows can't be read keeps them, and costs no other tenant anything.

@@ -21,6 +21,9 @@ const SECOND: u8 = 2;
 /// In place of the texts of a [`FirstIntent`]: the intent is open.
 const OPEN: &str = "open";
 
+/// Keys with their values.
+pub(crate) type Stored = Vec<(Bytes, Bytes)>;
+
 /// Which formats may be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Formats {
@@ -133,7 +136,7 @@ fn prefix(tenant: &str) -> Vec<u8> {
 }
 
 /// The rows of each tenant, and the keys of parts that a leader has staged without completing them.
-pub(crate) fn by_tenant(rows: table::Rows) -> (BTreeMap<String, Vec<(Bytes, Bytes)>>, Vec<Bytes>) {
+pub(crate) fn by_tenant(rows: table::Rows) -> (BTreeMap<String, Stored>, Vec<Bytes>) {
     let (mut tenants, mut staged) = (BTreeMap::<String, Vec<_>>::new(), Vec::new());
     for (key, value) in rows {
         if key.starts_with(STAGED) {
@@ -149,7 +152,7 @@ pub(crate) fn by_tenant(rows: table::Rows) -> (BTreeMap<String, Vec<(Bytes, Byte
 }
 
 /// Some kinds of a tenant's rows, all of one state.
-pub(crate) fn of_kinds(table: &Table, tenant: &str, kinds: &[Kind]) -> Vec<(Bytes, Bytes)> {
+pub(crate) fn of_kinds(table: &Table, tenant: &str, kinds: &[Kind]) -> Stored {
     let prefixes = kinds
         .iter()
         .map(|kind| [prefix(tenant), vec![*kind as u8]].concat());
@@ -157,7 +160,7 @@ pub(crate) fn of_kinds(table: &Table, tenant: &str, kinds: &[Kind]) -> Vec<(Byte
 }
 
 /// A tenant as its rows have it.
-pub(crate) fn load(rows: Vec<(Bytes, Bytes)>, now_ms: i64) -> Result<Tenant, String> {
+pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, String> {
     let (mut rules, mut progress, mut active, mut source) = (vec![], vec![], vec![], vec![]);
     let (mut alerts, mut groups, mut silences) = (vec![], vec![], vec![]);
     let (mut intents, mut events, mut unfinished) = (vec![], vec![], vec![]);

@@ -318,3 +318,43 @@ fn only_silences_in_force_keep_another_out_and_they_may_last_for_ever() {
         world.ask("t", silence(None)).await.unwrap();
     });
 }
+
+#[test]
+fn the_link_to_a_long_expression_counts_for_each_alert() {
+    World::with(1, Setting::USUAL, async |world| {
+        let group = format!(
+            "{{name: g, rules: [{{alert: A, expr: '{}100'}}]}}",
+            "0".repeat(5_000)
+        );
+        world.set_up("t", CONFIG, &group).await;
+        tick().await;
+        assert!(
+            rules(world, "t").await[0]
+                .last_error
+                .contains("alerting.max_alerts_bytes")
+        );
+    });
+}
+
+#[test]
+fn a_sender_does_not_end_the_alert_of_a_rule() {
+    World::with(1, Setting::USUAL, async |world| {
+        world
+            .set_up("t", CONFIG, "{name: g, rules: [{alert: A, expr: '1'}]}")
+            .await;
+        tick().await;
+        let Ok(WatchAnswer::Alerts(mut alerts)) = world.ask("t", WatchRequest::Alerts).await else {
+            panic!("no alerts")
+        };
+        let ended = Alert {
+            ends_at_ms: 1,
+            ..alerts.remove(0).alert
+        };
+        world
+            .ask("t", WatchRequest::PutAlerts(vec![ended]))
+            .await
+            .unwrap();
+        tick().await;
+        assert_eq!(notified(world), (1, 0));
+    });
+}
