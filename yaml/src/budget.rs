@@ -8,6 +8,7 @@ use serde_saphyr::budget::BudgetBreach;
 use serde_saphyr::{Error, Options, Spanned};
 
 use crate::error::SyntaxError;
+use crate::repair::repaired;
 
 /// Values that any text may have once its aliases are replaced, however short it is.
 const BASE_VALUES: usize = 250_000;
@@ -80,6 +81,11 @@ pub(crate) fn exceeded(error: &Error, text: &str) -> Option<String> {
 ///
 /// The error never quotes the text: it names a limit, or says that `expected` was expected.
 pub fn deserialize<T: DeserializeOwned>(text: &str, expected: &str) -> Result<Option<T>, SyntaxError> {
+    deserialize_strictly(text, expected)
+        .or_else(|error| deserialize_strictly(&repaired(text).ok_or(error)?, expected))
+}
+
+fn deserialize_strictly<T: DeserializeOwned>(text: &str, expected: &str) -> Result<Option<T>, SyntaxError> {
     let documents: Vec<Spanned<T>> = serde_saphyr::from_str_multiple_with_options(text, options(text))
         .map_err(|error| {
             let message = exceeded(&error, text).unwrap_or_else(|| format!("expected {expected}"));

@@ -5,10 +5,11 @@ mod budget;
 mod error;
 mod fields;
 mod node;
+mod repair;
 mod write;
 
 pub use budget::deserialize;
 pub use error::SyntaxError;
 pub use fields::{Fields, Mistake, Mistakes};
-pub use node::{Key, MAX_FILE_BYTES, Node, Value};
+pub use node::{Key, MAX_FILE_BYTES, Node, Value, line_beyond_defaults};
 pub use write::{scalar, write};

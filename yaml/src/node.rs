@@ -6,8 +6,8 @@ use std::ops::Range;
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
 
-use crate::budget;
 use crate::error::SyntaxError;
+use crate::{budget, repair};
 
 /// Largest configuration file, in bytes.
 pub const MAX_FILE_BYTES: usize = 1 << 20;
@@ -60,7 +60,7 @@ impl SyntaxError {
         let message = message.lines().next().unwrap_or_default();
         // The place stands in front of the message already.
         let message = message.split(" at line ").next().unwrap_or(message);
-        let mut explained = SyntaxError::of(error, message.to_owned());
+        let mut explained = SyntaxError::of(error, format!("{message}{}", repair::advice(message)));
         let before = usize::try_from(explained.line.saturating_sub(2)).unwrap_or(usize::MAX);
         let mut near = text.lines().skip(before).take(2);
         if near.any(|line| line.contains('\u{a0}')) {
@@ -101,12 +101,12 @@ impl Node {
                 message: format!("the file has {} bytes, more than {max_bytes}", text.len()),
             });
         }
-        let mut options = budget::options(text);
-        options.duplicate_keys = serde_saphyr::DuplicateKeyPolicy::PassThrough;
-        // Scalars stay as close to what was written as possible; each key reads its own text.
-        options.non_finite_float_policy = serde_saphyr::NonFiniteFloatPolicy::AsString;
-        options.leading_zero_numbers_as_strings = true;
-        options.underscored_numbers_as_strings = true;
+        Node::parse_strictly(text)
+            .or_else(|error| Node::parse_strictly(&repair::repaired(text).ok_or(error)?))
+    }
+
+    fn parse_strictly(text: &str) -> Result<Vec<Node>, SyntaxError> {
+        let options = as_written(budget::options(text));
         let documents: Vec<Spanned<Value>> = serde_saphyr::from_str_multiple_with_options(text, options)
             .map_err(|error| SyntaxError::explain(&error, text))?;
         let mut roots: Vec<Node> = documents.into_iter().map(Node::from).collect();
@@ -155,6 +155,22 @@ impl Node {
             Value::Mapping(_) => "a mapping",
         }
     }
+}
+
+/// Scalars stay as close to what was written as possible; each key reads its own text.
+fn as_written(mut options: serde_saphyr::Options) -> serde_saphyr::Options {
+    options.duplicate_keys = serde_saphyr::DuplicateKeyPolicy::PassThrough;
+    options.non_finite_float_policy = serde_saphyr::NonFiniteFloatPolicy::AsString;
+    options.leading_zero_numbers_as_strings = true;
+    options.underscored_numbers_as_strings = true;
+    options
+}
+
+/// The line at which the parser stops with its default limits and without repairs, as it does in earlier releases.
+pub fn line_beyond_defaults(text: &str) -> Option<u64> {
+    let options = as_written(serde_saphyr::options! { with_snippet: false });
+    let error = serde_saphyr::from_str_with_options::<Option<Spanned<Value>>>(text, options).err()?;
+    Some(SyntaxError::of(&error, String::new()).line)
 }
 
 impl From<Spanned<Value>> for Node {

@@ -106,3 +106,18 @@ fn unescape(text: &str) -> Result<String, String> {
     }
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::template::{Bounds, Template, Templates};
+
+    #[test]
+    fn nanoseconds_of_the_zero_time_wrap_as_in_go() {
+        let functions = NotifyFunctions { now_ms: 0 };
+        let template = Template::parse("t", "{{ .UnixNano }}", &[], &functions).unwrap();
+        let zero = Value::time_ms(ZERO_TIME_S * 1_000);
+        let text = template.text(&Templates::default(), &zero, &[], &functions, Bounds::default());
+        assert_eq!(text.unwrap(), "-6795364578871345152");
+    }
+}

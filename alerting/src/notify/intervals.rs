@@ -4,6 +4,8 @@ use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use quorate_yaml::{Fields, Mistakes, Node};
 
+use crate::go::local_zone;
+
 const WEEKDAYS: [&str; 7] = [
     "sunday",
     "monday",
@@ -97,8 +99,9 @@ impl Interval {
             years: ranges(&mut fields, "years", |text| {
                 text.parse().map_err(|_| format!("{text} is not a valid year"))
             }),
-            location: fields.read("location", |name| {
-                TimeZone::get(name).map_err(|error| error.to_string())
+            location: fields.read("location", |name| match name {
+                "Local" => Ok(local_zone()),
+                _ => TimeZone::get(name).map_err(|error| error.to_string()),
             }),
         };
         fields.finish();
@@ -194,6 +197,12 @@ mod tests {
             assert_eq!(contains(month_end, time), is_in, "{time}");
         }
         assert!(contains("{days_of_month: ['20:31']}", "2026-02-28T00:00:00Z"));
+    }
+
+    #[test]
+    fn local_is_the_zone_of_the_node() {
+        let interval = Mistakes::gather("{location: Local}", Interval::read).unwrap();
+        assert_eq!(interval.location, Some(local_zone()));
     }
 
     #[test]

@@ -12,6 +12,7 @@ mod intervals;
 mod mask;
 mod matchers;
 mod message;
+mod newer;
 mod notification;
 pub mod posted;
 mod receivers;
@@ -30,6 +31,7 @@ pub use group::{ByPlace, Group, GroupId, Remarks, Told};
 pub use intent::{Fate, Intent};
 pub use mask::{file_key, mask_secrets};
 pub use matchers::{all_match, parse_matchers, show_matcher};
+pub use newer::newer_feature;
 pub use notification::{Notification, Reason};
 pub use receivers::{
     AddressError, Answer, Integration, Mail, MailEncryption, MailLogin, Mailbox, Method, Outcome, Pending,

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::file::{Rule, RuleGroup, RuleKind};
-use super::write::{group_lines, rule_lines};
+use super::write::{as_block, group_lines, rule_lines};
 
 /// The lines of YAML that go, behind `-`, and those that come, behind `+`. A changed rule is shown whole, and an
 /// unchanged one not at all.
 pub fn difference(old: Option<&RuleGroup>, new: Option<&RuleGroup>) -> String {
     let mut out = String::new();
+    let rule_lines = |rule: &Rule| rule_lines(rule, as_block);
     let settings = |group: Option<&RuleGroup>| group.map(group_lines).unwrap_or_default();
     compare(&mut out, &settings(old), &settings(new));
     let sign = match (old, new) {
@@ -104,5 +105,17 @@ mod tests {
         let old = group("rules: [{record: a, expr: x}, {record: b, expr: x}]");
         let new = group("rules: [{record: b, expr: x}, {record: a, expr: x}]");
         assert!(difference(Some(&old), Some(&new)).ends_with("# the order of the rules changes\n"));
+    }
+
+    #[test]
+    fn a_text_of_several_lines_is_a_block() {
+        let old = group(r#"rules: [{record: r, expr: "a\n  or b"}]"#);
+        let new = group(r#"rules: [{record: r, expr: "a\n  or c"}]"#);
+        let shown = difference(Some(&old), Some(&new));
+        assert!(
+            shown.ends_with("      expr: |-\n        a\n-         or b\n+         or c\n"),
+            "{shown}"
+        );
+        assert_eq!(as_block("a", "b\n\x1b"), [r#"a: "b\n\u001b""#]);
     }
 }

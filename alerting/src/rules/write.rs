@@ -28,7 +28,7 @@ pub fn write_rule_group(group: &RuleGroup, indent: usize) -> String {
         }
         .to_owned(),
     );
-    lines.extend(group.rules.iter().flat_map(rule_lines));
+    lines.extend(group.rules.iter().flat_map(|rule| rule_lines(rule, on_one_line)));
     let pad = " ".repeat(indent);
     lines.iter().flat_map(|line| [&pad, line, "\n"]).collect()
 }
@@ -45,36 +45,56 @@ pub(super) fn group_lines(group: &RuleGroup) -> Vec<String> {
     if group.limit != 0 {
         lines.push(format!("limit: {}", group.limit));
     }
-    map(&mut lines, "", "labels", &group.labels);
+    map(&mut lines, "", "labels", &group.labels, on_one_line);
     lines
 }
 
+/// Writes the lines of a key, which comes with its indentation, and of its text.
+type Style = fn(&str, &str) -> Vec<String>;
+
+fn on_one_line(key: &str, text: &str) -> Vec<String> {
+    vec![format!("{key}: {}", scalar(text))]
+}
+
+/// A text of several lines becomes a block, if that shows all of it.
+pub(super) fn as_block(key: &str, text: &str) -> Vec<String> {
+    let (body, header) = text.strip_suffix('\n').map_or((text, "|-"), |body| (body, "|"));
+    if !text.contains('\n')
+        || body.is_empty()
+        || body.trim() != body
+        || body.contains(|c: char| c.is_control() && c != '\n')
+    {
+        return on_one_line(key, text);
+    }
+    let pad = " ".repeat(key.len() - key.trim_start().len() + 2);
+    let lines = body.lines().map(|line| format!("{pad}{line}"));
+    [format!("{key}: {header}")].into_iter().chain(lines).collect()
+}
+
 /// A rule as an item of `rules`.
-pub(super) fn rule_lines(rule: &Rule) -> Vec<String> {
+pub(super) fn rule_lines(rule: &Rule, style: Style) -> Vec<String> {
     let kind = match rule.kind {
         RuleKind::Recording => "record",
         RuleKind::Alerting => "alert",
     };
-    let mut lines = vec![
-        format!("  - {kind}: {}", scalar(&rule.name)),
-        format!("    expr: {}", scalar(&rule.expr)),
-    ];
+    let mut lines = vec![format!("  - {kind}: {}", scalar(&rule.name))];
+    lines.extend(style("    expr", &rule.expr));
     for (name, duration_ms) in [("for", rule.for_ms), ("keep_firing_for", rule.keep_firing_for_ms)] {
         if duration_ms != 0 {
             lines.push(format!("    {name}: {}", format_duration(duration_ms)));
         }
     }
-    map(&mut lines, "    ", "labels", &rule.labels);
-    map(&mut lines, "    ", "annotations", &rule.annotations);
+    map(&mut lines, "    ", "labels", &rule.labels, style);
+    map(&mut lines, "    ", "annotations", &rule.annotations, style);
     lines
 }
 
-fn map(lines: &mut Vec<String>, pad: &str, name: &str, texts: &BTreeMap<String, String>) {
+fn map(lines: &mut Vec<String>, pad: &str, name: &str, texts: &BTreeMap<String, String>, style: Style) {
     if texts.is_empty() {
         return;
     }
     lines.push(format!("{pad}{name}:"));
     for (name, text) in texts {
-        lines.push(format!("{pad}  {}: {}", scalar(name), scalar(text)));
+        lines.extend(style(&format!("{pad}  {}", scalar(name)), text));
     }
 }

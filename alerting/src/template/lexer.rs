@@ -60,6 +60,17 @@ pub(super) fn tokens(name: &str, text: &str) -> Result<Vec<Placed>, TemplateErro
     Ok(lexer.tokens)
 }
 
+/// The words that a field follows without a space, as `now` in `now.Unix` and `if` in `if.Alerts`.
+pub(crate) fn words_before_fields(text: &str) -> Vec<String> {
+    let tokens = tokens("", text).unwrap_or_default();
+    let pairs = tokens.iter().zip(tokens.iter().skip(1));
+    let words = pairs.filter_map(|(first, next)| match (&first.token, &next.token) {
+        (Token::Word(word), Token::Field(_)) if !next.spaced => Some(word.clone()),
+        _ => None,
+    });
+    words.collect()
+}
+
 impl<'a> Lexer<'a> {
     fn error(&self, what: impl std::fmt::Display) -> TemplateError {
         TemplateError::at(self.name, self.line, what)

@@ -27,6 +27,7 @@ use std::sync::Arc;
 pub use budget::{Budget, Failure};
 pub(crate) use builtin::escape_query;
 use html::Html;
+pub(crate) use lexer::words_before_fields;
 use parser::Parser;
 use run::{Format, Run};
 use tree::Block;

@@ -210,7 +210,23 @@ fn scalar(value: &Value, verb: char, flags: &Flags, out: &mut Writer<'_>) -> Res
         return out.push(&made);
     }
     out.show(format_args!("%!{verb}("))?;
-    typed(value, out)?;
+    let is_plain =
+        value.as_text().is_some() || matches!(value, Value::Int(_) | Value::Float(_) | Value::Bool(_));
+    if is_plain && verb != 'v' {
+        // Go keeps the width and the precision in its note.
+        out.show(format_args!("{}=", value.type_name()))?;
+        scalar(
+            value,
+            'v',
+            &Flags {
+                sharp: false,
+                ..*flags
+            },
+            out,
+        )?;
+    } else {
+        typed(value, out)?;
+    }
     out.push(")")
 }
 
@@ -343,6 +359,8 @@ mod tests {
             ),
             ("%d", vec![text("hi")], "%!d(string=hi)"),
             ("%d", vec![Value::Float(1.5)], "%!d(float64=1.5)"),
+            ("%.2f", vec![text("node_exp")], "%!f(string=no)"),
+            ("%3s", vec![Value::Int(7)], "%!s(int=  7)"),
             ("%s %s", vec![text("a")], "a %!s(MISSING)"),
             ("a", vec![Value::Int(1)], "a%!(EXTRA int=1)"),
             (

@@ -49,7 +49,13 @@ fn time_property(time: &Zoned, name: &str) -> Option<Value> {
         "Unix" => since_1970(SECOND_NS.into()),
         "UnixMilli" => since_1970(1_000_000),
         "UnixMicro" => since_1970(1_000),
-        "UnixNano" => since_1970(1),
+        // Go's result wraps around, as for the zero time of an alert without an end.
+        "UnixNano" => Value::Int(
+            time.timestamp()
+                .as_second()
+                .wrapping_mul(SECOND_NS)
+                .wrapping_add(time.timestamp().subsec_nanosecond().into()),
+        ),
         "Year" => Value::Int(time.year().into()),
         "Month" => Value::Month(time.month().into()),
         "Day" => Value::Int(time.day().into()),

@@ -152,6 +152,7 @@ fn describe_delivery(delivery: &Delivery) -> String {
     };
     one_line(&match delivery.detail.as_str() {
         "" => format!("{who}: {state}"),
+        detail if detail.starts_with("muted by ") => format!("{who}: {detail}"),
         detail => format!("{who}: {state}: {detail}"),
     })
 }
@@ -192,6 +193,12 @@ mod tests {
                 r"ops (slack): failed, retrying: refused\n\u001b",
             ),
             ("muted", "", "silenced by 1", "ops: muted: silenced by 1"),
+            (
+                "muted",
+                "",
+                "muted by the time interval night",
+                "ops: muted by the time interval night",
+            ),
             ("pending", "email", "", "ops (email): pending"),
         ] {
             let delivery = Delivery {

@@ -196,10 +196,13 @@ pub(super) async fn render(args: RenderArgs) -> anyhow::Result<()> {
     } else {
         format!("{{{{ template {} . }}}}", quote(args.template.as_bytes()))
     };
+    let Examples { alerts, group_labels } = examples(&args)?;
     let request = RenderTemplateRequest {
         text,
         is_html: args.html,
-        alerts: alerts(&args)?,
+        alerts,
+        has_group_labels: group_labels.is_some(),
+        group_labels: group_labels.unwrap_or_default(),
         external_url: args.external_url,
     };
     let text = match &args.config {
@@ -213,10 +216,20 @@ pub(super) async fn render(args: RenderArgs) -> anyhow::Result<()> {
     print::line(text.strip_suffix('\n').unwrap_or(&text))
 }
 
-fn alerts(args: &RenderArgs) -> anyhow::Result<Vec<ExampleAlert>> {
+/// The alerts of a notification, and the labels of its group if they are known.
+struct Examples {
+    alerts: Vec<ExampleAlert>,
+    group_labels: Option<HashMap<String, String>>,
+}
+
+fn examples(args: &RenderArgs) -> anyhow::Result<Examples> {
+    let mut group_labels = None;
     let mut alerts = match (&args.alerts, args.labels.as_slice()) {
         (Some(path), _) => {
-            read_alerts(path).with_context(|| format!("can't read alerts from {}", path.display()))?
+            let read =
+                read_alerts(path).with_context(|| format!("can't read alerts from {}", path.display()))?;
+            group_labels = read.group_labels;
+            read.alerts
         }
         (None, []) => vec![example("db-1:9100"), example("db-2:9100")],
         (None, arguments) => vec![ExampleAlert {
@@ -240,7 +253,7 @@ fn alerts(args: &RenderArgs) -> anyhow::Result<Vec<ExampleAlert>> {
             alert.ends_at_ms = now_ms - EXAMPLE_AGE_MS / 10;
         }
     }
-    Ok(alerts)
+    Ok(Examples { alerts, group_labels })
 }
 
 fn example(instance: &str) -> ExampleAlert {
@@ -278,16 +291,22 @@ struct JsonAlert {
 }
 
 #[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct WebhookBody {
     alerts: Vec<JsonAlert>,
+    group_labels: Option<HashMap<String, String>>,
 }
 
-fn read_alerts(path: &Path) -> anyhow::Result<Vec<ExampleAlert>> {
-    let text = read_text(File::open(path)?, MAX_ALERTS_BYTES)?;
-    let alerts = if text.trim_start().starts_with('{') {
-        serde_json::from_str::<WebhookBody>(&text)?.alerts
+fn read_alerts(path: &Path) -> anyhow::Result<Examples> {
+    parse_alerts(&read_text(File::open(path)?, MAX_ALERTS_BYTES)?)
+}
+
+fn parse_alerts(text: &str) -> anyhow::Result<Examples> {
+    let (alerts, group_labels) = if text.trim_start().starts_with('{') {
+        let body: WebhookBody = serde_json::from_str(text)?;
+        (body.alerts, body.group_labels)
     } else {
-        serde_json::from_str(&text)?
+        (serde_json::from_str(text)?, None)
     };
     // Go writes the year 1 for no time.
     let time_ms = |text: Option<String>| match text {
@@ -305,5 +324,36 @@ fn read_alerts(path: &Path) -> anyhow::Result<Vec<ExampleAlert>> {
             generator_url: alert.generator_url.unwrap_or_default(),
         })
     });
-    alerts.collect()
+    let alerts = alerts.collect::<anyhow::Result<_>>()?;
+    Ok(Examples { alerts, group_labels })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_body_of_a_webhook_brings_its_group_labels() {
+        let config = NotifyConfig::read(
+            "{route: {receiver: r, group_by: [a]}, receivers: [{name: r}]}",
+            &[],
+        )
+        .unwrap();
+        for (key, expected) in [
+            ("", "a"),
+            (r#""groupLabels": {"b": "2"},"#, "b"),
+            (r#""groupLabels": {},"#, ""),
+        ] {
+            let body = format!(r#"{{{key} "alerts": [{{"labels": {{"a": "1", "b": "2"}}}}]}}"#);
+            let Examples { alerts, group_labels } = parse_alerts(&body).unwrap();
+            let request = RenderTemplateRequest {
+                text: "{{ range .GroupLabels.Names }}{{ . }}{{ end }}".to_owned(),
+                alerts,
+                has_group_labels: group_labels.is_some(),
+                group_labels: group_labels.unwrap_or_default(),
+                ..RenderTemplateRequest::default()
+            };
+            assert_eq!(alert_preview::render(&config, &request, 1).unwrap(), expected);
+        }
+    }
 }

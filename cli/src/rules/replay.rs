@@ -11,7 +11,8 @@ use quorate_api::off_worker;
 use quorate_client::{Client, QueryOptions, RangeWindow};
 use quorate_query::parse::format_duration;
 use quorate_query::value::{Value, VectorSample};
-use quorate_series::Labels;
+use quorate_query::{Features, parse_with};
+use quorate_series::{Labels, Matcher};
 use serde_json::json;
 
 use super::past::{PastArgs, Pieces};
@@ -64,6 +65,12 @@ pub(super) async fn run(args: ReplayArgs) -> anyhow::Result<()> {
     let mut failures = Vec::new();
     for (group, window) in groups.iter().zip(windows) {
         for rule in &group.rules {
+            if reads_alerts(&rule.expr) {
+                print::warnings(&[format!(
+                    "{} reads ALERTS or ALERTS_FOR_STATE: it sees only the stored series, not the alerts of this replay",
+                    one_line(&rule.name)
+                )]);
+            }
             let failed = replay(&client, (group, rule), window, &mut report).await?;
             failures.extend(failed.map(|what| format!("{}: {what}", rule.name)));
         }
@@ -73,6 +80,21 @@ pub(super) async fn run(args: ReplayArgs) -> anyhow::Result<()> {
     }
     ensure!(failures.is_empty(), failures.join("\n"));
     Ok(())
+}
+
+/// Whether an expression names a series that alert rules write.
+fn reads_alerts(expr: &str) -> bool {
+    let selects = |selector: &[Matcher], series: &str| {
+        let mut names = selector
+            .iter()
+            .filter(|matcher| matcher.name() == "__name__")
+            .peekable();
+        names.peek().is_some() && names.all(|matcher| matcher.matches(series))
+    };
+    parse_with(expr, Features::ALL).is_ok_and(|expr| {
+        let mut selectors = expr.reads().into_iter();
+        selectors.any(|selector| selects(selector, "ALERTS") || selects(selector, "ALERTS_FOR_STATE"))
+    })
 }
 
 /// Reports the episodes of one rule. Returns which evaluations failed, if any did.
@@ -227,5 +249,17 @@ impl Report {
             ));
         }
         out
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rules_that_read_alerts_are_recognised() {
+        assert!(reads_alerts("up unless on () count(ALERTS{alertname='A'})"));
+        assert!(reads_alerts("{__name__=~'ALERTS_.+'}"));
+        assert!(!reads_alerts("up{job='ALERTS'} or {job='a'}"));
     }
 }

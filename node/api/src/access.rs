@@ -135,8 +135,12 @@ impl Grant {
     }
 
     /// For a configuration with a `key` that names a file. Nodes would send any file anywhere, their own keys too.
-    pub fn check_file_key(&self, key: Option<String>) -> Result<(), ApiError> {
-        let Some(key) = key.filter(|_| !self.is_admin) else {
+    /// A configuration that couldn't be searched is refused with its syntax error.
+    pub fn check_file_key(&self, key: Result<Option<String>, impl ToString>) -> Result<(), ApiError> {
+        if self.is_admin {
+            return Ok(());
+        }
+        let Some(key) = key.map_err(|error| ApiError::new(ErrorCode::BadData, error.to_string()))? else {
             return Ok(());
         };
         let what = format!("{key} names a file of the nodes, which needs admin@*; give the value itself");

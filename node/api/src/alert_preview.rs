@@ -83,7 +83,11 @@ pub fn render(
         .routes
         .get(number)
         .ok_or_else(|| bad("the configuration has no route"))?;
-    let group_labels = route.group_labels(&first.labels);
+    let group_labels = if request.has_group_labels {
+        Labels::from_pairs(&request.group_labels).map_err(bad)?
+    } else {
+        route.group_labels(&first.labels)
+    };
     let all_resolved = alerts.iter().all(|alert| alert.is_resolved(now_ms));
     let notification = Notification {
         id: "example".to_owned(),

@@ -8,6 +8,7 @@ mod exchange;
 mod globals;
 mod json;
 mod keys;
+mod logins;
 mod sending;
 mod signature;
 
@@ -176,7 +177,7 @@ impl Integration {
                 "the configuration has a mistake; correct it and apply it again: {mistake}"
             ))),
         };
-        sending.finish(sent)
+        sending.finish(sent).await
     }
 }
 

@@ -1,14 +1,17 @@
 //! What a receiver has at hand during one attempt.
 
+use std::sync::OnceLock;
+
 use quorate_http_config::HttpConfig;
 use serde::Serialize;
 
 use super::exchange::{Answer, Method, Outcome, Request, Transport, Verdict};
 use super::keys::{Secret, Source, is_http_url};
+use super::logins;
 use super::signature::sha256_hex;
 use crate::notify::render::{Renderer, Text};
 use crate::notify::{Notification, NotifyConfig};
-use crate::text::{cut, escape_path};
+use crate::text::{cut, escape_path, escape_query};
 
 /// An error is stored and shown, so a service's answer is cut to this length.
 const MAX_ERROR_CHARS: usize = 400;
@@ -26,6 +29,8 @@ pub(super) struct Sending<'a> {
     pub(super) receipt: Option<String>,
     /// The secrets that were used. A service may quote them in a refusal.
     hidden: Vec<String>,
+    /// What the requests were made with. An integration has only one.
+    http_config: OnceLock<HttpConfig>,
 }
 
 impl<'a> Sending<'a> {
@@ -42,6 +47,7 @@ impl<'a> Sending<'a> {
             transport,
             receipt: None,
             hidden: Vec::new(),
+            http_config: OnceLock::new(),
         }
     }
 
@@ -63,7 +69,14 @@ impl<'a> Sending<'a> {
     /// Keeps a text out of the error of this attempt.
     pub(super) fn hide(&mut self, secret: &str) {
         if secret.len() >= MIN_HIDDEN_BYTES {
-            self.hidden.extend([secret.to_owned(), escape_path(secret)]);
+            let in_json = secret.replace('\\', "\\\\").replace('"', "\\\"");
+            self.hidden.extend([
+                secret.to_owned(),
+                escape_path(secret),
+                escape_query(secret),
+                in_json.replace('/', "\\/"),
+                in_json,
+            ]);
         }
     }
 
@@ -131,6 +144,9 @@ impl<'a> Sending<'a> {
         // A page for status 404 tends to quote the path, which is the secret part.
         let behind_host = format!("/{}", url.splitn(4, '/').nth(3).unwrap_or_default());
         self.hide(&behind_host);
+        for secret in logins::of_url(&url) {
+            self.hide(&secret);
+        }
         if let Some((path, _)) = behind_host.split_once('?') {
             self.hide(path);
         }
@@ -159,6 +175,7 @@ impl<'a> Sending<'a> {
 
     /// The answer, whatever its status.
     pub(super) async fn ask(&self, config: &HttpConfig, request: Request) -> Result<Answer, Verdict> {
+        self.http_config.get_or_init(|| config.clone());
         self.transport.http(config, request).await
     }
 
@@ -167,9 +184,18 @@ impl<'a> Sending<'a> {
         self.ask(config, request).await?.accepted(self.now_ms)
     }
 
-    pub(super) fn finish(mut self, sent: Result<(), Verdict>) -> Outcome {
+    pub(super) async fn finish(mut self, sent: Result<(), Verdict>) -> Outcome {
         let mut verdict = sent.err().unwrap_or(Verdict::Delivered);
         if let Some(why) = verdict.why_mut() {
+            if let Some(config) = self.http_config.take() {
+                let mut secrets = logins::of_config(&config, self.transport).await;
+                if config.oauth2.is_some() {
+                    secrets.extend(logins::bearer_tokens(why));
+                }
+                for secret in secrets {
+                    self.hide(&secret);
+                }
+            }
             self.hidden.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
             for secret in &self.hidden {
                 *why = why.replace(secret, "<secret>");

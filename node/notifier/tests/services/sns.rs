@@ -41,7 +41,7 @@ async fn credentials_of_the_node_come_only_from_a_file_that_needs_the_right() {
     std::fs::write(mocks.folder.path().join("aws"), file).unwrap();
     let of_file = receiver("credentials_file: aws, profile: ops, region: cn-north-1", TOPIC);
     assert_eq!(
-        file_key(&config_text(&mocks.fill(&of_file))).unwrap(),
+        file_key(&config_text(&mocks.fill(&of_file))).unwrap().unwrap(),
         "credentials_file"
     );
     let (outcome, requests) = mocks.send(&of_file, &firing(1)).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_relabel::Relabelling;
 use quorate_series::Labels;
-use quorate_yaml::Fields;
+use quorate_yaml::{Fields, Mistake};
 
 use crate::discovery::Source;
 use crate::http_client::HttpClient;
@@ -49,17 +49,28 @@ impl AlertingConfig {
         self.external_labels.is_empty() && self.text.0.is_empty()
     }
 
-    pub(super) fn read(mut fields: Fields<'_>, external_labels: Labels, reading: &Reading) -> AlertingConfig {
+    pub(super) fn read(
+        mut fields: Fields<'_>,
+        external_labels: Labels,
+        reading: &Reading,
+        warnings: &mut Vec<Mistake>,
+    ) -> AlertingConfig {
         let mut config = AlertingConfig {
             external_labels,
             relabelling: Arc::new(Relabelling::read(&mut fields, "alert_relabel_configs")),
             ..AlertingConfig::default()
         };
         for node in fields.list("alertmanagers") {
-            let set = Arc::new(AlertmanagerSet::read(
-                Fields::of(node, fields.mistakes()),
-                reading,
-            ));
+            let mut entry = Fields::of(node, fields.mistakes());
+            if let Some(why) = unsupported(&mut entry) {
+                warnings.push(Mistake {
+                    line: node.line,
+                    column: node.column,
+                    what: format!("this entry of `alertmanagers` is skipped and gets no alerts: {why}"),
+                });
+                continue;
+            }
+            let set = Arc::new(AlertmanagerSet::read(entry, reading));
             if !config.sets.contains(&set) {
                 config.sets.push(set);
             }
@@ -100,16 +111,6 @@ impl PartialEq for AlertmanagerSet {
 
 impl AlertmanagerSet {
     fn read(mut fields: Fields<'_>, reading: &Reading) -> AlertmanagerSet {
-        fields.read("api_version", |version| match version {
-            "v2" => Ok(()),
-            _ => Err(format!(
-                "expected v2, which Alertmanager has since 0.16, found {version:?}"
-            )),
-        });
-        if let Some(node) = fields.section("sigv4") {
-            let what = "`sigv4` is not supported; send through a proxy that signs requests";
-            fields.mistakes().at(node, what);
-        }
         let relabelling = Relabelling::read(&mut fields, "relabel_configs");
         let set = AlertmanagerSet {
             alert_relabelling: Relabelling::read(&mut fields, "alert_relabel_configs"),
@@ -124,6 +125,16 @@ impl AlertmanagerSet {
         Source::refuse_rest(fields);
         set
     }
+}
+
+/// Why nothing can be sent to an entry that some version of Prometheus takes.
+fn unsupported(entry: &mut Fields<'_>) -> Option<&'static str> {
+    if entry.one_of("api_version", &["v1", "v2"]) == Some("v1") {
+        return Some("`api_version: v1` is not supported; write v2, which Alertmanager has since 0.16");
+    }
+    entry
+        .section("sigv4")
+        .map(|_| "`sigv4` is not supported; send through a proxy that signs requests")
 }
 
 /// Prometheus cleans the path: it has no empty parts, no `.` and no `..`.

@@ -43,6 +43,18 @@ const OTHER_SECTIONS: [(&str, &str); 7] = [
     ("runtime", "nodes have their own configuration"),
     ("otlp", "nodes have their own configuration"),
 ];
+/// Keys of `global` that aren't about scraping, and what takes their place.
+const OTHER_GLOBALS: [(&str, &str); 3] = [
+    (
+        "evaluation_interval",
+        "set `alerting.evaluation_interval` of the nodes, or `interval` of a rule group",
+    ),
+    (
+        "rule_query_offset",
+        "set `alerting.query_offset` of the nodes, or `query_offset` of a rule group",
+    ),
+    ("query_log_file", "nodes have their own configuration"),
+];
 
 /// The jobs of a tenant, and what becomes of its alerts.
 #[derive(Debug, Default)]
@@ -65,8 +77,12 @@ impl ScrapeConfig {
             if let Some(node) = file.take("alerting") {
                 refuse_masks(node, file.mistakes());
                 let external_labels = config.global.external_labels.clone();
-                config.alerting =
-                    AlertingConfig::read(Fields::of(node, file.mistakes()), external_labels, reading);
+                config.alerting = AlertingConfig::read(
+                    Fields::of(node, file.mistakes()),
+                    external_labels,
+                    reading,
+                    &mut config.warnings,
+                );
             }
         })
     }
@@ -166,8 +182,8 @@ impl ScrapeConfig {
         self.global.external_labels = external.build();
         self.alerting.external_labels = self.global.external_labels.clone();
         self.ignore_failure_log(&mut fields);
-        for of_queries in ["evaluation_interval", "rule_query_offset", "query_log_file"] {
-            fields.take(of_queries);
+        for (key, why) in OTHER_GLOBALS {
+            self.ignore(&mut fields, key, why);
         }
         fields.finish();
     }

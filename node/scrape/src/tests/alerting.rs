@@ -62,11 +62,32 @@ alerting:
 }
 
 #[test]
+fn what_has_no_effect_is_a_warning_and_the_rest_applies() {
+    for (global, entry, words) in [
+        ("", "{sigv4: {region: eu-west-1}},", "`sigv4` is not supported"),
+        ("", "{sigv4: null},", "`sigv4` is not supported"),
+        ("", "{api_version: v1, scheme: https},", "write v2"),
+        ("evaluation_interval: 15s", "", "`alerting.evaluation_interval`"),
+        ("rule_query_offset: 1m", "", "`alerting.query_offset`"),
+    ] {
+        let file = format!(
+            "global: {{{global}}}\nalerting: {{alertmanagers: [{entry} {{api_version: v2}}]}}\nscrape_configs: [{{job_name: j}}]"
+        );
+        let config = ScrapeConfig::read(&file, &reading()).unwrap();
+        assert!(
+            matches!(&config.warnings[..], [only] if only.what.contains(words)),
+            "{:?}",
+            config.warnings
+        );
+        let stored = ScrapeConfig::read(&config.text(), &reading()).unwrap();
+        assert_eq!((stored.jobs.len(), stored.alerting.sets.len()), (1, 1));
+    }
+}
+
+#[test]
 fn mistakes_refuse_a_new_file_and_leave_a_stored_one_its_jobs() {
     for (keys, words) in [
-        ("sigv4: {region: eu-west-1}", "`sigv4` is not supported"),
-        ("sigv4: null", "`sigv4` is not supported"),
-        ("api_version: v1", "expected v2"),
+        ("api_version: v3", "expected one of v1, v2"),
         ("ec2_sd_configs: []", "`ec2_sd_configs` is not supported"),
         ("metrics_path: /a", "unknown key `metrics_path`"),
         ("scheme: ftp", "expected one of http, https"),

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use quorate_alerting::notify::{Alert, NotifyConfig, Remarks};
+use quorate_alerting::notify::{Alert, NotifyConfig, Remarks, newer_feature};
 use quorate_alerting::rules::RuleGroup;
 use quorate_api::{ApiError, NotifySource, WatchAnswer, WatchRequest, off_worker};
 use quorate_proto::ErrorCode;
 
 use super::worker::Worker;
 use crate::ask::Ask;
+use crate::rows::Formats;
 use crate::tenant::{GroupName, Progress, read_config};
 
 /// What the rules of a tenant may take when they are stored.
@@ -257,6 +258,15 @@ impl Worker {
         };
         if source.as_ref() == self.tenant.source.get(&()) {
             return Ok(WatchAnswer::Done);
+        }
+        // A node of the previous release may still lead, and would notify nobody if it couldn't read this.
+        if self.lead.log.formats() == Formats::Level3
+            && let Some(source) = &source
+            && let Some(feature) = newer_feature(&source.text, &source.templates)
+        {
+            return Err(refuse(format!(
+                "{feature} needs the newest formats; run `quorate cluster finalize` first"
+            )));
         }
         match source {
             Some(source) => self.tenant.source.put((), source),

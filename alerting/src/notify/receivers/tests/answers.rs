@@ -138,3 +138,33 @@ fn retry_after_is_seconds_or_a_date() {
     }
     assert_eq!(Verdict::Delivered.retry_after("7", START), Verdict::Delivered);
 }
+
+#[test]
+fn an_answer_that_quotes_the_login_is_shown_without_it() {
+    for (login, quoted) in [
+        ("bearer_token: hush-hush", "hush-hush"),
+        ("bearer_token_file: hush-hush", "hush-hush"),
+        ("authorization: {credentials: 'hush/\"hush'}", r#"hush\/\"hush"#),
+        ("authorization: {credentials_file: hush-hush}", "hush-hush"),
+        (
+            "basic_auth: {username: me, password_file: hush-hush}",
+            "hush-hush",
+        ),
+        ("basic_auth: {username: me, password: abc}", "bWU6YWJj"),
+        ("http_headers: {X-Key: {secrets: [Token hush-hush]}}", "hush-hush"),
+        ("http_headers: {X-Key: {files: [hush-hush]}}", "hush-hush"),
+        ("proxy_url: 'http://me:abc@proxy'", "bWU6YWJj"),
+        (
+            "oauth2: {client_id: a, client_secret: b, token_url: 'http://h'}",
+            "given-token",
+        ),
+    ] {
+        let text = usual_file("webhook", &format!("http_config: {{{login}}}"));
+        let expected = Verdict::Never("status 401: Bearer <secret> is wrong".to_owned());
+        assert_eq!(
+            verdict(&text, 401, &format!("Bearer {quoted} is wrong")),
+            expected,
+            "{login}"
+        );
+    }
+}

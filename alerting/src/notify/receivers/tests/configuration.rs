@@ -324,7 +324,7 @@ fn every_key_that_reads_a_file_is_found() {
         ("http_config: {oauth2: {tls_config: {ca_file: a}}}", "ca_file"),
         ("<<: {url_file: a}", "url_file"),
     ] {
-        assert_eq!(file_key(&file("webhook", keys)).as_deref(), Some(key));
+        assert_eq!(file_key(&file("webhook", keys)).unwrap().as_deref(), Some(key));
     }
-    assert_eq!(file_key("route: {match: {log_file: a}}"), None);
+    assert_eq!(file_key("route: {match: {log_file: a}}"), Ok(None));
 }

@@ -1,0 +1,305 @@
+//! What the releases before format level 6 can't use of a configuration. During an upgrade one of them may lead, and
+//! has to read what is stored.
+
+mod keys;
+
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
+
+use quorate_query::parse::parse_duration;
+use quorate_yaml::{Key, Node, Value};
+
+use self::keys::Form;
+use super::TemplateFile;
+use crate::template::{self, Functions, Template};
+
+/// The functions of those releases, besides Go's own.
+const FUNCTIONS: &str = "append base64decode base64encode date dict humanizeDuration join list match now reReplaceAll \
+                         safeHtml safeUrl since stringSlice title toJson toLower toUpper trimSpace tz urlUnescape";
+/// They read these, but send nothing to them.
+const ONLY_READ: [&str; 3] = ["sns_configs", "jira_configs", "incidentio_configs"];
+
+/// For a configuration that this version accepts: the first thing in it that those releases can't read or send to.
+pub fn newer_feature(text: &str, files: &[TemplateFile]) -> Option<String> {
+    if let Some(line) = quorate_yaml::line_beyond_defaults(text) {
+        return Some(format!("the form of the YAML at line {line}"));
+    }
+    let root = Node::parse(text).ok()?;
+    let global = get(&root, "global");
+    let mut used = BTreeSet::new();
+    let of_routes = get(&root, "route").and_then(|route| in_route(route, &mut used));
+    of_routes
+        .or_else(|| global.and_then(in_global))
+        .or_else(|| {
+            items(&root, "receivers")
+                .iter()
+                .find_map(|receiver| in_receiver(receiver, global, &used))
+        })
+        .or_else(|| in_intervals(&root))
+        .or_else(|| {
+            let in_file =
+                |file: &TemplateFile| Some(format!("{} in {}", in_template(&file.text)?, file.name));
+            files.iter().find_map(in_file)
+        })
+}
+
+fn entries(node: &Node) -> &[(Key, Node)] {
+    match &node.value {
+        Value::Mapping(entries) => entries,
+        _ => &[],
+    }
+}
+
+fn entry<'a>(node: &'a Node, name: &str) -> Option<&'a (Key, Node)> {
+    entries(node).iter().find(|(key, _)| key.name == name)
+}
+
+fn get<'a>(node: &'a Node, name: &str) -> Option<&'a Node> {
+    entry(node, name).map(|(_, value)| value)
+}
+
+fn items<'a>(node: &'a Node, name: &str) -> &'a [Node] {
+    match get(node, name).map(|list| &list.value) {
+        Some(Value::Sequence(items)) => items,
+        _ => &[],
+    }
+}
+
+fn text<'a>(node: &'a Node, name: &str) -> Option<&'a str> {
+    get(node, name)?.text().filter(|text| !text.is_empty())
+}
+
+fn has_secret(node: &Node, name: &str) -> bool {
+    text(node, name).or(text(node, &format!("{name}_file"))).is_some()
+}
+
+fn at(what: &str, line: u64) -> String {
+    format!("{what} at line {line}")
+}
+
+/// Also collects the receivers that routes use.
+fn in_route<'a>(route: &'a Node, used: &mut BTreeSet<&'a str>) -> Option<String> {
+    if let Some((key, _)) = entry(route, "labels") {
+        return Some(at("`labels` of a route", key.line));
+    }
+    used.extend(text(route, "receiver"));
+    items(route, "routes")
+        .iter()
+        .find_map(|child| in_route(child, used))
+}
+
+fn in_global(global: &Node) -> Option<String> {
+    if has_secret(global, "slack_api_url") && has_secret(global, "slack_app_token") {
+        return Some(at("`slack_api_url` beside `slack_app_token`", global.line));
+    }
+    in_keys("global", global)
+}
+
+fn in_receiver(receiver: &Node, global: Option<&Node>, used: &BTreeSet<&str>) -> Option<String> {
+    let is_used = used.contains(text(receiver, "name")?);
+    let mut sections = entries(receiver)
+        .iter()
+        .filter(|(key, _)| key.name.ends_with("_configs"));
+    sections.find_map(|(key, _)| {
+        let (section, integrations) = (key.name.as_str(), items(receiver, &key.name));
+        if !keys::is_known(section) || (is_used && ONLY_READ.contains(&section) && !integrations.is_empty()) {
+            return Some(at(&format!("sending to `{section}`"), key.line));
+        }
+        integrations.iter().find_map(|integration| {
+            if section == "slack_configs" && updates_by_url(integration, global) {
+                return Some(at("`update_message` with `api_url`", integration.line));
+            }
+            if section == "email_configs" && has_named_port(integration, global) {
+                return Some(at("a port by its name in `smarthost`", integration.line));
+            }
+            in_keys(section, integration)
+        })
+    })
+}
+
+fn updates_by_url(slack: &Node, global: Option<&Node>) -> bool {
+    let inherits = !has_secret(slack, "api_url") && !has_secret(slack, "app_token");
+    let inherited = global
+        .filter(|_| inherits)
+        .and_then(|global| text(global, "slack_api_url"));
+    get(slack, "update_message").and_then(Node::scalar) == Some("true")
+        && text(slack, "api_url").or(inherited).is_some()
+}
+
+fn has_named_port(email: &Node, global: Option<&Node>) -> bool {
+    let smarthost = text(email, "smarthost").or_else(|| text(global?, "smtp_smarthost"));
+    let parts = smarthost.and_then(|smarthost| smarthost.rsplit_once(':'));
+    parts.is_some_and(|(_, port)| port.parse::<u16>().is_err())
+}
+
+fn in_keys(section: &str, node: &Node) -> Option<String> {
+    entries(node).iter().find_map(|(key, value)| {
+        let name = &key.name;
+        let what = match (keys::form(section, name), value.text()) {
+            (None, _) => format!("`{name}` of `{section}`"),
+            (Some(Form::Templates), _) => format!("{} in `{name}`", in_templates(value)?),
+            (_, Some(text)) if name == "max_alerts" && text.contains('_') => format!("`_` in `{name}`"),
+            (Some(Form::Duration), Some(text)) if parse_duration(text).is_err() => {
+                format!("this form of a duration in `{name}`")
+            }
+            (Some(Form::Url | Form::SecretUrl), Some(text)) if !is_url(text) => {
+                format!("`{name}` without an address")
+            }
+            _ => return None,
+        };
+        Some(at(&what, key.line))
+    })
+}
+
+fn is_url(text: &str) -> bool {
+    text.starts_with("http://") || text.starts_with("https://") || text.contains("{{") || text == "<secret>"
+}
+
+fn in_intervals(root: &Node) -> Option<String> {
+    let named = items(root, "time_intervals")
+        .iter()
+        .chain(items(root, "mute_time_intervals"));
+    let parts = named.flat_map(|named| items(named, "time_intervals"));
+    let mut locations = parts.filter_map(|part| get(part, "location"));
+    let local = locations.find(|location| location.text() == Some("Local"))?;
+    Some(at("`location: Local`", local.line))
+}
+
+fn in_templates(node: &Node) -> Option<String> {
+    match &node.value {
+        Value::Null => None,
+        Value::Scalar(text) => in_template(text),
+        Value::Sequence(items) => items.iter().find_map(in_templates),
+        Value::Mapping(entries) => entries.iter().find_map(|(_, value)| in_templates(value)),
+    }
+}
+
+fn in_template(text: &str) -> Option<String> {
+    if let Some(name) = template::words_before_fields(text)
+        .iter()
+        .find(|word| is_function(word))
+    {
+        return Some(format!("`{name}.…` in place of `({name}).…`"));
+    }
+    let functions = OlderFunctions::default();
+    Template::parse("", text, &[], &functions).err()?;
+    Some(match functions.unknown.into_inner() {
+        Some(name) => format!("the template function `{name}`"),
+        None => "`{{` outside of a template".to_owned(),
+    })
+}
+
+fn is_function(name: &str) -> bool {
+    FUNCTIONS.split(' ').any(|known| known == name)
+}
+
+/// Serves only for parsing, and remembers the first function that it doesn't know.
+#[derive(Default)]
+struct OlderFunctions {
+    unknown: OnceCell<String>,
+}
+
+impl Functions for OlderFunctions {
+    fn knows(&self, name: &str) -> bool {
+        let is_known = is_function(name);
+        if !is_known {
+            self.unknown.get_or_init(|| name.to_owned());
+        }
+        is_known
+    }
+
+    fn call(&self, name: &str, _: &[template::Value]) -> Result<template::Value, String> {
+        Err(format!("{name} is not run here"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::notify::NotifyConfig;
+
+    const SLACK: &str = "slack_configs: [{api_url: 'http://h/chat.postMessage'";
+    const SNS: &str = "sns_configs: [{topic_arn: a, sigv4: {region: r, access_key: a, secret_key: s}";
+
+    fn found(route: &str, receiver: &str, rest: &str, files: &[TemplateFile]) -> String {
+        let text = format!(
+            "route: {{receiver: r, {route}}}\nreceivers: [{{name: r}}, {{name: s, {receiver}}}]\n{rest}"
+        );
+        NotifyConfig::read(&text, files).unwrap();
+        newer_feature(&text, files).unwrap_or_default()
+    }
+
+    #[test]
+    fn what_only_this_version_takes_is_named() {
+        let slack = |keys: &str| format!("{SLACK}, {keys}}}]");
+        for (route, receiver, rest, expected) in [
+            (
+                "routes: [{labels: {a: b}}]",
+                String::new(),
+                "",
+                "`labels` of a route at line 1",
+            ),
+            (
+                "routes: [{receiver: s}]",
+                format!("{SNS}}}]"),
+                "",
+                "sending to `sns_configs` at line 2",
+            ),
+            (
+                "",
+                format!("{SNS}, use_aws_http_client: true}}]"),
+                "",
+                "`use_aws_http_client` of",
+            ),
+            ("", slack("text: '{{ now.Unix }}'"), "", "`(now).…`"),
+            (
+                "",
+                "email_configs: [{to: a@b.c, from: a@b.c}]".to_owned(),
+                "global: {smtp_smarthost: 'h:smtp'}",
+                "a port by its name",
+            ),
+            ("", slack("timeout: 1.5s"), "", "a duration in `timeout`"),
+            ("", slack("update_message: true"), "", "`update_message` with"),
+            (
+                "",
+                slack("fields: [{title: a, value: '{{ routeLabels `a` }}'}]"),
+                "",
+                "`routeLabels` in `fields`",
+            ),
+            (
+                "",
+                String::new(),
+                "time_intervals: [{name: t, time_intervals: [{location: Local}]}]",
+                "Local",
+            ),
+            ("", String::new(), "templates: ['a']#comment", "YAML at line 3"),
+        ] {
+            let found = found(route, &receiver, rest, &[]);
+            assert!(found.contains(expected), "{expected}: {found}");
+        }
+        let file = TemplateFile {
+            name: "a.tmpl".to_owned(),
+            text: "{{ define `a` }}{{ toDate `2006` `2026` }}{{ end }}".to_owned(),
+        };
+        assert_eq!(
+            found("", "", "", &[file]),
+            "the template function `toDate` in a.tmpl"
+        );
+    }
+
+    #[test]
+    fn what_the_release_takes_passes() {
+        for receiver in [
+            format!("{SNS}}}]"),
+            format!("{SLACK}, timeout: 5s, text: 'toDate {{{{ now | date `2006` }}}}', http_config: {{}}}}]"),
+            "labels: {a: b}, webhook_configs: [{url_file: a, send_resolved: false}]".to_owned(),
+        ] {
+            let global = "global: {smtp_auth_password_file: a, resolve_timeout: 1m}";
+            assert_eq!(
+                found("routes: [{match: {labels: a}}]", &receiver, global, &[]),
+                "",
+                "{receiver}"
+            );
+        }
+    }
+}
