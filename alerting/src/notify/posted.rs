@@ -215,7 +215,8 @@ fn time_ms(field: &'static str, text: &str) -> Result<i64, PostedError> {
     // People write 9999-12-31 for "never", which is a day later than the last time that can be shown.
     let last_ms = Timestamp::MAX.as_second() * 1_000;
     let time_ms = i64::try_from(local_ms - i128::from(offset_seconds) * 1_000).unwrap_or(last_ms);
-    Ok(time_ms.clamp(0, last_ms))
+    // 0 stands for no time, which Go writes as the year 1. The year 1970 is a time, and long ago.
+    Ok(time_ms.clamp(i64::from(local.year() > 1), last_ms))
 }
 
 #[cfg(test)]
@@ -254,6 +255,7 @@ mod tests {
             ("2026-01-31 14:05:06", "2026-01-31T14:05:06.000Z"),
             ("2026-01-31T14:05Z", "2026-01-31T14:05:00.000Z"),
             ("2026-01-31", "2026-01-31T00:00:00.000Z"),
+            ("1970-01-01T00:00:00Z", "1970-01-01T00:00:00.001Z"),
             ("0001-01-01T00:00:00.000Z", "0001-01-01T00:00:00Z"),
             ("-009999-01-01T00:00:00+25:59", "0001-01-01T00:00:00Z"),
             ("9999-12-31T23:59:59-25:59", "9999-12-30T22:00:00.000Z"),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use quorate_series::{Labels, Matcher};
+use quorate_series::{Labels, MatchOp, Matcher};
 
 use super::matchers::all_match;
 use super::silence::{Silence, SilenceState};
@@ -11,6 +11,9 @@ use crate::rows::Rows;
 
 /// A matcher with more alternatives is indexed by their common beginning.
 const MAX_INDEXED_VALUES: usize = 1_000;
+
+/// Each length of an infix costs a pass over the value of a label.
+const MAX_INFIX: usize = 12;
 
 /// Silences by id.
 #[derive(Clone, Debug, Default)]
@@ -41,6 +44,8 @@ struct ByValue {
     whole: Buckets,
     /// By the length of the prefix with which a regular expression begins. Most have one.
     by_prefix: BTreeMap<usize, Buckets>,
+    /// Of the others, by the length of a text that each value has which they match.
+    by_infix: BTreeMap<usize, Buckets>,
 }
 
 impl ByValue {
@@ -48,6 +53,9 @@ impl ByValue {
     fn places<'m>(&mut self, matcher: &'m Matcher) -> (&mut Buckets, Vec<&'m str>) {
         match values_of(matcher) {
             Some(values) => (&mut self.whole, values),
+            None if let Some(infix) = infix_of(matcher) => {
+                (self.by_infix.entry(infix.len()).or_default(), vec![infix])
+            }
             None => {
                 let prefix = prefix_of(matcher);
                 (self.by_prefix.entry(prefix.len()).or_default(), vec![prefix])
@@ -58,7 +66,21 @@ impl ByValue {
     fn candidates<'a>(&'a self, value: &'a str) -> impl Iterator<Item = &'a Arc<Compiled>> {
         let lengths = self.by_prefix.range(..=value.len());
         let prefixed = lengths.filter_map(|(length, buckets)| buckets.get(value.get(..*length)?));
-        self.whole.get(value).into_iter().chain(prefixed).flatten()
+        let infixed = self
+            .by_infix
+            .range(..=value.len())
+            .flat_map(move |(length, buckets)| {
+                (0..=value.len() - length).filter_map(move |at| {
+                    let infix = value.get(at..at + length)?;
+                    buckets.get(infix).filter(|_| value.find(infix) == Some(at))
+                })
+            });
+        self.whole
+            .get(value)
+            .into_iter()
+            .chain(prefixed)
+            .chain(infixed)
+            .flatten()
     }
 }
 
@@ -75,6 +97,48 @@ fn prefix_of(matcher: &Matcher) -> &str {
     } else {
         matcher.positive_prefix()
     }
+}
+
+/// A text that every value has which a regular expression without a prefix matches, such as `db` of `.*db[0-9]+`. Only
+/// the plainest expressions are understood.
+fn infix_of(matcher: &Matcher) -> Option<&str> {
+    let pattern = matcher.value();
+    let is_plain = pattern.is_ascii()
+        && !pattern.contains(['|', '(', '{'])
+        && !pattern.contains("[]")
+        && !pattern.contains("[^]");
+    if matcher.op() != MatchOp::Re || !is_plain || !prefix_of(matcher).is_empty() {
+        return None;
+    }
+    let (mut longest, mut begin, mut is_in_class) = ("", 0, false);
+    let mut bytes = pattern.bytes().chain([b'$']).enumerate();
+    while let Some((at, byte)) = bytes.next() {
+        if !is_in_class && (byte.is_ascii_alphanumeric() || b"-_:/".contains(&byte)) {
+            continue;
+        }
+        let end = if matches!(byte, b'*' | b'?') {
+            at.saturating_sub(1).max(begin)
+        } else {
+            at
+        };
+        if end - begin > longest.len() {
+            longest = &pattern[begin..end];
+        }
+        begin = at + 1;
+        match byte {
+            b'[' if is_in_class => return None,
+            b'[' => is_in_class = true,
+            b']' => is_in_class = false,
+            b'\\' => {
+                bytes
+                    .next()
+                    .filter(|(_, escaped)| escaped.is_ascii_punctuation() || b"dDsSwW".contains(escaped))?;
+                begin += 1;
+            }
+            _ => {}
+        }
+    }
+    Some(&longest[..longest.len().min(MAX_INFIX)]).filter(|infix| !infix.is_empty())
 }
 
 fn regex_bytes(matchers: &[Matcher]) -> usize {
@@ -133,7 +197,7 @@ impl Silences {
             };
             match values_of(matcher) {
                 Some(values) => values.iter().map(sharing).sum(),
-                None if prefix_of(matcher).is_empty() => usize::MAX,
+                None if prefix_of(matcher).is_empty() && infix_of(matcher).is_none() => usize::MAX,
                 None => 1,
             }
         };
@@ -187,7 +251,8 @@ impl Silences {
             }
         }
         by_value.by_prefix.retain(|_, buckets| !buckets.is_empty());
-        if by_value.whole.is_empty() && by_value.by_prefix.is_empty() {
+        by_value.by_infix.retain(|_, buckets| !buckets.is_empty());
+        if by_value.whole.is_empty() && by_value.by_prefix.is_empty() && by_value.by_infix.is_empty() {
             self.by_label.remove(matcher.name());
         }
     }
@@ -237,7 +302,30 @@ mod tests {
         })
     }
 
+    #[test]
+    fn an_infix_is_the_longest_text_that_is_sure() {
+        for (pattern, infix) in [
+            (".*db7[a-z]+.*", Some("db7")),
+            (r".+\.example?", Some("exampl")),
+            (".*(?i)db", None),
+        ] {
+            assert_eq!(infix_of(&Matcher::new(MatchOp::Re, "a", pattern).unwrap()), infix);
+        }
+    }
+
     proptest! {
+        #[test]
+        fn every_matching_value_has_the_infix(
+            pattern in r"\.\*(x|y|x|y|\.|\*|\?|\+|\[|\]|\^|\\|\\d|-){1,7}",
+            values in prop::collection::vec(r"[xy1\].-]{0,4}", 50),
+        ) {
+            if let Ok(matcher) = Matcher::new(MatchOp::Re, "a", &pattern) && let Some(infix) = infix_of(&matcher) {
+                for value in values.iter().filter(|value| matcher.matches(value)) {
+                    prop_assert!(value.contains(infix), "{value} lacks {infix}");
+                }
+            }
+        }
+
         #[test]
         fn the_index_finds_what_a_search_finds(
             changes in prop::collection::vec(("[0-9]", prop::option::weighted(0.8, silence())), 0..20),

@@ -538,6 +538,10 @@ fn near_the_limits_those_that_were_notified_hear_of_the_end() {
     bench.put(&[("alertname", "Z")], false);
     assert_eq!(bench.after(1), told("r", 1, 0));
     bench.put(&[("alertname", "A")], false);
+    assert!(
+        bench.deliveries()[0].contains("alerting.max_routed"),
+        "although its group exists"
+    );
     bench.fail_over();
     bench.put(&[("alertname", "Z")], true);
     assert_eq!(bench.after(3_600), told("r", 0, 1));

@@ -79,7 +79,9 @@ impl ActiveAlert {
 pub struct AlertsSize {
     /// How many alerts the rule will have at least.
     pub alerts: usize,
-    /// The sum of [`ActiveAlert::bytes`].
+    /// How many of them are made.
+    pub made: usize,
+    /// The sum of their [`ActiveAlert::bytes`].
     pub bytes: usize,
 }
 
@@ -269,6 +271,7 @@ impl Compiled {
         self.check_limit(result.len(), "alerts")?;
         let mut size = AlertsSize {
             alerts: result.len(),
+            made: 0,
             bytes: 0,
         };
         admit(size)?;
@@ -280,6 +283,7 @@ impl Compiled {
             .collect();
         for sample in result {
             let (labels, annotations) = self.fill_in(time_ms, &sample, ask, context);
+            size.made += 1;
             size.bytes += alert_bytes(&labels, &annotations);
             admit(size)?;
             let annotations = match known.get(&labels) {
@@ -301,6 +305,7 @@ impl Compiled {
                 });
             } else if let Some(kept) = self.kept(time_ms, alert) {
                 size.alerts += 1;
+                size.made += 1;
                 size.bytes += kept.bytes();
                 admit(size)?;
                 alerts.push(kept);

@@ -3,6 +3,7 @@
 
 use std::cell::LazyCell;
 use std::collections::{HashMap, HashSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -16,6 +17,7 @@ use quorate_api::{
     AlertLabeling, ApiError, ExternalAlerting, ParsedQuery, RuleAnswer, RuleQueries, RuleQuery, off_worker,
 };
 use quorate_fault::mutant;
+use quorate_proto::ErrorCode;
 use quorate_query::value::{Value, VectorSample};
 use quorate_series::Labels;
 use tokio::runtime::Handle;
@@ -32,6 +34,10 @@ const MIN_TIMEOUT: Duration = Duration::from_secs(10);
 const ALERTS_WITHIN: Duration = Duration::from_millis(500);
 /// Storing more samples of `ALERTS` at once would take the CPU that their notifications need.
 const DEFERRED_FROM: usize = 10_000;
+/// From this share of `alerting.max_alerts_bytes` on, the alerts that a rule has made stand for those still to come.
+const LARGE_SHARE: usize = 32;
+/// How long alerts wait for the samples of recording rules in their group: longer than an election, and more for each.
+const RECORD_WITHIN: (Duration, Duration) = (Duration::from_secs(3), Duration::from_micros(100));
 /// The alerts of a rule may always take so many bytes: a storm must not keep a tenant from hearing of something else.
 const ALWAYS_BYTES: usize = 16 << 10;
 
@@ -51,11 +57,20 @@ pub(crate) struct Version {
     pub(crate) offset_ms: i64,
     /// Made at the first evaluation, so that the leader's loop doesn't wait for it.
     pub(crate) plan: OnceLock<Vec<Planned>>,
+    /// Set when the group is changed or deleted, or the lead ends: its templates stop then.
+    pub(crate) is_obsolete: AtomicBool,
 }
 
 impl Version {
     fn timeout(&self) -> Duration {
         Duration::from_millis(self.interval_ms.unsigned_abs()).max(MIN_TIMEOUT)
+    }
+
+    /// How much longer the templates of a rule may run.
+    fn time_left(&self, started: Instant) -> Result<Duration, RuleError> {
+        let left = self.timeout().checked_sub(started.elapsed());
+        left.filter(|_| !self.is_obsolete.load(Ordering::Relaxed))
+            .ok_or(RuleError::TooSlow(self.timeout()))
     }
 
     fn query(&self, query: Arc<ParsedQuery>, time_ms: i64) -> RuleQuery {
@@ -167,6 +182,7 @@ impl Evaluator {
     /// An error means that the cluster couldn't answer: then the ticks don't count, and are evaluated again.
     pub(crate) async fn run(&self, scope: &Scope, jobs: &mut [Job]) -> Result<(), ApiError> {
         let any_new = jobs.iter().any(|job| job.version.plan.get().is_none());
+        let is_alone = jobs.len() == 1;
         let mut steps = off_worker(any_new, || self.steps(jobs));
         let has_alerts = steps.iter().any(Step::is_alerting);
         for stage in steps.chunk_by_mut(|a, b| a.planned.stage == b.planned.stage) {
@@ -186,7 +202,7 @@ impl Evaluator {
             });
             let (alerting, recording) = stage.iter_mut().partition(|step| step.is_alerting());
             let (recorded, ()) = tokio::join!(
-                self.record(scope, recording, has_alerts),
+                self.record(scope, recording, has_alerts, is_alone),
                 write_alerts(scope, alerting)
             );
             recorded?;
@@ -194,25 +210,47 @@ impl Evaluator {
         Ok(())
     }
 
-    /// Stores what recording rules made. Without room in storage, ticks that decide no alerts wait until there is some.
+    /// Stores what recording rules made. If storage has no room or doesn't answer, a group with alerts goes on and the
+    /// others wait. A bundle fails first, so that each of its groups is tried alone.
     async fn record(
         &self,
         scope: &Scope,
         steps: Vec<&mut Step<'_>>,
         has_alerts: bool,
+        is_alone: bool,
     ) -> Result<(), ApiError> {
         let samples: Vec<&[Sample]> = steps.iter().map(|step| step.samples.as_slice()).collect();
-        let written = write_each(&*self.recorder, &scope.tenant, &samples).await;
+        let count =
+            u32::try_from(samples.iter().map(|samples| samples.len()).sum::<usize>()).unwrap_or(u32::MAX);
+        let within = if has_alerts {
+            RECORD_WITHIN.0 + RECORD_WITHIN.1 * count
+        } else {
+            Duration::MAX
+        };
+        let written =
+            tokio::time::timeout(within, write_each(&*self.recorder, &scope.tenant, &samples)).await;
+        let mut waited = if written.is_ok() { Duration::ZERO } else { within };
+        let written = written.unwrap_or_else(|_| {
+            let what = format!(
+                "storage didn't take them within {}s; is a disk at its reserve?",
+                within.as_secs()
+            );
+            Err(ApiError::new(ErrorCode::Overloaded, what))
+        });
         for (at, step) in steps.into_iter().enumerate() {
             let made = std::mem::take(&mut step.samples).len() as u64;
             let (lost, why) = match written.as_ref().map(|refusals| &refusals[at]) {
                 Ok(Some(refusal)) if !(refusal.are_duplicates && step.may_be_repeat) => {
                     (refusal.samples, &refusal.text)
                 }
-                Err(error) if !(has_alerts && is_lack_of_room(error)) => return Err(error.clone()),
+                Err(error) if !(has_alerts && is_alone && is_lack_of_room(error)) => {
+                    return Err(error.clone());
+                }
                 Err(error) if made > 0 => (made, &error.message),
                 _ => continue,
             };
+            // A group that waits longer than its interval has to leave ticks out.
+            step.done.took += std::mem::take(&mut waited);
             self.not_stored.inc_by(lost);
             step.done.error = format!("samples are not stored: {why}");
         }
@@ -257,7 +295,10 @@ impl Evaluator {
     /// Makes alerts and samples of a rule's answer. A rule that fails keeps its alerts, and writes nothing.
     fn finish(&self, scope: &Scope, step: &mut Step<'_>, recalled: Option<RuleAnswer>, answer: RuleAnswer) {
         let (started, version, tick_ms, done) = (Instant::now(), step.version, step.tick_ms, &mut *step.done);
-        let ask = |expr: &str| self.ask(&scope.tenant, version, expr, tick_ms);
+        let ask = |expr: &str| {
+            let timeout = version.time_left(started).map_err(|error| error.to_string())?;
+            self.ask(&scope.tenant, expr, tick_ms, timeout)
+        };
         let context = GroupContext {
             external_labels: scope.labeling.as_ref().map(|labeling| labeling.external_labels()),
             external_url: &scope.url,
@@ -268,20 +309,23 @@ impl Evaluator {
         let free_bytes = LazyCell::new(|| bytes_of(&before, *link_bytes).max(ALWAYS_BYTES));
         let mut reservation = scope.room.reservation();
         let mut admit = |size: AlertsSize| {
-            if size.alerts == 0 {
-                Ok(())
-            } else if size.alerts > self.max_alerts {
+            if size.alerts > self.max_alerts {
                 let (limit, found) = (self.max_alerts, size.alerts);
-                Err(RuleError::TooManyAlerts { limit, found })
-            } else if !reservation
-                .grow_to((size.bytes + size.alerts * *link_bytes).saturating_sub(*free_bytes))
-            {
-                Err(RuleError::TooLarge(scope.room.limit))
-            } else if started.elapsed() > version.timeout() {
-                Err(RuleError::TooSlow(version.timeout()))
-            } else {
-                Ok(())
+                return Err(RuleError::TooManyAlerts { limit, found });
             }
+            version.time_left(started)?;
+            if size.made == 0 {
+                return Ok(());
+            }
+            // Many rules that each ran up to the limit before they failed would take many times as much memory.
+            let is_large = size.bytes > scope.room.limit / LARGE_SHARE;
+            let bytes = if is_large {
+                size.bytes / size.made * size.alerts
+            } else {
+                size.bytes
+            };
+            let fits = reservation.grow_to((bytes + size.alerts * *link_bytes).saturating_sub(*free_bytes));
+            fits.then_some(()).ok_or(RuleError::TooLarge(scope.room.limit))
         };
         let compiled = &step.planned.compiled;
         let mut evaluate =
@@ -319,12 +363,17 @@ impl Evaluator {
     fn ask(
         &self,
         tenant: &Arc<str>,
-        version: &Version,
         expr: &str,
         time_ms: i64,
+        timeout: Duration,
     ) -> Result<Vec<VectorSample>, String> {
         let query = ParsedQuery::parse(expr.to_owned(), self.queries.features());
-        let query = version.query(Arc::new(query.map_err(|error| error.to_string())?), time_ms);
+        let query = Arc::new(query.map_err(|error| error.to_string())?);
+        let query = RuleQuery {
+            query,
+            time_ms,
+            timeout,
+        };
         let asked = Handle::current().block_on(self.queries.evaluate_all(tenant.clone(), vec![query]));
         let answer = asked.map_err(|error| error.message)?.pop();
         match answer.map(|answer| answer.value).transpose()? {

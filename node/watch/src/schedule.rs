@@ -1,6 +1,7 @@
 //! Which rule groups are evaluated when, and which of them together.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -79,6 +80,12 @@ impl Scheduled {
     }
 }
 
+impl Drop for Scheduled {
+    fn drop(&mut self) {
+        self.version.is_obsolete.store(true, Ordering::Relaxed);
+    }
+}
+
 /// The rule groups of a tenant.
 #[derive(Default)]
 pub(crate) struct Schedule(BTreeMap<GroupName, Scheduled>);
@@ -107,6 +114,7 @@ impl Schedule {
             interval_ms,
             offset_ms: watch.query_offset_ms(group),
             plan: OnceLock::new(),
+            is_obsolete: AtomicBool::new(false),
         };
         let scheduled = Scheduled {
             version: Arc::new(version),
@@ -124,7 +132,10 @@ impl Schedule {
 
     /// Removes a group, and says what each of its rules wrote last.
     pub(crate) fn remove(&mut self, name: &GroupName) -> Vec<Option<Written>> {
-        self.0.remove(name).map(|group| group.written).unwrap_or_default()
+        self.0
+            .remove(name)
+            .map(|mut group| std::mem::take(&mut group.written))
+            .unwrap_or_default()
     }
 
     /// When the next group is due, Unix milliseconds.

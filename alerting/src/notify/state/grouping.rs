@@ -53,7 +53,7 @@ pub(super) fn targets(labels: &Labels, context: Context<'_>) -> Vec<Target> {
 }
 
 /// What an alert in this group counts for in `max_routed`.
-fn weight(id: &GroupId, context: Context<'_>) -> usize {
+pub(super) fn weight(id: &GroupId, context: Context<'_>) -> usize {
     context.integrations(&id.receiver).len().max(1)
 }
 

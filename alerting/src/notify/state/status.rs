@@ -1,14 +1,16 @@
 //! What people are shown of each firing alert. It follows from the rows alone, so that any replica can answer.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
+use quorate_series::Labels;
+
 use super::flush::{inhibited_by, muted_by};
-use super::grouping::{Target, not_routed_error, targets};
+use super::grouping::{Target, not_routed_error, targets, weight};
 use super::{Context, Notifications};
 use crate::notify::alert::{Alert, fingerprint};
 use crate::notify::delivery::{Delivery, DeliveryState};
-use crate::notify::group::GroupId;
+use crate::notify::group::{Group, GroupId};
 use crate::notify::inhibit::Inhibitions;
 
 /// A firing alert, and what happens to it.
@@ -45,6 +47,7 @@ impl Notifications {
         let errors: Errors<'_> = failed
             .map(|(_, intent)| ((&intent.group, intent.integration), intent.error.as_str()))
             .collect();
+        let unrouted = self.unrouted(context);
         firing().map(move |alert| {
             let source = inhibitions.source_of(rules, &alert.labels, now_ms);
             let mut silenced_by: Vec<String> = self
@@ -58,7 +61,14 @@ impl Notifications {
                 .or_else(|| Some(format!("silenced by {}", silenced_by.first()?)));
             let targets = targets(&alert.labels, context);
             let deliveries = targets.iter().flat_map(|target| {
-                self.deliveries(alert.fingerprint(), target, muted.as_deref(), &errors, context)
+                let is_routed = !unrouted.contains(&alert.labels);
+                self.deliveries(
+                    (alert.fingerprint(), is_routed),
+                    target,
+                    muted.as_deref(),
+                    &errors,
+                    context,
+                )
             });
             AlertStatus {
                 alert: alert.clone(),
@@ -70,9 +80,31 @@ impl Notifications {
         })
     }
 
+    /// The alerts that find no room when the oldest come first, as at the leader.
+    fn unrouted(&self, context: Context<'_>) -> HashSet<&Labels> {
+        let routes = context.config.routes.iter();
+        let most_of_one: usize = routes
+            .map(|route| context.integrations(&route.receiver).len().max(1))
+            .sum();
+        if self.alerts.len().saturating_mul(most_of_one) <= self.limits.max_routed {
+            return HashSet::new();
+        }
+        let mut alerts: Vec<&Arc<Alert>> = self.alerts.iter().map(|(_, alert)| alert).collect();
+        alerts.sort_by_key(|alert| alert.starts_at_ms);
+        let mut room = self.limits.max_routed;
+        let unrouted = alerts.into_iter().map(|alert| &alert.labels).filter(|labels| {
+            let needed = targets(labels, context)
+                .iter()
+                .map(|target| weight(&target.id, context))
+                .sum();
+            room.checked_sub(needed).inspect(|left| room = *left).is_none()
+        });
+        unrouted.collect()
+    }
+
     fn deliveries(
         &self,
-        print: u64,
+        (print, is_routed): (u64, bool),
         target: &Target,
         muted: Option<&str>,
         errors: &Errors<'_>,
@@ -106,7 +138,14 @@ impl Notifications {
             if let Some(why) = muted {
                 return delivery(kind, DeliveryState::Muted, why, 0);
             }
-            let Some(group) = self.groups.get(&target.id) else {
+            let has_room = |group: &&Group| {
+                is_routed
+                    || group
+                        .told
+                        .get(place)
+                        .is_some_and(|told| told.firing.contains(&print))
+            };
+            let Some(group) = self.groups.get(&target.id).filter(has_room) else {
                 return delivery(
                     kind,
                     DeliveryState::Retrying,

@@ -1,12 +1,14 @@
 //! One attempt to deliver a notification, while this node is sure to lead.
 
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use quorate_alerting::notify::{Notification, NotifyConfig, Verdict};
 use quorate_notifier::Outcome;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::Lead;
@@ -53,6 +55,7 @@ impl Drop for Turn {
 pub(super) struct Sending {
     pub(super) turn: Turn,
     pub(super) ticket: Ticket,
+    pub(super) threads: [Arc<Semaphore>; 2],
     pub(super) config: Arc<NotifyConfig>,
     pub(super) notification: Notification,
 }
@@ -106,6 +109,19 @@ async fn lease_ends(lead: &Lead, mut confirmed: Instant) {
     }
 }
 
+/// Holds the permits while `work` computes, but not while it waits.
+async fn with_permits<T>([first, second]: &[Arc<Semaphore>; 2], work: impl Future<Output = T>) -> T {
+    let mut work = pin!(work);
+    loop {
+        let permits = (first.acquire().await, second.acquire().await);
+        if let Poll::Ready(done) = futures_util::poll!(work.as_mut()) {
+            return done;
+        }
+        drop(permits);
+        futures_util::pending!();
+    }
+}
+
 impl Sending {
     async fn attempt(&self, lead: &Lead, confirmed: Instant) -> Option<Outcome> {
         let (receiver, place) = &self.ticket.place;
@@ -113,6 +129,13 @@ impl Sending {
         let interval_ms = self.config.routes.get(self.notification.route)?.group_interval_ms;
         let usual = Duration::from_millis(interval_ms.unsigned_abs()).clamp(ATTEMPT.0, ATTEMPT.1);
         let timeout = integration.timeout().unwrap_or(usual);
+        let attempt = once(
+            &lead.watch,
+            &self.config,
+            integration,
+            &self.notification,
+            timeout,
+        );
         tokio::select! {
             biased;
             () = lease_ends(lead, confirmed) => Some(Outcome {
@@ -120,7 +143,7 @@ impl Sending {
                 receipt: None,
                 warning: None,
             }),
-            outcome = once(&lead.watch, &self.config, integration, &self.notification, timeout) => Some(outcome),
+            outcome = with_permits(&self.threads, attempt) => Some(outcome),
         }
     }
 

@@ -164,8 +164,19 @@ impl Worker {
         Ok(())
     }
 
-    fn put_alerts(&mut self, alerts: Vec<Alert>) -> Result<WatchAnswer, ApiError> {
-        self.check_alerts(&alerts)?;
+    /// Past a limit, the known alerts of a request are taken all the same: else they would time out, and resolve.
+    fn put_alerts(&mut self, mut alerts: Vec<Alert>) -> Result<WatchAnswer, ApiError> {
+        let checked = self.check_alerts(&alerts);
+        if checked.is_err() {
+            alerts.retain_mut(|alert| {
+                let known = self.tenant.notifications.alerts.get(&alert.labels);
+                if let Some(known) = known.filter(|known| known.bytes() < alert.bytes()) {
+                    (alert.annotations, alert.generator_url) =
+                        (known.annotations.clone(), known.generator_url.clone());
+                }
+                known.is_some()
+            });
+        }
         self.uncommitted.is_large |= alerts.len() > FEW;
         self.with_notifications(|notifications, context| {
             for mut alert in alerts {
@@ -191,7 +202,7 @@ impl Worker {
                 notifications.put(alert, context);
             }
         });
-        Ok(WatchAnswer::Done)
+        checked.map(|()| WatchAnswer::Done)
     }
 
     /// Only what is new counts, so that a sender at the limit can repeat and resolve its alerts.
@@ -235,7 +246,9 @@ impl Worker {
                 };
                 return Err(ApiError::new(
                     code,
-                    format!("there would be more than {limit} {unit}"),
+                    format!(
+                        "there would be more than {limit} {unit}; only those that were known are updated"
+                    ),
                 ));
             }
         }

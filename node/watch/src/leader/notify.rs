@@ -57,7 +57,7 @@ impl Worker {
         let (watch, tenant) = (&self.lead.watch, &mut self.tenant);
         let context = watch.context(&tenant.config, &self.url);
         let (mut attempts, mut taken) = (Vec::new(), Vec::new());
-        self.outbox.take_due(context.now_ms, |ticket| {
+        self.outbox.take_due(context.now_ms, |ticket, threads| {
             let Some(turn) = Turn::take(watch, &self.name, &ticket.id) else {
                 taken.push(ticket);
                 return false;
@@ -68,6 +68,7 @@ impl Worker {
             attempts.push(Sending {
                 turn,
                 ticket,
+                threads,
                 config: tenant.config.clone(),
                 notification,
             });

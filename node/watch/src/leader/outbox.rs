@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 
 use super::attempt::Attempted;
 
@@ -31,6 +31,15 @@ pub(super) struct Ticket {
     pub(super) attempts: u32,
 }
 
+/// How many attempts may compute at a time. Templates can be costly, and must not take the CPU of other tenants.
+struct Threads<const COUNT: usize>(Arc<Semaphore>);
+
+impl<const COUNT: usize> Default for Threads<COUNT> {
+    fn default() -> Self {
+        Threads(Arc::new(Semaphore::new(COUNT)))
+    }
+}
+
 #[derive(Default)]
 struct Queue {
     /// Topics take turns, so that an alert doesn't wait behind the storm of another.
@@ -39,6 +48,7 @@ struct Queue {
     running: usize,
     failures: u32,
     paused_until_ms: i64,
+    thread: Threads<1>,
 }
 
 impl Queue {
@@ -72,6 +82,7 @@ pub(super) struct Outbox {
     /// By the time of their next attempt.
     later: BTreeSet<(i64, Ticket)>,
     running: usize,
+    threads: Threads<2>,
 }
 
 impl Outbox {
@@ -84,6 +95,7 @@ impl Outbox {
             queues: HashMap::new(),
             later: BTreeSet::new(),
             running: 0,
+            threads: Threads::default(),
         }
     }
 
@@ -114,8 +126,13 @@ impl Outbox {
         });
     }
 
-    /// Offers each notification whose turn has come to `begin`, which says whether an attempt begins.
-    pub(super) fn take_due(&mut self, now_ms: i64, mut begin: impl FnMut(Ticket) -> bool) {
+    /// Offers each notification whose turn has come to `begin`, which says whether an attempt begins. It also gets the
+    /// permits to compute, of the integration and of the tenant.
+    pub(super) fn take_due(
+        &mut self,
+        now_ms: i64,
+        mut begin: impl FnMut(Ticket, [Arc<Semaphore>; 2]) -> bool,
+    ) {
         while self.later.first().is_some_and(|(at_ms, _)| *at_ms <= now_ms)
             && let Some((_, ticket)) = self.later.pop_first()
         {
@@ -129,7 +146,7 @@ impl Outbox {
             while queue.has_room(self.running)
                 && let Some(ticket) = queue.pop()
             {
-                if begin(ticket) {
+                if begin(ticket, [queue.thread.0.clone(), self.threads.0.clone()]) {
                     queue.running += 1;
                     self.running += 1;
                 }
@@ -182,7 +199,7 @@ mod tests {
 
     fn due(outbox: &mut Outbox, now_ms: i64) -> Vec<Ticket> {
         let mut tickets = Vec::new();
-        outbox.take_due(now_ms, |ticket| {
+        outbox.take_due(now_ms, |ticket, _| {
             tickets.push(ticket);
             true
         });

@@ -1,7 +1,7 @@
 //! The loop of one tenant: take what has come, do a slice of the work that waits, commit, and only then act (ALR-1).
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_alerting::notify::{Context, Notifications};
 use quorate_api::{AlertLabeling, ApiError, RuleAlerts, WatchAnswer, off_worker};
@@ -20,8 +20,10 @@ use crate::rows;
 use crate::send::new_id;
 use crate::tenant::Tenant;
 
-/// Alerts that are taken in, and flushed, between two commits. Silences and other changes come in between.
+/// Most alerts that are taken in, and flushed, between two commits. Silences and other changes come in between.
 const SLICE: usize = 2_000;
+/// A slice that takes longer is followed by a smaller one: routes and silences can make an alert costly.
+const SLICE_TIME: Duration = Duration::from_millis(200);
 /// Work on fewer alerts isn't worth a thread of its own.
 const FEW: usize = 100;
 /// Shortest and longest sleep.
@@ -42,6 +44,8 @@ pub(super) struct Worker {
     pub(super) outbox: Outbox,
     pub(super) uncommitted: Uncommitted,
     pub(super) silences_swept_ms: i64,
+    /// How many alerts the next slice has.
+    slice: usize,
 }
 
 /// What waits for the next commit.
@@ -104,6 +108,7 @@ impl Worker {
             outbox: Outbox::new(tenant.notifications.hold_open_intents()),
             uncommitted: Uncommitted::default(),
             silences_swept_ms: 0,
+            slice: FEW,
             lead,
             name,
             tenant,
@@ -160,13 +165,19 @@ impl Worker {
             || (is_flush_due && notifications.alerts.len() > FEW);
         let formats = self.lead.log.formats();
         let (bundles, mut attempts, rows) = off_worker(is_large, || {
-            self.take_in(SLICE);
+            let (slice, began) = (self.slice, Instant::now());
+            self.take_in(slice);
             // The alerts of one evaluation go out together.
             if !self.backlog.is_amid_batch() {
                 self.with_notifications(|notifications, context| {
-                    notifications.flush_some(SLICE, context, &mut new_id)
+                    notifications.flush_some(slice, context, &mut new_id)
                 });
             }
+            self.slice = match began.elapsed() {
+                _ if !is_large => FEW,
+                took if took > SLICE_TIME => slice.div_ceil(2),
+                _ => SLICE.min(2 * slice),
+            };
             let (bundles, attempts) = (self.take_due(), self.claim_attempts());
             self.update_metrics();
             (

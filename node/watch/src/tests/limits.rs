@@ -79,7 +79,7 @@ fn large_annotations_fail_their_rule_and_leave_room_for_a_small_one() {
         };
         let group = format!(
             "{{name: g, rules: [{}, {}, {}]}}",
-            rule("A", 55),
+            rule("A", 50),
             rule("B", 10),
             rule("C", 1)
         );
@@ -92,7 +92,7 @@ fn large_annotations_fail_their_rule_and_leave_room_for_a_small_one() {
             found[1].last_error.contains("alerting.max_alerts_bytes"),
             "{found:?}"
         );
-        assert_eq!(notified(world), (56, 0));
+        assert_eq!(notified(world), (51, 0));
         another_tenant_goes_on(world).await;
     });
 }
@@ -257,7 +257,7 @@ fn a_sender_at_the_limit_can_repeat_its_alerts_but_add_none() {
             labels: Labels::from_pairs([("instance", number.to_string())]).unwrap(),
             annotations: Default::default(),
             starts_at_ms: 0,
-            ends_at_ms: i64::MAX,
+            ends_at_ms: 0,
             updated_at_ms: 0,
             generator_url: "".into(),
         });
@@ -279,6 +279,13 @@ fn a_sender_at_the_limit_can_repeat_its_alerts_but_add_none() {
                 refusal
             );
         }
+        // Longer than `resolve_timeout`.
+        for _ in 0..20 {
+            world.ask("t", alerts(0..201)).await.unwrap_err();
+            tick().await;
+        }
+        let listed = world.ask("t", WatchRequest::Alerts).await.unwrap();
+        assert!(matches!(listed, WatchAnswer::Alerts(alerts) if alerts.len() == 200));
         another_tenant_goes_on(world).await;
     });
 }
@@ -355,6 +362,30 @@ fn a_sender_does_not_end_the_alert_of_a_rule() {
             .await
             .unwrap();
         tick().await;
+        assert_eq!(notified(world), (1, 0));
+    });
+}
+
+#[test]
+fn alerts_do_not_wait_long_for_the_recording_rules_of_their_group() {
+    let setting = Setting {
+        storage: Storage::Silent,
+        ..Setting::USUAL
+    };
+    World::with(1, setting, async |world| {
+        world
+            .set_up(
+                "t",
+                CONFIG,
+                "{name: g, rules: [{record: r, expr: '1'}, {alert: A, expr: '1'}]}",
+            )
+            .await;
+        tick().await;
+        assert!(
+            rules(world, "t").await[0]
+                .last_error
+                .contains("samples are not stored")
+        );
         assert_eq!(notified(world), (1, 0));
     });
 }
