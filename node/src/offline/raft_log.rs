@@ -6,9 +6,11 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use quorate_cli::print::printed;
+use quorate_cluster::meta::{META_GROUP, WATCH_GROUP};
 use quorate_raft_log::{EntryKind, LogKey, LogPosition, LogReport, describe_membership, inspect_logs};
 use quorate_series::show_time_ms;
 use quorate_storage::inspect::describe_entry;
+use quorate_watch::Table;
 
 use super::database;
 
@@ -32,7 +34,7 @@ struct Where {
     /// The node's data directory, or a database in one.
     #[arg(value_name = "DIR")]
     dir: PathBuf,
-    /// Only this group; 0 is the meta group, the others are shards.
+    /// Only this group; 0 is the meta group, 65536 holds rules and alerts, the others are shards.
     #[arg(long)]
     group: Option<u32>,
 }
@@ -59,10 +61,8 @@ fn verify(place: &Where) -> anyhow::Result<()> {
     let offline = database::open(&place.dir)?;
     let mut unreadable = Vec::new();
     let logs = inspect_logs(&offline.db, |log, position, kind, payload| {
-        // Commands of the meta group are not storage's.
-        if log.group > 0
-            && kind == EntryKind::Command
-            && let Err(error) = describe_entry(payload)
+        if kind == EntryKind::Command
+            && let Err(error) = check_command(log, payload)
         {
             unreadable.push((log, format!("entry {}: {error}", position.index)));
         }
@@ -132,6 +132,16 @@ fn dump(args: &DumpArgs) -> anyhow::Result<()> {
     printed(written.and_then(|()| out.flush()))
 }
 
+fn check_command(log: LogKey, payload: &[u8]) -> Result<(), String> {
+    match log.group {
+        META_GROUP => Ok(()),
+        WATCH_GROUP => Table::check_entry(payload),
+        _ => describe_entry(payload)
+            .map(drop)
+            .map_err(|error| error.to_string()),
+    }
+}
+
 fn describe(log: LogKey, kind: EntryKind, payload: &[u8]) -> String {
     match kind {
         EntryKind::Blank => "blank".to_owned(),
@@ -139,7 +149,10 @@ fn describe(log: LogKey, kind: EntryKind, payload: &[u8]) -> String {
             Ok((voters, learners)) => format!("membership: voters {voters:?}, learners {learners:?}"),
             Err(error) => format!("membership, unreadable: {error}"),
         },
-        EntryKind::Command if log.group == 0 => format!("meta command, {} bytes", payload.len()),
+        EntryKind::Command if log.group == WATCH_GROUP => {
+            format!("change of rules and alerts, {} bytes", payload.len())
+        }
+        EntryKind::Command if log.group == META_GROUP => format!("meta command, {} bytes", payload.len()),
         EntryKind::Command => match describe_entry(payload) {
             Ok(entry) if entry.kind == 1 => format!(
                 "write at {}: {} samples, {} series with labels, {} parts, {} bytes",

@@ -108,6 +108,11 @@ impl Table {
         Ok(Table(Arc::new(core)))
     }
 
+    /// Says why the payload of an entry can't be read, if so.
+    pub fn check_entry(payload: &[u8]) -> Result<(), String> {
+        Change::decode(payload).map(drop)
+    }
+
     /// The state as applied.
     pub(crate) fn state(&self) -> State {
         self.0.inner.lock().state.clone()
