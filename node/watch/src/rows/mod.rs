@@ -1,11 +1,12 @@
 //! What the rows of the watch group mean, and their bytes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_alerting::Rows;
-use quorate_alerting::notify::{Fate, Group, GroupId, Intent, Notifications, Reason, Silences};
+use quorate_alerting::notify::{Alert, Fate, Group, GroupId, Intent, Notifications, Reason, Silences};
+use quorate_alerting::rules::ActiveAlert;
+use quorate_alerting::{Annotations, Rows};
 use quorate_fault::mutant;
 use quorate_series::Labels;
 use serde::de::DeserializeOwned;
@@ -159,11 +160,52 @@ pub(crate) fn of_kinds(table: &Table, tenant: &str, kinds: &[Kind]) -> Stored {
     table.rows_with(&prefixes.collect::<Vec<_>>())
 }
 
+/// A rule, its alert and that alert's group store the same texts. Their rows come in this order, and share them in memory
+/// as they did at the leader that wrote them.
+#[derive(Default)]
+struct Shared {
+    of_rules: HashMap<Labels, Annotations>,
+    last_url: Arc<str>,
+}
+
+impl Shared {
+    fn active(&mut self, alerts: Arc<[ActiveAlert]>) -> Arc<[ActiveAlert]> {
+        self.of_rules.extend(
+            alerts
+                .iter()
+                .map(|alert| (alert.labels.clone(), alert.annotations.clone())),
+        );
+        alerts
+    }
+
+    fn alert(&mut self, mut alert: Alert) -> Alert {
+        let known = self.of_rules.get_key_value(&alert.labels);
+        if let Some((labels, annotations)) =
+            known.filter(|(_, annotations)| **annotations == alert.annotations)
+        {
+            (alert.labels, alert.annotations) = (labels.clone(), annotations.clone());
+        }
+        if self.last_url != alert.generator_url {
+            self.last_url = alert.generator_url;
+        }
+        alert.generator_url = self.last_url.clone();
+        alert
+    }
+
+    fn group(&self, mut group: Group) -> Group {
+        if let Some((labels, _)) = self.of_rules.get_key_value(&group.labels) {
+            group.labels = labels.clone();
+        }
+        group
+    }
+}
+
 /// A tenant as its rows have it.
 pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, String> {
     let (mut rules, mut progress, mut active, mut source) = (vec![], vec![], vec![], vec![]);
     let (mut alerts, mut groups, mut silences) = (vec![], vec![], vec![]);
     let (mut intents, mut events, mut unfinished) = (vec![], vec![], vec![]);
+    let mut shared = Shared::default();
     for (key, value) in &rows {
         let (_, about): (&str, About) =
             postcard::from_bytes(key).map_err(|error| format!("a key: {error}"))?;
@@ -171,16 +213,18 @@ pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, String> {
             About::Rules(name) => rules.push((name, decode(FIRST, value)?)),
             About::Progress(name) => progress.push((name, decode(FIRST, value)?)),
             About::Active(..) | About::Alert(_) if mutant!("ends_forgotten_at_restart") => {}
-            About::Active(name, rule) => active.push(((name, rule), decode(FIRST, value)?)),
+            About::Active(name, rule) => active.push(((name, rule), shared.active(decode(FIRST, value)?))),
             About::Source => source.push(((), decode(FIRST, value)?)),
             About::Alert(_) => {
-                let alert: Arc<quorate_alerting::notify::Alert> = decode(FIRST, value)?;
-                alerts.push((alert.labels.clone(), alert));
+                let alert = shared.alert(decode(FIRST, value)?);
+                alerts.push((alert.labels.clone(), Arc::new(alert)));
             }
-            About::Group(id) if value.starts_with(&[FIRST]) => groups.push((id, decode(FIRST, value)?)),
+            About::Group(id) if value.starts_with(&[FIRST]) => {
+                groups.push((id, shared.group(decode(FIRST, value)?)))
+            }
             About::Group(id) => {
                 let (group, remarks) = decode(SECOND, value)?;
-                groups.push((id, Group { remarks, ..group }));
+                groups.push((id, shared.group(Group { remarks, ..group })));
             }
             About::Silence(id) => silences.push((id, decode(FIRST, value)?)),
             About::Intent(id) if value.starts_with(&[FIRST]) => {
