@@ -5,7 +5,7 @@ use base64::Engine as _;
 use crate::go::{format_significant, to_lower, to_upper};
 use crate::template::Value;
 
-pub(crate) use crate::template::escape_query;
+pub(crate) use crate::template::{cut, escape_query};
 
 /// Calls a function that templates of rules and of notifications both have. `None`: it is none of these.
 pub(crate) fn function(name: &str, arguments: &[Value]) -> Option<Result<Value, String>> {
@@ -70,15 +70,6 @@ pub(crate) fn humanize_duration(seconds: f64) -> String {
 /// Standard base64, padded.
 pub(crate) fn base64(bytes: &[u8]) -> String {
     base64::engine::general_purpose::STANDARD.encode(bytes)
-}
-
-/// At most so many characters; the last one of a longer text says that something is missing.
-pub(crate) fn cut(text: &str, longest: usize) -> String {
-    if text.chars().count() <= longest {
-        return text.to_owned();
-    }
-    let kept = text.chars().take(longest.saturating_sub(1));
-    kept.chain(['…']).collect()
 }
 
 /// Percent-encodes all but letters, digits and `-_.~`, as RFC 3986 has it.

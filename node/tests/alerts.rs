@@ -187,7 +187,7 @@ fn an_alert_is_told_once_and_its_end_too() {
                 .to_owned()
         })
         .collect();
-    assert_eq!(kinds, ["fired", "notified", "resolved", "notified"]);
+    assert_eq!(kinds, ["fired", "failed", "notified", "resolved", "notified"]);
     assert!(events.contains("after 2 tries"), "{events}");
     // `ALERTS` ended with the alert.
     let alerts = data(cluster.http(1), "/api/v1/query", &[("query", "ALERTS")]);

@@ -43,6 +43,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("http://other:9090", "http://HTTP"),
     ("https://other/", "http://HTTP/"),
     ("alerts config apply FILE", "alerts config apply alertmanager.yml"),
+    ("alerts config check FILE", "alerts config check alertmanager.yml"),
     ("rules apply FILE", "rules apply alerts.yml"),
     ("scrape apply FILE", "scrape apply prometheus.yml"),
     ("cleaning apply FILE", "cleaning apply cleaning.yml"),
@@ -279,7 +280,16 @@ fn every_command_that_needs_only_a_node_succeeds() {
     std::fs::write(home.join("other.yml"), "enable_http2: false\n").unwrap();
     let rules = "groups: [{name: rooms, rules: [{alert: Cold, expr: room_celsius < 5}]}]";
     std::fs::write(home.join("alerts.yml"), rules).unwrap();
-    let config = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
+    let recording =
+        "groups: [{name: slo, rules: [{record: 'slo:none', expr: none}, {alert: DiskFull, expr: none}]}]";
+    for (folder, file, text) in [
+        ("rules", "slo.yml", recording),
+        ("tests", "slo.yml", "rule_files: [../rules/slo.yml]\n"),
+    ] {
+        std::fs::create_dir(home.join(folder)).unwrap();
+        std::fs::write(home.join(folder).join(file), text).unwrap();
+    }
+    let config = "route: {receiver: db-pager}\nreceivers: [{name: db-pager}]\n";
     std::fs::write(home.join("alertmanager.yml"), config).unwrap();
     std::fs::write(home.join("prometheus.yml"), "scrape_configs: [{job_name: none}]").unwrap();
     std::fs::copy(root().join("deploy/cleaning.yml"), home.join("cleaning.yml")).unwrap();

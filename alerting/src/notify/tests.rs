@@ -98,6 +98,8 @@ impl Bench {
     /// Another leader takes over.
     fn fail_over(&mut self) {
         self.with(|state, context| {
+            let names: Vec<String> = state.intents.iter().map(|(name, _)| name.clone()).collect();
+            names.iter().for_each(|name| state.unclaim(name));
             state.regroup(context);
             state
                 .hold_open_intents()

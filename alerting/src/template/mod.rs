@@ -51,7 +51,7 @@ impl TemplateError {
         TemplateError {
             name: name.to_owned(),
             line,
-            what: crate::text::cut(&what.to_string(), LONGEST_ERROR),
+            what: cut(&what.to_string(), LONGEST_ERROR),
             over_budget: false,
         }
     }
@@ -60,6 +60,15 @@ impl TemplateError {
     pub fn is_over_budget(&self) -> bool {
         self.over_budget
     }
+}
+
+/// At most so many characters; the last one of a longer text says that something is missing.
+pub(crate) fn cut(text: &str, longest: usize) -> String {
+    if text.chars().count() <= longest {
+        return text.to_owned();
+    }
+    let kept = text.chars().take(longest.saturating_sub(1));
+    kept.chain(['…']).collect()
 }
 
 /// What a template may call besides Go's own functions.

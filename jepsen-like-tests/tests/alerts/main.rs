@@ -143,7 +143,7 @@ async fn receivers_in_trouble_hold_up_nobody() -> Result<()> {
         ensure!(told.len() == times, "{told:?}");
     }
     let events = format!("{:?}", client.alert_events().await?);
-    for said in ["status 403", "broken template", "after 2 tries"] {
+    for said in ["status 403", "its template is broken", "after 2 tries"] {
         ensure!(events.contains(said), "{said} is not in {events}");
     }
     let tested = client.test_notification("all").await?;

@@ -51,6 +51,21 @@ pub(super) fn inhibited_by(source: &quorate_series::Labels) -> String {
     format!("{INHIBITED}{}", cut(&show_labels(source), MAX_SOURCE))
 }
 
+/// Why a receiver needs another notification if the `last` one has arrived, which nobody knows: it has to hear that an
+/// alert fires again, and that one has ended.
+fn reason_in_doubt(last: &Intent, unmuted: &Unmuted, send_resolved: bool) -> Option<Reason> {
+    let is_named = |print| last.firing.contains(print) || last.resolved.contains(print);
+    if !last.resolved.is_disjoint(&unmuted.firing) {
+        Some(Reason::NewAlerts)
+    } else if !send_resolved || !unmuted.resolved.iter().any(is_named) {
+        None
+    } else if unmuted.firing.is_empty() {
+        Some(Reason::AllResolved)
+    } else {
+        Some(Reason::SomeResolved)
+    }
+}
+
 impl Notifications {
     /// When the next group is due, Unix milliseconds.
     pub fn next_flush_ms(&self) -> Option<i64> {
@@ -266,20 +281,11 @@ impl Notifications {
                 return is_same(last);
             }
         }
-        // A receiver that may have heard of the begin has to hear of the end.
-        let is_end = last.as_ref().is_some_and(|(_, last)| {
-            let is_named = |print| last.firing.contains(print) || last.resolved.contains(print);
-            last.is_in_doubt && send_resolved && unmuted.resolved.iter().any(is_named)
-        });
-        // One that may have heard of the end has to hear that it fires again.
-        let is_back = last
+        let doubted = last
             .as_ref()
-            .is_some_and(|(_, last)| last.is_in_doubt && !last.resolved.is_disjoint(&unmuted.firing));
-        let end = if unmuted.firing.is_empty() {
-            Reason::AllResolved
-        } else {
-            Reason::SomeResolved
-        };
+            .map(|(_, last)| *last)
+            .filter(|last| last.is_in_doubt);
+        let in_doubt = doubted.and_then(|last| reason_in_doubt(last, unmuted, send_resolved));
         let told = self.groups.get(id).and_then(|group| group.told.get(place));
         let repeat_until_ms = now_ms.saturating_sub(route.repeat_interval_ms);
         let reason = Told::reason(
@@ -288,10 +294,7 @@ impl Notifications {
             send_resolved,
             repeat_until_ms,
         );
-        let reason = reason
-            .or(is_end.then_some(end))
-            .or(is_back.then_some(Reason::NewAlerts))
-            .filter(|_| !unmuted.alerts.is_empty());
+        let reason = reason.or(in_doubt).filter(|_| !unmuted.alerts.is_empty());
         let kept_id = last
             .as_ref()
             .filter(|(_, last)| is_same(last))
@@ -310,7 +313,7 @@ impl Notifications {
             self.groups.change(id, |group| group.told.insert(place, told));
             return true;
         }
-        if is_back {
+        if in_doubt == Some(Reason::NewAlerts) {
             // So it stays news if this attempt fails too.
             self.groups.change(id, |group| group.told.remove(place));
         }

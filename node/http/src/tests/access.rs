@@ -22,6 +22,8 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("GET", "/-/ready", Nothing),
     ("GET", "/alertmanager/-/healthy", Nothing),
     ("GET", "/alertmanager/-/ready", Nothing),
+    ("GET", "/tenants/tenant", Nothing),
+    ("GET", "/tenants/tenant/view", Nothing),
     ("GET", "/tenants/a/alerts", Nothing),
     ("GET", "/ping", Nothing),
     ("GET", "/health", Nothing),

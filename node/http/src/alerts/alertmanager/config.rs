@@ -92,7 +92,7 @@ fn warnings(source: &NotifySource) -> Vec<String> {
     if all.len() > MAX_WARNINGS {
         let more = all.len() - MAX_WARNINGS;
         shown.push(format!(
-            "and {more} more, which `quorate alerts config check` lists"
+            "and {more} more, which `quorate alerts config check FILE` lists"
         ));
     }
     shown
