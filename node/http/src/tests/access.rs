@@ -22,8 +22,6 @@ const ROUTES: &[(&str, &str, Needs)] = &[
     ("GET", "/-/ready", Nothing),
     ("GET", "/alertmanager/-/healthy", Nothing),
     ("GET", "/alertmanager/-/ready", Nothing),
-    ("GET", "/tenants/tenant", Nothing),
-    ("GET", "/tenants/tenant/view", Nothing),
     ("GET", "/tenants/a/alerts", Nothing),
     ("GET", "/ping", Nothing),
     ("GET", "/health", Nothing),
@@ -181,7 +179,13 @@ fn no_route_is_open_unless_the_table_says_so() {
     let expired = format!("Bearer {}", token(&mut tokens, "admin@*", NOW_MS));
     let foreign = format!("Bearer {}", NewSecret::random().text);
     server.access.set_tokens(tokens);
-    let (mut all, page) = (paths(&server.app.routes()), paths(&crate::page::routes("")));
+    // Links to a tenant only redirect to the page.
+    let page = [
+        paths(&crate::page::routes("")),
+        paths(&crate::tenant_links::routes()),
+    ]
+    .concat();
+    let mut all = paths(&server.app.routes());
     let needs = |path: &str, needs| {
         ROUTES
             .iter()
