@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use quorate_config::{self as config, Config, Loaded, Sources};
 
-use crate::files::read_seed;
 use crate::print;
+use crate::seed::read_seed;
 
 /// Flags of `quorate check`.
 #[derive(Debug, Args)]

@@ -1,16 +1,13 @@
-//! Files of Prometheus and Alertmanager: rules and who is told of alerts.
+//! Reads Alertmanager's configuration with its templates, and words the mistakes in files.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use quorate_alerting::Mistake;
 use quorate_alerting::notify::{NotifyConfig, TemplateFile};
-use quorate_alerting::rules::Reading;
-use quorate_api::{NotifySource, WatchRequest};
-use quorate_config::Config;
+use quorate_api::NotifySource;
 
 use crate::patterns::matching;
-use crate::rules::sources::{Naming, RuleSet};
 
 /// Alertmanager's configuration file, checked.
 pub(crate) struct NotifyFile {
@@ -62,46 +59,6 @@ pub(crate) fn read_notify_file(file: &Path) -> anyhow::Result<NotifyFile> {
     })
 }
 
-/// Rules and receivers that a new cluster begins with. Warnings go to the log.
-pub fn seed(config: &Config) -> anyhow::Result<Vec<WatchRequest>> {
-    let (seed, warnings) = read_seed(config)?;
-    for warning in warnings {
-        tracing::warn!(
-            warning,
-            "a part of the rules or receivers to begin with has no effect"
-        );
-    }
-    Ok(seed)
-}
-
-/// What [`seed`] gives, and the warnings.
-pub(crate) fn read_seed(config: &Config) -> anyhow::Result<(Vec<WatchRequest>, Vec<String>)> {
-    let (mut seed, mut warnings) = (Vec::new(), Vec::new());
-    if let Some(file) = &config.alerting.notify_file {
-        let file = read_notify_file(file)?;
-        seed.push(WatchRequest::PutConfig(file.source));
-        warnings.extend(file.warnings);
-    }
-    if let Some(path) = &config.alerting.rule_files {
-        let reading = Reading {
-            features: config.query_features(),
-            ignores_unknown_keys: false,
-        };
-        let rules = RuleSet::read(std::slice::from_ref(path), &Naming::default(), reading).checked()?;
-        if !rules.namespaces.is_empty() {
-            let namespaces = rules.namespaces.into_iter();
-            seed.push(WatchRequest::ApplyRules {
-                namespaces: namespaces
-                    .map(|(name, namespace)| (name, namespace.groups))
-                    .collect(),
-                prune: false,
-            });
-        }
-        warnings.extend(rules.warnings.into_iter().chain(rules.empty));
-    }
-    Ok((seed, warnings))
-}
-
 /// A file's name without its folder.
 pub(crate) fn name_of(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default();
@@ -143,23 +100,5 @@ mod tests {
             .collect();
         assert_eq!(names, ["z.tmpl", "texts/chat/a.tmpl", "a.tmpl"]);
         assert!(file.warnings[0].ends_with("no template file matches none/*"));
-    }
-
-    #[test]
-    fn a_new_cluster_begins_with_all_files_of_one_name() {
-        let tmp = tempfile::tempdir().unwrap();
-        for name in ["db/alerts.yml", "web/alerts.yml"] {
-            put(tmp.path(), name, "groups: [{name: g}]");
-        }
-        let mut config = Config::default();
-        config.alerting.rule_files = Some(tmp.path().join("*/alerts.yml"));
-        let seed = seed(&config).unwrap();
-        let [WatchRequest::ApplyRules { namespaces, .. }] = seed.as_slice() else {
-            panic!("{seed:?}")
-        };
-        assert_eq!(
-            namespaces.keys().collect::<Vec<_>>(),
-            ["db/alerts.yml", "web/alerts.yml"]
-        );
     }
 }

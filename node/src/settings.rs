@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_clean::CleaningOptions;
-use quorate_cli::files::seed;
+use quorate_cli::seed::seed;
 use quorate_cluster::{ClusterLimits, NodeInfo};
 use quorate_config::{Balance, Config, LimitsConfig, ReadBalance, WriteConfig};
 use quorate_ingest::DecodeLimits;

@@ -156,7 +156,7 @@ async fn extend(client: &Client, id: &str, duration: Duration, end_ms: Option<i6
     let old_end = show_second(silence.ends_at_ms);
     ensure!(
         silence.state != "expired",
-        "the silence ended at {old_end}; `quorate silence add` makes a new one"
+        "the silence ended at {old_end}; it can't be extended, so add a new one"
     );
     let ends_at_ms = end_ms.unwrap_or(silence.ends_at_ms.saturating_add(millis(duration)));
     ensure!(
