@@ -3,12 +3,8 @@
 //! The parser's own defaults refuse good files: many comments in a row, one anchor that is used often, a long list.
 //! What does harm is a small text that aliases multiply, so the limits here grow with the size of the text.
 
-use serde::de::DeserializeOwned;
 use serde_saphyr::budget::BudgetBreach;
-use serde_saphyr::{Error, Options, Spanned};
-
-use crate::error::SyntaxError;
-use crate::repair::repaired;
+use serde_saphyr::{Error, Options};
 
 /// Values that any text may have once its aliases are replaced, however short it is.
 const BASE_VALUES: usize = 250_000;
@@ -77,31 +73,10 @@ pub(crate) fn exceeded(error: &Error, text: &str) -> Option<String> {
     }
 }
 
-/// Reads a text of any size straight into a `T`; `None` if it is empty.
-///
-/// The error never quotes the text: it names a limit, or says that `expected` was expected.
-pub fn deserialize<T: DeserializeOwned>(text: &str, expected: &str) -> Result<Option<T>, SyntaxError> {
-    deserialize_strictly(text, expected)
-        .or_else(|error| deserialize_strictly(&repaired(text).ok_or(error)?, expected))
-}
-
-fn deserialize_strictly<T: DeserializeOwned>(text: &str, expected: &str) -> Result<Option<T>, SyntaxError> {
-    let documents: Vec<Spanned<T>> = serde_saphyr::from_str_multiple_with_options(text, options(text))
-        .map_err(|error| {
-            let message = exceeded(&error, text).unwrap_or_else(|| format!("expected {expected}"));
-            SyntaxError::of(&error, message)
-        })?;
-    let mut documents = documents.into_iter();
-    match (documents.next(), documents.next()) {
-        (_, Some(second)) => Err(SyntaxError::second_document(second.referenced.line())),
-        (first, None) => Ok(first.map(|first| first.value)),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Node, Value};
+    use crate::{Node, Value, deserialize};
 
     #[test]
     fn good_files_are_within_the_limits() {

@@ -7,7 +7,7 @@ pub struct SyntaxError {
     pub line: u64,
     /// From 1.
     pub column: u64,
-    /// The parser's message, one line.
+    /// What is wrong, in one line that quotes nothing of the text.
     pub message: String,
 }
 

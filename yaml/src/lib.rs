@@ -3,13 +3,15 @@
 
 mod budget;
 mod error;
+mod explain;
 mod fields;
 mod node;
 mod repair;
+mod typed;
 mod write;
 
-pub use budget::deserialize;
 pub use error::SyntaxError;
 pub use fields::{Fields, Mistake, Mistakes};
 pub use node::{Key, MAX_FILE_BYTES, Node, Value, line_beyond_defaults};
+pub use typed::deserialize;
 pub use write::{scalar, write};

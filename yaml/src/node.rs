@@ -7,6 +7,7 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
 
 use crate::error::SyntaxError;
+use crate::explain::explain;
 use crate::{budget, repair};
 
 /// Largest configuration file, in bytes.
@@ -51,24 +52,8 @@ pub struct Key {
     pub name: String,
 }
 
-impl SyntaxError {
-    fn explain(error: &serde_saphyr::Error, text: &str) -> SyntaxError {
-        if let Some(message) = budget::exceeded(error, text) {
-            return SyntaxError::of(error, message);
-        }
-        let message = error.without_snippet().to_string();
-        let message = message.lines().next().unwrap_or_default();
-        // The place stands in front of the message already.
-        let message = message.split(" at line ").next().unwrap_or(message);
-        let mut explained = SyntaxError::of(error, format!("{message}{}", repair::advice(message)));
-        let before = usize::try_from(explained.line.saturating_sub(2)).unwrap_or(usize::MAX);
-        let mut near = text.lines().skip(before).take(2);
-        if near.any(|line| line.contains('\u{a0}')) {
-            explained.message += "; perhaps for a no-break space, as in text copied from a web page";
-        }
-        explained
-    }
-}
+/// Any good YAML makes a tree, unless a key is no text or a value isn't what its tag says.
+const NO_TREE: &str = "a text that begins with {, [ or !! needs quotes";
 
 impl Node {
     /// Reads a file of one document. An empty file is [`Value::Null`], and empty documents don't count.
@@ -108,7 +93,7 @@ impl Node {
     fn parse_strictly(text: &str) -> Result<Vec<Node>, SyntaxError> {
         let options = as_written(budget::options(text));
         let documents: Vec<Spanned<Value>> = serde_saphyr::from_str_multiple_with_options(text, options)
-            .map_err(|error| SyntaxError::explain(&error, text))?;
+            .map_err(|error| explain(&error, text, NO_TREE))?;
         let mut roots: Vec<Node> = documents.into_iter().map(Node::from).collect();
         roots.retain(|root| !matches!(root.value, Value::Null));
         roots.iter_mut().for_each(|root| root.find_written(text));

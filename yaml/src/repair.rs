@@ -1,9 +1,12 @@
-//! Two forms that YAML forbids and Go's parser takes, so that files of Prometheus and Alertmanager have them: a quoted
-//! text whose later lines aren't indented, and a comment without a space before it.
+//! Forms that YAML forbids and Go's parser takes, so that files of Prometheus and Alertmanager have them: a quoted text
+//! whose later lines aren't indented, a comment without a space before it, lines within brackets or quotes that are
+//! indented with tabs, and `\'` within double quotes.
 //!
-//! Spaces are put where the parser stops. They are part of no value there, and each line keeps its number.
+//! The text is changed where the parser stops. No value changes by that, and each line keeps its number.
 
-use serde_saphyr::granit_parser::{ErrorKind, Options, Parser};
+use std::ops::Range;
+
+use serde_saphyr::granit_parser::{ErrorKind, Event, Options, Parser, ScanError, StructureStyle};
 
 /// The text is read again after each repair. This bounds the bytes of all those readings.
 const MAX_READ_BYTES: usize = 16 << 20;
@@ -16,37 +19,95 @@ pub(crate) fn repaired(text: &str) -> Option<String> {
     let deepest = text.lines().map(indent).max()?.min(MAX_INDENT);
     let text = text.trim_start_matches('\u{feff}');
     let mut repaired = text.to_owned();
-    let mut read_bytes = 0;
+    let (mut read_bytes, mut tabs) = (0, Vec::new());
     while read_bytes < MAX_READ_BYTES {
-        let mut options = Options::default();
-        options.set_emit_comments(false);
-        let Some(error) = Parser::new_from_str_with_options(&repaired, options).find_map(Result::err) else {
-            return (repaired.len() > text.len()).then_some(repaired);
+        let error = match brackets(&repaired) {
+            Ok(brackets) => {
+                // Elsewhere, the spaces before a tab would decide what the line belongs to.
+                let is_within = |tab: &usize| brackets.iter().any(|range| range.contains(tab));
+                return (repaired != text && tabs.iter().all(is_within)).then_some(repaired);
+            }
+            Err(error) => error,
         };
+        read_bytes += repaired.len();
         let at = error.marker().byte_offset()?;
-        let rest = repaired.get(at..)?;
-        let may_end_document =
-            error.marker().col() == 0 && (rest.starts_with("---") || rest.starts_with("..."));
-        let spaces = match error.kind() {
-            ErrorKind::InvalidQuotedScalarIndent if !may_end_document => deepest + 1,
-            ErrorKind::CommentNotSeparated if rest.starts_with('#') => 1,
+        let (before, rest) = repaired.split_at_checked(at)?;
+        let line_start = before.rfind('\n').map_or(0, |end| end + 1);
+        let may_end_document = at == line_start && (rest.starts_with("---") || rest.starts_with("..."));
+        let (at, spaces) = match error.kind() {
+            ErrorKind::InvalidQuotedScalarIndent if !may_end_document => (at, deepest + 1),
+            ErrorKind::CommentNotSeparated if rest.starts_with('#') => (at, 1),
+            ErrorKind::TabInIndentation => (line_start, deepest + 1),
+            ErrorKind::TabInBlockIndentation | ErrorKind::TabInPlainScalar => {
+                let tab = line_start + line_with_tab(&repaired[line_start..], deepest)?;
+                tabs.push(tab);
+                (tab, deepest + 1)
+            }
+            ErrorKind::UnknownQuotedScalarEscape => {
+                let backslash = at + escaped_apostrophe(rest)?;
+                repaired.remove(backslash);
+                continue;
+            }
             _ => return None,
         };
         repaired.insert_str(at, &" ".repeat(spaces));
-        read_bytes += repaired.len();
     }
     None
 }
 
-/// What to do about the parser's `message`, if it is about one of those forms.
-pub(crate) fn advice(message: &str) -> &'static str {
-    if message.contains("indentation in multiline quoted scalar") {
-        "; close the quote above, or indent this line deeper than its key"
-    } else if message.contains("comments must be separated") {
-        "; put a space before the #"
-    } else {
-        ""
+/// Where the outermost `[ ]` and `{ }` are, or the first mistake.
+fn brackets(text: &str) -> Result<Vec<Range<usize>>, ScanError> {
+    let mut options = Options::default();
+    options.set_emit_comments(false);
+    let (mut found, mut start, mut depth) = (Vec::new(), 0, 0_usize);
+    for event in Parser::new_from_str_with_options(text, options) {
+        let (event, span) = event?;
+        let at = span.start.byte_offset().unwrap_or_default();
+        match event {
+            Event::SequenceStart(..) | Event::MappingStart(..) if depth > 0 => depth += 1,
+            Event::SequenceStart(StructureStyle::Flow, ..)
+            | Event::MappingStart(StructureStyle::Flow, ..) => {
+                (start, depth) = (at, 1);
+            }
+            Event::SequenceEnd | Event::MappingEnd if depth > 0 => {
+                depth -= 1;
+                found.extend((depth == 0).then_some(start..at));
+            }
+            _ => {}
+        }
     }
+    Ok(found)
+}
+
+/// The number of spaces that a line begins with, if a tab and more than blanks follow them.
+pub(crate) fn spaces_before_tab(line: &str) -> Option<usize> {
+    let rest = line.trim_start_matches(' ');
+    (rest.starts_with('\t') && !rest.trim().is_empty()).then_some(line.len() - rest.len())
+}
+
+/// Where the first line begins that has a tab behind at most `deepest` spaces.
+fn line_with_tab(text: &str, deepest: usize) -> Option<usize> {
+    let mut start = 0;
+    for line in text.split_inclusive('\n') {
+        if spaces_before_tab(line).is_some_and(|spaces| spaces <= deepest) {
+            return Some(start);
+        }
+        start += line.len();
+    }
+    None
+}
+
+/// Where the first `\'` is within the double quotes that `text` begins with.
+fn escaped_apostrophe(text: &str) -> Option<usize> {
+    let mut bytes = (1..).zip(text.strip_prefix('"')?.bytes());
+    while let Some((at, byte)) = bytes.next() {
+        match byte {
+            b'"' => break,
+            b'\\' if bytes.next()?.1 == b'\'' => return Some(at),
+            _ => {}
+        }
+    }
+    None
 }
 
 #[cfg(test)]
@@ -63,6 +124,12 @@ mod tests {
             ("\u{feff}a: \"x\r\n# y\r\nz\"\r\n", "a: 'x # y z'"),
             ("a: ['é#']#c\nb: 'r'#c\nc: d#e\n", "{a: ['é#'], b: r, c: 'd#e'}"),
             ("a: |\n  'x'#y\nb: 'c'#d\n", "{a: \"'x'#y\\n\", b: c}"),
+            (
+                "- é:\n    b: [\n\tx,\n\t{y: z}, 'w',\n\tv\n\t]\n    c: |\n      \td\n",
+                "[é: {b: [x, y: z, w, v], c: \"\\td\\n\"}]",
+            ),
+            ("a:\n  b: 'x\n\ty'\n", "a: {b: x y}"),
+            (r#"a: "\\'é\'\"\'""#, r#"a: "\\'é'\"'""#),
         ] {
             let shown = |text| write(&Node::parse(text).unwrap(), &|_| None);
             assert_eq!(shown(loose), shown(strict));
@@ -77,6 +144,14 @@ mod tests {
             panic!("no mapping")
         };
         assert_eq!((entries[1].1.line, entries[1].1.text()), (3, Some("1.10")));
+    }
+
+    #[test]
+    fn tabs_outside_of_brackets_stay_mistakes() {
+        for text in ["a:\n  b:\n\tc\n", "a: [x]\nb:\n  c: d\n\te\n"] {
+            let error = Node::parse(text).unwrap_err();
+            assert!(error.message.contains("tabs"), "{error:?}");
+        }
     }
 
     #[test]

@@ -1,0 +1,27 @@
+//! Reads a document straight into a type, which needs less memory than a tree.
+
+use serde::de::DeserializeOwned;
+use serde_saphyr::Spanned;
+
+use crate::budget::options;
+use crate::error::SyntaxError;
+use crate::explain::explain;
+use crate::repair::repaired;
+
+/// Reads a text of any size straight into a `T`; `None` if it is empty.
+///
+/// The error never quotes the text: it names a limit or a mistake of syntax, or says that `expected` was expected.
+pub fn deserialize<T: DeserializeOwned>(text: &str, expected: &str) -> Result<Option<T>, SyntaxError> {
+    deserialize_strictly(text, expected)
+        .or_else(|error| deserialize_strictly(&repaired(text).ok_or(error)?, expected))
+}
+
+fn deserialize_strictly<T: DeserializeOwned>(text: &str, expected: &str) -> Result<Option<T>, SyntaxError> {
+    let documents: Vec<Spanned<T>> = serde_saphyr::from_str_multiple_with_options(text, options(text))
+        .map_err(|error| explain(&error, text, &format!("expected {expected}")))?;
+    let mut documents = documents.into_iter();
+    match (documents.next(), documents.next()) {
+        (_, Some(second)) => Err(SyntaxError::second_document(second.referenced.line())),
+        (first, None) => Ok(first.map(|first| first.value)),
+    }
+}
