@@ -45,6 +45,7 @@ pub const MUTANTS: &[&str] = &[
     "retention_by_local_clock",
     "sample_dropped_at_merge",
     "segment_removed_with_entries",
+    "shortened_log_unnoticed",
     "slab_lost",
     "snapshot_drops_range",
     "snapshot_not_atomic",

@@ -35,7 +35,8 @@ pub use group::{
 pub use log::{
     DatabaseError, DeviceOp, ENTRIES_CF, EntryKind, Histogram, JournalDevice, LogDamage, LogDevice,
     LogReport, MemDevice, MemDisk, Record, RecoveredLog, RiderRow, RocksDevice, STATE_CF, StoredVote,
-    TornTail, WriterStats, column_families, inspect_logs, open_database, torn_tail, tune_database,
+    TornTail, WriterStats, check_synced, column_families, inspect_logs, open_database, torn_tail,
+    tune_database,
 };
 pub use machine::{Durable, Payload, SnapshotOut, SnapshotReader, SnapshotWriter, StateMachine};
 pub use membership::{MembershipError, describe as describe_membership};

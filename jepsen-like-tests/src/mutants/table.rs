@@ -219,6 +219,11 @@ pub type Tested = (&'static str, &'static str, &'static str);
 /// Planted bugs that no scenario shows. The test may be any of the workspace; nodes that it starts have the bug too.
 pub const TESTED: &[Tested] = &[
     (
+        "shortened_log_unnoticed",
+        "raft-log/src/log/journal/tests.rs",
+        "a_segment_that_is_cut_at_the_end_of_a_record_is_refused",
+    ),
+    (
         "term_ahead_not_stored",
         "raft-log/tests/it/simulated.rs",
         "a_power_cut_amid_slow_elections_takes_no_vote_back",

@@ -1,11 +1,13 @@
 //! The database of a node that does not run, opened for reading.
 
 use std::fs::{File, TryLockError};
+use std::io;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use quorate_cli::print;
 use quorate_cluster::{Db, REJOIN};
+use quorate_raft_log::{LogDamage, TornTail};
 use quorate_storage::Store;
 use rocksdb::{ColumnFamilyDescriptor, DBRecoveryMode, Options};
 
@@ -19,6 +21,7 @@ pub(super) async fn run(command: impl FnOnce() -> anyhow::Result<()> + Send + 's
 pub(super) fn verdict(problems: u64) -> String {
     match problems {
         0 => "sound".to_owned(),
+        1 => "1 problem".to_owned(),
         n => format!("{n} problems"),
     }
 }
@@ -26,7 +29,7 @@ pub(super) fn verdict(problems: u64) -> String {
 /// The outcome of a check that found so many problems.
 pub(super) fn conclude(problems: u64) -> anyhow::Result<()> {
     if problems > 0 {
-        bail!("{problems} problems. {REJOIN}");
+        bail!("{}. {REJOIN}", verdict(problems));
     }
     Ok(())
 }
@@ -46,8 +49,8 @@ pub(super) fn open(dir: &Path) -> anyhow::Result<Offline> {
     let lock = lock(dir)?;
     let mut options = Options::default();
     quorate_raft_log::tune_database(&mut options);
-    let (sound, problems) = look_at_end(&database);
-    if !sound {
+    let torn = quorate_raft_log::torn_tail(&database);
+    if !torn.as_ref().is_ok_and(Vec::is_empty) {
         // Everything before the place is shown.
         options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
     }
@@ -64,28 +67,37 @@ pub(super) fn open(dir: &Path) -> anyhow::Result<Offline> {
     let db = Db::open_cf_descriptors_read_only(&options, &database, families, false)
         .with_context(|| format!("can't open the database in {}", database.display()))?;
     Ok(Offline {
+        problems: look_at_ends(&db, torn)?,
         db,
-        problems,
         _lock: lock,
     })
 }
 
-/// Whether all of the write-ahead log can be read. Says so if not, and counts what is not the trace of a power cut.
-fn look_at_end(database: &Path) -> (bool, u64) {
-    match quorate_raft_log::torn_tail(database) {
-        Ok(torn) => {
+/// Says what the write-ahead log and the journal lack, and counts what is not the trace of a power cut.
+fn look_at_ends(db: &Db, torn: Result<Vec<TornTail>, LogDamage>) -> anyhow::Result<u64> {
+    let damage = match torn.map(|torn| (quorate_raft_log::check_synced(db, &torn), torn)) {
+        Ok((Ok(()), torn)) => {
             for tail in &torn {
                 let (log, at) = (tail.log.display(), tail.sound_bytes);
                 print::note(format_args!(
                     "{log} ends at byte {at} in an incomplete record, as after a power cut; a start cuts it off"
                 ));
             }
-            (torn.is_empty(), 0)
+            return Ok(0);
         }
-        Err(damage) => {
-            print::note(format_args!("{damage}; what was written before can be read"));
-            (false, 1)
-        }
+        Ok((Err(error), _)) if error.kind() != io::ErrorKind::InvalidData => return Err(error.into()),
+        Ok((Err(damage), _)) => damage.to_string(),
+        Err(damage) => damage.to_string(),
+    };
+    print::note(format_args!("{damage}; what was written before can be read"));
+    Ok(1)
+}
+
+/// Adds the advice for damage to an error that means damage.
+pub(super) fn advised(error: io::Error) -> anyhow::Error {
+    match error.kind() {
+        io::ErrorKind::InvalidData => anyhow!("{error}. {REJOIN}"),
+        _ => error.into(),
     }
 }
 

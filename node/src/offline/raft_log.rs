@@ -67,7 +67,8 @@ fn verify(place: &Where) -> anyhow::Result<()> {
             unreadable.push((log, format!("entry {}: {error}", position.index)));
         }
         ControlFlow::Continue(())
-    })?;
+    })
+    .map_err(database::advised)?;
     let mut out = io::stdout().lock();
     let mut written = Ok(());
     let mut problems = offline.problems;

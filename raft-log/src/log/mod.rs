@@ -27,7 +27,7 @@ mod writer;
 pub use database::{DatabaseError, open_database};
 pub use device::{DeviceOp, LogDevice, RecoveredLog, RiderRow, StoredVote};
 pub use inspect::{LogReport, inspect_logs};
-pub use journal::JournalDevice;
+pub use journal::{JournalDevice, check_synced};
 pub use mem::{MemDevice, MemDisk};
 pub use record::{EntryKind, Record};
 pub(crate) use record::{from_record, to_record};

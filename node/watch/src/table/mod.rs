@@ -189,7 +189,7 @@ impl Core {
             }
         }
         if !old.is_empty() {
-            self.db.write(old).map_err(io::Error::other)?;
+            self.write_synced(old)?;
         }
         Ok((head, rows))
     }
@@ -212,6 +212,11 @@ impl Core {
         }
         let head = framed::encode(HEAD_MAGIC, VERSION, head).map_err(io::Error::other)?;
         batch.put_cf(&family, self.key(HEAD, &[]), head);
+        self.write_synced(batch)
+    }
+
+    /// Every write is synced, or a start could not tell a power cut from damage.
+    fn write_synced(&self, batch: WriteBatch) -> io::Result<()> {
         let mut sync = WriteOptions::default();
         sync.set_sync(true);
         self.db.write_opt(batch, &sync).map_err(io::Error::other)

@@ -13,6 +13,7 @@ mod record;
 mod segments;
 #[cfg(test)]
 mod tests;
+mod witness;
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -34,6 +35,8 @@ use changes::{Marks, Place};
 pub(super) use index::Index;
 use record::Encoder;
 use segments::{FIRST, LAST, Segments, reserve, set_number, uncache};
+use witness::Witness;
+pub use witness::check_synced;
 
 /// A [`LogDevice`] that writes to the database until it is told to [begin](Self::begin) its journal.
 pub struct JournalDevice {
@@ -56,6 +59,9 @@ struct End {
     is_synced: bool,
     /// They must not become durable before what was written ahead of them.
     riders: Vec<DeviceOp>,
+    /// Whether entries were purged since the last sync. From then on, only the database has what they said.
+    has_purged: bool,
+    witness: Witness,
     encoder: Encoder,
     framed: Vec<u8>,
 }
@@ -65,6 +71,7 @@ impl JournalDevice {
     /// once it has `segment_bytes`. Errors of the kind `InvalidData` mean damage.
     pub fn open(db: Arc<Db>, segment_bytes: u64) -> io::Result<JournalDevice> {
         let (segments, mut index) = (Segments::of(&db), Index::default());
+        let mut witness = Witness::open(db.clone())?;
         let last_at = index.replay(&db)?;
         let newest = index.sizes.keys().last().copied();
         let (file, length) = newest
@@ -74,8 +81,21 @@ impl JournalDevice {
         if let Some(file) = &file {
             reserve(file, segment_bytes);
         }
+        let database = RocksDevice::new(db)?;
+        // An older version closes segments without recording their lengths.
+        let mut has_unrecorded = false;
+        witness.forget_before(index.sizes.keys().next().copied().unwrap_or(0));
+        for number in index.sizes.keys().copied() {
+            let is_news = witness.reached(number, segments.open(number)?.metadata()?.len());
+            has_unrecorded |= is_news && Some(number) != newest;
+        }
+        if has_unrecorded {
+            witness.write_row(&database, Vec::new())?;
+        } else {
+            witness.write_file()?;
+        }
         Ok(JournalDevice {
-            database: RocksDevice::new(db)?,
+            database,
             segments,
             segment_bytes,
             has_begun: AtomicBool::new(newest.is_some()),
@@ -86,6 +106,8 @@ impl JournalDevice {
                 length: length.unwrap_or(0),
                 is_synced: true,
                 riders: Vec::new(),
+                has_purged: false,
+                witness,
                 encoder: Encoder::new(),
                 framed: Vec::new(),
             }),
@@ -112,7 +134,9 @@ impl JournalDevice {
             _ => {
                 let file = self.segments.create(end.segment + 1)?;
                 reserve(&file, self.segment_bytes);
-                self.database.write(&[set_number(LAST, end.segment + 1)], true)?;
+                end.witness.reached(end.segment + 1, 0);
+                end.witness
+                    .write_row(&self.database, vec![set_number(LAST, end.segment + 1)])?;
                 (end.segment, end.length) = (end.segment + 1, 0);
                 end.file.insert(file)
             }
@@ -195,6 +219,7 @@ impl JournalDevice {
         }
         // Removing a file can take long, and no reader finds these any more.
         drop(alone);
+        self.end.lock().witness.forget_before(segment + 1);
         self.segments.remove_before(segment + 1)
     }
 }
@@ -224,18 +249,24 @@ impl LogDevice for JournalDevice {
         self.append(end, ops)?;
         let riders = ops.iter().filter(|op| matches!(op, DeviceOp::Rider(_)));
         end.riders.extend(riders.cloned());
+        end.has_purged |= ops.iter().any(|op| matches!(op, DeviceOp::Purge(..)));
         if !sync {
             return Ok(());
         }
-        match &end.file {
-            Some(_) if end.is_synced => {}
-            Some(file) => file.sync_data()?,
-            None => self.database.write(&[], true)?,
+        let riders = std::mem::take(&mut end.riders);
+        let Some(file) = &end.file else {
+            return self.database.write(&riders, true);
+        };
+        if !end.is_synced {
+            file.sync_data()?;
         }
         end.is_synced = true;
-        match end.riders.is_empty() {
-            true => Ok(()),
-            false => self.database.write(&std::mem::take(&mut end.riders), true),
+        end.witness.reached(end.segment, end.length);
+        let relies_on_database = std::mem::take(&mut end.has_purged) && end.witness.is_behind();
+        if relies_on_database || !riders.is_empty() {
+            end.witness.write_row(&self.database, riders)
+        } else {
+            end.witness.write_file()
         }
     }
 
@@ -291,6 +322,13 @@ impl LogDevice for JournalDevice {
         spent
             .into_iter()
             .try_for_each(|segment| self.remove_up_to(segment))?;
+        {
+            // Merges of the store rely on their rows too, and the journal doesn't hear of them.
+            let end = &mut *self.end.lock();
+            if end.file.is_some() && end.witness.is_behind() {
+                end.witness.write_row(&self.database, Vec::new())?;
+            }
+        }
         self.database.reclaim()
     }
 

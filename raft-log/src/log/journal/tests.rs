@@ -1,12 +1,14 @@
 use std::fs;
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use proptest::prelude::*;
 use rocksdb::Options;
 
 use super::*;
-use crate::log::{EntryKind, MemDisk, RiderRow, StoredVote, column_families, inspect_logs, open_database};
+use crate::log::{
+    EntryKind, MemDisk, RiderRow, STATE_CF, StoredVote, column_families, inspect_logs, open_database,
+};
 use crate::position::LogPosition;
 
 const LOG: LogKey = LogKey { group: 1, replica: 2 };
@@ -60,14 +62,50 @@ fn vote(term: u64) -> StoredVote {
 
 /// Ten entries in five segments.
 fn filled(dir: &Path) -> JournalDevice {
+    filled_with(dir, 10)
+}
+
+fn filled_with(dir: &Path, entries: u64) -> JournalDevice {
     let (device, _) = open(dir, 2_000).unwrap();
     device.begin();
-    for index in 0..10 {
-        device
-            .write(&[DeviceOp::Append(LOG, vec![entry(1, index, 1_001)])], true)
-            .unwrap();
+    for index in 0..entries {
+        device.write(&[append(index)], true).unwrap();
     }
     device
+}
+
+fn append(index: u64) -> DeviceOp {
+    DeviceOp::Append(LOG, vec![entry(1, index, 1_001)])
+}
+
+fn rider() -> DeviceOp {
+    DeviceOp::Rider(vec![RiderRow {
+        cf: "default",
+        key: b"rider".into(),
+        value: Some(Vec::new()),
+    }])
+}
+
+/// Why a start is refused. It has to be damage, and still be so at the next start.
+fn refusal(dir: &Path) -> String {
+    let [first, _] = [(); 2].map(|()| {
+        let error = open(dir, 2_000).err().expect("the damage is noticed");
+        assert_eq!(error.kind(), io::ErrorKind::InvalidData, "{error}");
+        error.to_string()
+    });
+    first
+}
+
+fn synced_file(dir: &Path) -> PathBuf {
+    dir.join("journal/SYNCED")
+}
+
+/// RocksDB's write-ahead logs, the oldest first.
+fn write_ahead_logs(dir: &Path) -> BTreeSet<PathBuf> {
+    let files = fs::read_dir(dir).unwrap().map(|file| file.unwrap().path());
+    files
+        .filter(|file| file.extension().is_some_and(|ending| ending == "log"))
+        .collect()
 }
 
 fn change(file: &Path, how: impl FnOnce(&mut Vec<u8>)) {
@@ -160,6 +198,19 @@ fn a_segment_keeps_its_bytes() {
         fs::read(golden).unwrap()
     );
     assert_eq!(db.get(LAST).unwrap().unwrap(), [1, 1, 0, 0, 0, 33, 179, 38, 160]);
+    let row = db.get(b"journal/synced/\0\0\0\0\0\0\0\x01").unwrap().unwrap();
+    assert_eq!(
+        row,
+        [
+            1, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 241, 62, 98, 197
+        ]
+    );
+    assert_eq!(
+        fs::read(synced_file(dir.path())).unwrap(),
+        [
+            1, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 73, 1, 0, 0, 0, 0, 0, 0, 246, 160, 102, 188
+        ]
+    );
     drop((device, db));
     let (device, _) = open(dir.path(), 1 << 20).unwrap();
     assert_eq!(device.read(LOG, 1..9, usize::MAX).unwrap(), entries[1..3]);
@@ -191,7 +242,10 @@ fn a_torn_record_is_cut_off_and_the_journal_goes_on() {
     let tears: [fn(&mut Vec<u8>); 2] = [|bytes| bytes.truncate(1_500), |bytes| bytes[1_536..].fill(0)];
     for tear in tears {
         let dir = scratch();
-        change(&filled(dir.path()).segments.path(5), tear);
+        let device = filled_with(dir.path(), 9);
+        device.write(&[append(9)], false).unwrap();
+        change(&device.segments.path(5), tear);
+        drop(device);
         for index in [9, 10] {
             let (device, _) = open(dir.path(), 2_000).unwrap();
             assert_eq!(device.read(LOG, 0..99, usize::MAX).unwrap().len() as u64, index);
@@ -222,6 +276,161 @@ fn a_journal_that_lost_synced_bytes_is_refused() {
 }
 
 #[test]
+fn a_segment_that_is_cut_at_the_end_of_a_record_is_refused() {
+    for (segment, records) in [(5, 0), (5, 1), (4, 1), (1, 1)] {
+        let dir = scratch();
+        let path = filled(dir.path()).segments.path(segment);
+        let length = fs::metadata(&path).unwrap().len() as usize;
+        change(&path, |bytes| bytes.truncate(records * length / 2));
+        let expected = format!(
+            "{} ends at byte {}, but {length} bytes",
+            path.display(),
+            records * length / 2
+        );
+        let refusal = refusal(dir.path());
+        assert!(refusal.contains(&expected), "{refusal}");
+    }
+}
+
+#[test]
+fn without_the_file_the_newest_length_is_known_from_the_last_rider() {
+    let dir = scratch();
+    let device = filled(dir.path());
+    device.write(&[rider()], true).unwrap();
+    change(&device.segments.path(5), Vec::clear);
+    fs::remove_file(synced_file(dir.path())).unwrap();
+    drop(device);
+    assert!(refusal(dir.path()).contains("emptied or shortened"));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    /// RFT-14.
+    #[test]
+    fn a_synced_byte_is_missed_wherever_the_cut_is(segment in 1..=5u32, at: prop::sample::Index, zeros: bool) {
+        let dir = scratch();
+        change(&filled(dir.path()).segments.path(segment), |bytes| {
+            let length = bytes.len();
+            bytes.truncate(at.index(length - 8));
+            if zeros {
+                bytes.resize(length, 0);
+            }
+        });
+        refusal(dir.path());
+    }
+
+    /// The file is as at any earlier time, or unreadable, and the unsynced record has lost any end.
+    #[test]
+    fn a_power_cut_is_never_damage(
+        synced in 0..7u64,
+        file_of: prop::sample::Index,
+        kept: prop::sample::Index,
+    ) {
+        let dir = scratch();
+        let device = filled_with(dir.path(), 0);
+        let mut files = vec![Vec::new(), vec![0; 25]];
+        for index in 0..synced {
+            device.write(&[append(index)], true).unwrap();
+            files.push(fs::read(synced_file(dir.path())).unwrap());
+        }
+        device.write(&[append(synced), rider()], false).unwrap();
+        files.push(fs::read(synced_file(dir.path())).unwrap());
+        change(&device.segments.path(synced as u32 / 2 + 1), |bytes| {
+            let record = bytes.len() / (synced as usize % 2 + 1);
+            bytes.truncate(bytes.len() - record + kept.index(record));
+        });
+        drop(device);
+        fs::write(synced_file(dir.path()), file_of.get(&files)).unwrap();
+        let (device, _) = open(dir.path(), 2_000).unwrap();
+        prop_assert_eq!(device.read(LOG, 0..99, usize::MAX).unwrap().len() as u64, synced);
+    }
+}
+
+#[test]
+fn a_label_that_looks_like_a_record_does_not_make_a_torn_tail_damage() {
+    let dir = scratch();
+    let (device, mut framed) = (filled_with(dir.path(), 1), Vec::new());
+    format::frame(b"a label", 0, &mut framed);
+    framed.extend([1; 100]);
+    let entry = Record {
+        payload: framed.into(),
+        ..entry(1, 1, 0)
+    };
+    device
+        .write(&[DeviceOp::Append(LOG, vec![entry])], false)
+        .unwrap();
+    change(&device.segments.path(1), |bytes| bytes.truncate(bytes.len() - 50));
+    drop(device);
+    let (device, _) = open(dir.path(), 2_000).unwrap();
+    assert_eq!(device.read(LOG, 0..9, usize::MAX).unwrap().len(), 1);
+}
+
+#[test]
+fn segments_of_a_version_that_records_no_lengths_are_taken_over() {
+    let (dir, ahead) = (scratch(), scratch());
+    let (device, written) = (filled_with(dir.path(), 3), filled(ahead.path()));
+    // That version goes on to segment 5 and removes the first, and leaves the row and the file as they are.
+    for number in 2..=5 {
+        fs::copy(written.segments.path(number), device.segments.path(number)).unwrap();
+    }
+    let purge = DeviceOp::Purge(LOG, 0..2, LogPosition::new(1, 1));
+    let rows = [set_number(FIRST, 2), set_number(LAST, 5), purge];
+    device.database.write(&rows, true).unwrap();
+    device.segments.remove_before(2).unwrap();
+    drop(device);
+    let (device, _) = open(dir.path(), 2_000).unwrap();
+    assert_eq!(device.read(LOG, 2..99, usize::MAX).unwrap().len(), 8);
+    change(&device.segments.path(4), |bytes| bytes.truncate(bytes.len() / 2));
+    drop(device);
+    assert!(refusal(dir.path()).contains("emptied or shortened"));
+}
+
+#[test]
+fn a_write_ahead_log_that_lost_rows_which_are_relied_on_is_refused() {
+    let relies: [fn(&JournalDevice); 3] = [
+        |device| device.write(&[rider()], true).unwrap(),
+        |device| {
+            let purge = DeviceOp::Purge(LOG, 0..1, LogPosition::new(1, 0));
+            device.write(&[purge], true).unwrap();
+        },
+        |device| device.reclaim().unwrap(),
+    ];
+    let harms: [fn(&Path); 2] = [|log| change(log, Vec::clear), |log| fs::remove_file(log).unwrap()];
+    for (rely, harm) in relies.into_iter().flat_map(|rely| harms.map(|harm| (rely, harm))) {
+        let dir = scratch();
+        drop(filled_with(dir.path(), 1));
+        let (device, db) = open(dir.path(), 2_000).unwrap();
+        db.put("of the store", "").unwrap();
+        rely(&device);
+        drop((device, db));
+        write_ahead_logs(dir.path()).iter().for_each(|log| harm(log));
+        assert!(refusal(dir.path()).contains("rows that were synced are missing"));
+    }
+}
+
+#[test]
+fn an_older_write_ahead_log_is_missed_too() {
+    let dir = scratch();
+    drop(filled_with(dir.path(), 1));
+    let (device, db) = open(dir.path(), 2_000).unwrap();
+    device.write(&[rider()], true).unwrap();
+    // A flush of another family begins a new log.
+    device
+        .database
+        .write(&[DeviceOp::Vote(LOG, vote(1))], true)
+        .unwrap();
+    db.flush_cf(&db.cf_handle(STATE_CF).unwrap()).unwrap();
+    device.write(&[rider()], true).unwrap();
+    drop((device, db));
+    change(
+        write_ahead_logs(dir.path()).iter().nth_back(1).unwrap(),
+        Vec::clear,
+    );
+    assert!(refusal(dir.path()).contains("rows that were synced are missing"));
+}
+
+#[test]
 fn an_entry_that_rots_after_the_start_is_not_handed_out() {
     let dir = scratch();
     let device = filled(dir.path());
@@ -235,13 +444,8 @@ fn the_database_learns_nothing_before_the_journal_is_synced() {
     let dir = scratch();
     drop(filled(dir.path()));
     let (device, db) = open(dir.path(), 2_000).unwrap();
-    let row = RiderRow {
-        cf: "default",
-        key: b"rider".into(),
-        value: Some(Vec::new()),
-    };
     let purge = DeviceOp::Purge(LOG, 0..9, LogPosition::new(1, 8));
-    device.write(&[purge, DeviceOp::Rider(vec![row])], false).unwrap();
+    device.write(&[purge, rider()], false).unwrap();
     for sync in [false, true] {
         device.write(&[], sync).unwrap();
         device.reclaim().unwrap();

@@ -12,7 +12,8 @@
 //!   likes: a tail that was never acknowledged. It is cut off and kept in a file beside the log.
 //! - none, and no bytes are missing: some have changed. No power cut does that. Damage.
 //!
-//! The same holds for the segments of the journal, which look like such logs.
+//! The same holds for the segments of the journal, which look like such logs. Of the newest one more is known
+//! ([`Synced`]): a tail that begins within what was synced is damage too.
 //!
 //! RocksDB alone only knows a tail that is *short*. It refuses one of full length with missing bytes, and it skips
 //! zeros in the middle of a log without a word (`db/log_reader.cc`, `kBadRecord`).
@@ -21,15 +22,16 @@
 
 pub(super) mod format;
 mod manifest;
+mod synced;
 
+use std::cmp::Ordering;
 use std::fs::{self, File};
 use std::io::{self, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use format::{BLOCK, Blocks, Fragment, HEADER};
+pub(super) use synced::{JOURNAL, Synced};
 
-/// The folder of the journal, in that of the database.
-pub(super) const JOURNAL: &str = "journal";
 /// The smallest unit that disks write at once.
 const SECTOR: usize = 512;
 /// This many zeros at the end of a sector are missing bytes. Entries have fewer in a row, a few batches apart.
@@ -66,6 +68,19 @@ pub enum LogDamage {
         /// Where the record begins.
         at: u64,
     },
+    /// A segment of the journal ends before what was synced of it.
+    #[error(
+        "{} ends at byte {sound_bytes}, but {synced_bytes} bytes of it were synced: it was emptied or shortened, and \
+         entries that this node has acknowledged are missing", .log.display()
+    )]
+    Shortened {
+        /// The damaged segment.
+        log: PathBuf,
+        /// Up to here it can be read.
+        sound_bytes: u64,
+        /// Up to here it was synced.
+        synced_bytes: u64,
+    },
     /// The file system refused.
     #[error("the write-ahead log in {}: {source}", .database.display())]
     Io {
@@ -101,16 +116,35 @@ pub(super) fn torn_tail_within(database: &Path, newest_segments: usize) -> Resul
         source,
     };
     let oldest = manifest::oldest_needed(database).map_err(failed)?;
-    let mut torn = torn_of(logs(database, oldest).map_err(failed)?, failed)?;
+    let mut torn = torn_of(logs(database, oldest).map_err(failed)?, |_| None, failed)?;
     let mut segments = logs(&database.join(JOURNAL), 0).map_err(failed)?;
     segments.drain(..segments.len().saturating_sub(newest_segments));
-    torn.extend(torn_of(segments, failed)?);
+    let newest = Synced::read_file(database).map_err(failed)?.lengths.pop_last();
+    let synced_bytes = |log: &Path| {
+        let (segment, length) = newest?;
+        match number_of(log)?.cmp(&segment.into()) {
+            Ordering::Less => None,
+            Ordering::Equal => Some(length),
+            Ordering::Greater => Some(0),
+        }
+    };
+    for tail in torn_of(segments, synced_bytes, failed)? {
+        if let Some(synced_bytes) = synced_bytes(&tail.log).filter(|synced| tail.sound_bytes < *synced) {
+            return Err(LogDamage::Shortened {
+                log: tail.log,
+                sound_bytes: tail.sound_bytes,
+                synced_bytes,
+            });
+        }
+        torn.push(tail);
+    }
     Ok(torn)
 }
 
 /// The same of logs that were written one after another.
 fn torn_of(
     logs: Vec<PathBuf>,
+    synced_bytes: impl Fn(&Path) -> Option<u64>,
     failed: impl Fn(io::Error) -> LogDamage + Copy,
 ) -> Result<Vec<TornTail>, LogDamage> {
     let mut torn: Vec<TornTail> = Vec::new();
@@ -118,7 +152,7 @@ fn torn_of(
         let file = File::open(&log).map_err(failed)?;
         let length = file.metadata().map_err(failed)?.len();
         let sound_bytes = match torn.first() {
-            None => match first_unreadable(file).map_err(failed)? {
+            None => match first_unreadable(file, synced_bytes(&log)).map_err(failed)? {
                 None => continue,
                 Some(Unreadable {
                     at,
@@ -190,14 +224,17 @@ impl TornTail {
 
 /// The logs of a folder from the number `oldest` on, in the order in which they were written.
 fn logs(folder: &Path, oldest: u64) -> io::Result<Vec<PathBuf>> {
-    let number = |log: &PathBuf| log.file_stem()?.to_str()?.parse::<u64>().ok();
     let mut logs: Vec<_> = files(folder, "log")?
         .into_iter()
-        .filter_map(|log| Some((number(&log)?, log)))
+        .filter_map(|log| Some((number_of(&log)?, log)))
         .filter(|(number, _)| *number >= oldest)
         .collect();
     logs.sort_unstable();
     Ok(logs.into_iter().map(|(_, log)| log).collect())
+}
+
+fn number_of(log: &Path) -> Option<u64> {
+    log.file_stem()?.to_str()?.parse().ok()
 }
 
 /// The files of a directory with this ending; none if the directory isn't there.
@@ -225,7 +262,7 @@ struct Unreadable {
     lacks: bool,
 }
 
-fn first_unreadable(log: File) -> io::Result<Option<Unreadable>> {
+fn first_unreadable(log: File, synced_bytes: Option<u64>) -> io::Result<Option<Unreadable>> {
     let mut blocks = Blocks::of(log);
     // Where the record begins whose last fragment has not come yet.
     let mut begun = None;
@@ -246,6 +283,10 @@ fn first_unreadable(log: File) -> io::Result<Option<Unreadable>> {
         }
         if let Some(found) = &mut found {
             found.lacks |= lacks_bytes(block, from);
+            // Only behind what was synced: before it, a damaged length could hide acknowledged records.
+            if synced_bytes.is_some_and(|synced| synced <= found.at) {
+                from += torn_fragment(block, from).unwrap_or(0);
+            }
             found.later = record_in(block, from).map(|later| block_at + later as u64);
             if found.later.is_some() {
                 break;
@@ -281,6 +322,19 @@ fn runs_over_end(rest: &[u8]) -> bool {
         Some([_, _, _, _, l0, l1, _]) => HEADER + usize::from(u16::from_le_bytes([*l0, *l1])) > rest.len(),
         None => true,
     }
+}
+
+/// The size of the fragment at `from`, if its header has reached the disk and some of its bytes have not. What looks
+/// like a record in there is a part of an entry, a label for example.
+fn torn_fragment(block: &[u8], from: usize) -> Option<usize> {
+    let [_, _, _, _, l0, l1, 1..=4] = block.get(from..)?.first_chunk::<HEADER>()? else {
+        return None;
+    };
+    let size = HEADER + usize::from(u16::from_le_bytes([*l0, *l1]));
+    let is_torn = block
+        .get(..from + size)
+        .is_none_or(|whole| lacks_bytes(whole, from));
+    (from + size <= BLOCK && is_torn).then_some(size)
 }
 
 /// Whether pages, or what was to be added to a page, never reached the disk: they read as zeros, up to the end of
