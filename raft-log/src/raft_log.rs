@@ -16,7 +16,7 @@ use crate::config::{GroupConfig, LogOptions};
 use crate::group::{Group, LeftAsk, OnGroupFatal, OpenError, Parts};
 use crate::log::{DeviceOp, LogDevice, LogWriter, OnFatal, RiderRow, WriterStats};
 use crate::machine::StateMachine;
-use crate::net::{Control, Network, NetworkError, Room, Target, frame};
+use crate::net::{Control, Network, NetworkError, OnContradiction, Room, Target, frame};
 use crate::position::{GroupId, LogKey, ReplicaId};
 use crate::runtime::TokioRuntime;
 
@@ -27,6 +27,8 @@ pub struct Hooks {
     pub on_fatal: OnFatal,
     /// A group stopped because of an error. The default only logs, which happens anyway.
     pub on_group_fatal: OnGroupFatal,
+    /// A leader's log lacks what a replica has committed. The replica follows no leader any more. The default logs it.
+    pub on_contradiction: OnContradiction,
 }
 
 impl Default for Hooks {
@@ -37,6 +39,9 @@ impl Default for Hooks {
                 std::process::abort();
             }),
             on_group_fatal: Arc::new(|_, _, _| {}),
+            on_contradiction: Arc::new(|group, replica, what| {
+                tracing::error!(group, replica, what, "a leader contradicts a replica");
+            }),
         }
     }
 }
@@ -132,6 +137,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             tail_bytes: self.options.tail_bytes,
             stalled: self.writer.stalled(),
             on_group_fatal: self.hooks.on_group_fatal.clone(),
+            on_contradiction: self.hooks.on_contradiction.clone(),
         };
         let opened = Group::open(parts, log, machine, config, self.started).await?;
         let shut_down = {

@@ -100,6 +100,15 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
+    /// Whether this replica is a voter of a committed membership that isn't half way. Until then, the replica that it
+    /// replaces still counts for the majority.
+    pub fn has_vote(&self) -> bool {
+        let metrics = self.inner.raft.metrics();
+        let committed = metrics.borrow_watched().committed_membership_config.clone();
+        let sets = committed.membership().get_joint_config();
+        matches!(sets.as_slice(), [voters] if voters.contains(&self.replica()))
+    }
+
     /// Adds a member without a vote, and waits until it is close to the end of the log. On a timeout it
     /// stays a member and goes on catching up.
     pub async fn add_learner(

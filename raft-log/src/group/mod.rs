@@ -24,7 +24,9 @@ use crate::config::{ConfigError, GroupConfig};
 use crate::contact::Contact;
 use crate::log::{DeviceOp, LogDevice, LogStore, LogView, LogWriter, RecoveredLog};
 use crate::machine::{Machine, MachineState, StateMachine};
-use crate::net::{Network, PeerFactory, Peers, PurgeHolds, Server, Spares, ToldCommitted};
+use crate::net::{
+    Contradictions, Network, OnContradiction, PeerFactory, Peers, PurgeHolds, Server, Spares, ToldCommitted,
+};
 use crate::position::{GroupId, LogKey, LogPosition, ReplicaId};
 use crate::runtime::TokioRuntime;
 use crate::type_config::TypeConfig;
@@ -133,6 +135,7 @@ pub(crate) struct Parts {
     pub(crate) tail_bytes: usize,
     pub(crate) stalled: watch::Receiver<bool>,
     pub(crate) on_group_fatal: OnGroupFatal,
+    pub(crate) on_contradiction: OnContradiction,
 }
 
 impl<R: AsyncRuntime> Group<R> {
@@ -187,7 +190,9 @@ impl<R: AsyncRuntime> Group<R> {
             }));
         }
         let contact = Arc::new(Contact::new());
+        let contradictions = Contradictions::new(view.clone(), state.applied(), parts.on_contradiction);
         let server = Server {
+            contradictions: Arc::new(contradictions),
             raft: raft.clone(),
             contact: contact.clone(),
             machine,

@@ -2,6 +2,7 @@
 
 mod client;
 mod commits;
+mod contradiction;
 pub(crate) mod frame;
 mod hold;
 mod server;
@@ -20,6 +21,7 @@ use crate::position::{GroupId, ReplicaId};
 
 pub(crate) use client::{PeerFactory, Peers};
 pub(crate) use commits::ToldCommitted;
+pub(crate) use contradiction::{Contradictions, OnContradiction};
 pub(crate) use frame::Control;
 pub(crate) use hold::PurgeHolds;
 pub use server::Room;

@@ -11,9 +11,9 @@ use openraft::raft::{TransferLeaderError, TransferLeaderRequest, VoteRequest};
 use openraft::storage::{Snapshot, SnapshotMeta};
 use openraft::{AsyncRuntime, Raft};
 
-use super::NetworkError;
 use super::frame::{self, Control, TransferAnswer, TransferAsk, VoteAnswer, VoteAsk};
 use super::snapshot_frame::{self, Frame, SnapshotHeader, Total};
+use super::{Contradictions, NetworkError};
 use crate::config::GroupConfig;
 use crate::contact::Contact;
 use crate::machine::{Machine, SnapshotBody, StateMachine};
@@ -30,6 +30,7 @@ pub type Room = Arc<dyn Fn(usize) -> bool + Send + Sync>;
 pub(crate) struct Server<R: AsyncRuntime> {
     pub(crate) raft: Raft<C<R>, Machine<R>>,
     pub(crate) contact: Arc<Contact<R>>,
+    pub(crate) contradictions: Arc<Contradictions>,
     pub(crate) machine: Arc<dyn StateMachine>,
     pub(crate) config: GroupConfig,
     /// Until then no vote is given, see [`Server::vote`].
@@ -44,7 +45,7 @@ fn refused(error: impl ToString) -> NetworkError {
 
 impl<R: AsyncRuntime> Server<R> {
     /// Answers a stream of AppendEntries, each in turn. The answers end at the first message that
-    /// cannot be read or has no room, and when the group stops.
+    /// cannot be read, has no room or contradicts this replica, and when the group stops.
     pub(crate) fn append(
         &self,
         requests: BoxStream<'static, Bytes>,
@@ -67,13 +68,14 @@ impl<R: AsyncRuntime> Server<R> {
                 future::ready(decoded.is_ok())
             });
         let requests = requests.filter_map(|decoded| future::ready(decoded.ok()));
+        let contradictions = self.contradictions.clone();
         let requests = requests.take_while(move |request| {
             let commands = request.entries.iter().filter_map(|entry| match &entry.payload {
                 EntryPayload::Normal(command) => Some(command.0.len()),
                 EntryPayload::Blank | EntryPayload::Membership(_) => None,
             });
             let bytes: usize = commands.sum();
-            future::ready(bytes == 0 || room(bytes))
+            future::ready(contradictions.check_append(request).is_ok() && (bytes == 0 || room(bytes)))
         });
         let answers = self.raft.stream_append(Box::pin(requests));
         let answers = answers.map(|answer| match answer {
@@ -85,6 +87,7 @@ impl<R: AsyncRuntime> Server<R> {
 
     pub(crate) async fn heartbeat(&self, payload: Bytes) -> Result<Bytes, NetworkError> {
         let request = frame::decode_append::<R>(&payload).map_err(refused)?;
+        self.contradictions.check_append(&request)?;
         // At its arrival: the answer waits for the log to be flushed, which says nothing about the leader.
         if request.vote >= self.raft.metrics().borrow_watched().vote {
             self.contact.heard_now();
@@ -160,6 +163,7 @@ impl<R: AsyncRuntime> Server<R> {
             // The sender has stopped leading. Don't transfer the rest.
             return frame::encode(&frame::to_stored(&current)).map_err(refused);
         }
+        self.contradictions.check(header.vote.term, [header.position])?;
         let Ok(_receiving) = self.receiving.try_lock() else {
             return Err(refused("another snapshot is being received"));
         };

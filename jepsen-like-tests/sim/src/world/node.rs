@@ -100,7 +100,8 @@ pub async fn open(
     let group_fatal = Arc::new(move |_, _, reason: &str| abort(&format!("the group stopped: {reason}")));
     let hooks = Hooks {
         on_fatal: Arc::new(abort),
-        on_group_fatal: group_fatal,
+        on_group_fatal: group_fatal.clone(),
+        on_contradiction: group_fatal,
     };
     let options = LogOptions {
         writer: WriterMode::Task,

@@ -8,7 +8,7 @@ use quorate_raft_log::{
 };
 
 use crate::support::Cluster;
-use crate::support::cluster::LIMIT;
+use crate::support::cluster::{GROUP, LIMIT};
 use crate::{Rt, THREAD};
 
 async fn await_held_sync(disk: &MemDisk) {
@@ -229,6 +229,41 @@ async fn a_replica_that_lost_acknowledged_entries_gets_them_again() {
     cluster.start(torn).await;
     assert_eq!(cluster.converge(&[1, 2, 3]).await, ["one", "two"]);
     assert_eq!(cluster.leader().await, leader, "not because another leads now");
+    cluster.shutdown().await;
+}
+
+/// RFT-14. The leader and one follower commit entries. The follower forgets them, and goes on with the third replica.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_follows_no_leader_that_lacks_its_committed_entries() {
+    let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
+    let kept = cluster.commit("first").await;
+    cluster.converge(&[1, 2, 3]).await;
+    let (restored, away) = (cluster.others(leader)[0], cluster.others(leader)[1]);
+    cluster.power_cut(away, 0).await;
+    for lost in ["lost 1", "lost 2", "lost 3"] {
+        cluster.commit(lost).await;
+    }
+    let before = cluster.converge(&[leader, restored]).await;
+    cluster.machine(leader).flush();
+    cluster.power_cut(leader, usize::MAX).await;
+    cluster.power_cut(restored, 0).await;
+    let log = LogKey {
+        group: GROUP,
+        replica: cluster.replica(restored),
+    };
+    let forget = [DeviceOp::Truncate(log, kept + 1), DeviceOp::Committed(log, None)];
+    cluster.disk(restored).mount().write(&forget, true).unwrap();
+    cluster.start(restored).await;
+    cluster.start(away).await;
+    for number in 0..8 {
+        cluster.commit(format!("other {number}")).await;
+    }
+    cluster.start(leader).await;
+    let mut contradicted = cluster.contradicted.subscribe();
+    let reported = tokio::time::timeout(LIMIT, contradicted.wait_for(|all| !all.is_empty()));
+    assert_eq!(*reported.await.unwrap().unwrap(), [cluster.replica(leader)]);
+    cluster.commit("later").await;
+    assert_eq!(cluster.machine(leader).applied().commands, before);
     cluster.shutdown().await;
 }
 

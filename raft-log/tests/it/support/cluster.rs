@@ -26,6 +26,7 @@ pub struct Cluster<R: AsyncRuntime> {
     /// What the hooks were called with.
     pub fatals: Arc<Mutex<Vec<String>>>,
     pub group_fatals: Arc<Mutex<Vec<String>>>,
+    pub contradicted: tokio::sync::watch::Sender<Vec<ReplicaId>>,
 }
 
 struct NodeState<R: AsyncRuntime> {
@@ -54,6 +55,7 @@ impl<R: AsyncRuntime> Cluster<R> {
             nodes: BTreeMap::new(),
             fatals: Arc::default(),
             group_fatals: Arc::default(),
+            contradicted: Default::default(),
         };
         for node in 1..=nodes {
             cluster.add(node, 100 + node);
@@ -112,7 +114,11 @@ impl<R: AsyncRuntime> Cluster<R> {
 
     pub async fn try_start(&mut self, node: Node) -> Result<(), OpenError> {
         let (fatals, group_fatals) = (self.fatals.clone(), self.group_fatals.clone());
+        let contradicted = self.contradicted.clone();
         let hooks = Hooks {
+            on_contradiction: Arc::new(move |_, replica, _| {
+                contradicted.send_modify(|all| all.push(replica))
+            }),
             on_fatal: Arc::new(move |reason| fatals.lock().push(reason.into())),
             on_group_fatal: Arc::new(move |_, _, reason| group_fatals.lock().push(reason.into())),
         };

@@ -1,0 +1,99 @@
+//! Keeps a replica from following a leader whose log contradicts what the replica has committed (RFT-14).
+//!
+//! Raft rules this out, unless a disk has lost what it had synced. openraft takes whatever a leader names at or below
+//! the committed index for equal, so it would put the rest of the leader's log behind another history.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use openraft::AsyncRuntime;
+use openraft::raft::AppendEntriesRequest;
+use quorate_fault::mutant;
+use tokio::sync::watch;
+
+use super::NetworkError;
+use crate::log::LogView;
+use crate::position::{GroupId, LogPosition, ReplicaId};
+use crate::type_config::{TypeConfig, position};
+
+/// Called once for a replica that a leader contradicts, with what differs.
+pub(crate) type OnContradiction = Arc<dyn Fn(GroupId, ReplicaId, &str) + Send + Sync>;
+
+/// Compares what leaders send with what one replica has committed.
+pub(crate) struct Contradictions {
+    view: Arc<LogView>,
+    /// After a crash, the state machine may know of more commits than the log.
+    applied: watch::Receiver<Option<LogPosition>>,
+    report: OnContradiction,
+    found: AtomicBool,
+}
+
+impl Contradictions {
+    pub(crate) fn new(
+        view: Arc<LogView>,
+        applied: watch::Receiver<Option<LogPosition>>,
+        report: OnContradiction,
+    ) -> Self {
+        Self {
+            view,
+            applied,
+            report,
+            found: AtomicBool::new(false),
+        }
+    }
+
+    /// Refuses entries, or a heartbeat, of another history.
+    pub(super) fn check_append<R: AsyncRuntime>(
+        &self,
+        request: &AppendEntriesRequest<TypeConfig<R>>,
+    ) -> Result<(), NetworkError> {
+        let entries = request.entries.iter().map(|entry| &entry.log_id);
+        let named = entries.chain(&request.prev_log_id).chain(&request.leader_commit);
+        self.check(request.vote.leader_id.term, named.map(position))
+    }
+
+    /// Refuses a leader of `term` if its log, of which `named` are positions, lacks what is committed here. After one
+    /// such leader, all are refused: the next one may send a snapshot, which names too little to tell.
+    pub(super) fn check(
+        &self,
+        term: u64,
+        named: impl IntoIterator<Item = LogPosition>,
+    ) -> Result<(), NetworkError> {
+        // Read before the vote, which is then at least that of the leader who committed it. Older leaders may lack it.
+        let committed = self.view.committed().max(*self.applied.borrow());
+        let is_current = self.view.vote().is_none_or(|vote| vote.term <= term);
+        if let Some(committed) = committed.filter(|_| is_current)
+            && let Some(other) = named.into_iter().find(|at| !fit_in_one_log(*at, committed))
+            && !mutant!("contradiction_ignored")
+            && !self.found.swap(true, Relaxed)
+        {
+            let what = format!(
+                "it has committed entry {} in term {}, and the leader has entry {} of term {}",
+                committed.index, committed.term, other.index, other.term
+            );
+            (self.report)(self.view.log.group, self.view.log.replica, &what);
+        }
+        if self.found.load(Relaxed) {
+            let what = format!("{} has committed entries that its leader lacks", self.view.log);
+            return Err(NetworkError::Refused(what));
+        }
+        Ok(())
+    }
+}
+
+/// Terms never fall along a log, and an index has one term.
+fn fit_in_one_log(one: LogPosition, other: LogPosition) -> bool {
+    one.term == other.term || one.term.cmp(&other.term) == one.index.cmp(&other.index)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn positions_fit_if_their_terms_rise_with_their_indexes() {
+        let fits = |term, index| fit_in_one_log(LogPosition::new(term, index), LogPosition::new(5, 30));
+        assert!(fits(5, 30) && fits(5, 2) && fits(5, 99) && fits(4, 29) && fits(6, 31));
+        assert!(!fits(6, 30) && !fits(4, 30) && !fits(6, 29) && !fits(4, 31));
+    }
+}
