@@ -146,6 +146,7 @@ mod tests {
         };
         let identity = Identity {
             cluster_id: "c".into(),
+            origin: String::new(),
             node_id: 1,
             meta_replica: Some(1),
             meta_replicas: vec![(1, 1), (2, 2), (3, 3)],

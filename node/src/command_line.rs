@@ -33,6 +33,15 @@ enum Command {
     Promqltest(offline::promqltest::PromqltestArgs),
     /// Look at replicated logs. The node must not run; nothing is changed.
     RaftLog(offline::raft_log::RaftLogArgs),
+    /// Let a restored data directory take part again, if too few other nodes are left.
+    ///
+    /// A node stops if its data directory is older than what its peers have seen of it. While the others have a
+    /// majority, don't use this command: move the directory away, and the node is filled again.
+    ///
+    /// Without a majority, accept the newest of the old directories, and only as many as a majority needs. Start these
+    /// nodes while all nodes with newer data run. Then move the other old directories away, one by one. Writes that no
+    /// running node has are lost.
+    AcceptRollback(offline::rollback::RollbackArgs),
 }
 
 /// Half of the cores. A write is many small tasks that wake each other, which is dear across threads; what is
@@ -80,6 +89,7 @@ pub fn run() -> ExitCode {
             Command::Storage(args) => offline::storage::run(args).await,
             Command::Promqltest(args) => offline::promqltest::run(args).await,
             Command::RaftLog(args) => offline::raft_log::run(args).await,
+            Command::AcceptRollback(args) => offline::rollback::run(args),
         }
     });
     match outcome {

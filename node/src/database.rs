@@ -7,7 +7,7 @@ use anyhow::anyhow;
 use quorate_access::Descriptors;
 use quorate_cluster::{Binding, Db, REJOIN, meta};
 use quorate_config::Config;
-use quorate_raft_log::JournalDevice;
+use quorate_raft_log::{JournalDevice, LogDevice as _};
 use quorate_storage::{Store, StoreOptions};
 use rocksdb::{Cache, ColumnFamilyDescriptor, Options};
 
@@ -29,7 +29,6 @@ pub(crate) async fn open(
     let dir = config.data_dir.join("db");
     let scratch = config.data_dir.join("scratch");
     let tables = Descriptors::of(config).tables;
-    binding.database_expected(&dir)?;
     let opened = tokio::task::spawn_blocking(move || -> anyhow::Result<_> {
         let mut options = Options::default();
         options.create_if_missing(true);
@@ -49,10 +48,11 @@ pub(crate) async fn open(
             .map_err(|error| refused(&dir, &error, error.kind() == std::io::ErrorKind::InvalidData))?;
         std::fs::create_dir_all(&scratch)?;
         let store = Store::open(db.clone(), &scratch, StoreOptions::default())?;
-        Ok((db, Arc::new(journal), store))
+        let stored = journal.logs()?;
+        Ok(((db, Arc::new(journal), store), stored))
     });
-    let opened = opened.await??;
-    binding.database_created()?;
+    let (opened, stored) = opened.await??;
+    binding.database_created(&stored)?;
     Ok(opened)
 }
 

@@ -4,7 +4,7 @@
 //! makes the cluster id, binds itself, then binds each peer. All else follows from what a data
 //! directory is bound to, so that every step can be repeated and interrupted anywhere. An empty node
 //! that meets a bound peer never founds and never votes under its old replica ids: it asks the meta
-//! group for new ones.
+//! group for new ones. A directory with a database but no identity may join like this, and is never part of a founding.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,13 +16,14 @@ use quorate_api::Readiness;
 use quorate_fault::mutant;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{FoundRequest, HelloRequest, HelloResponse, MetaReplica};
-use quorate_raft_log::ReplicaId;
+use quorate_raft_log::{LogKey, ReplicaId};
 
 use super::identity::{DataDir, Founding, Identity, IdentityError};
 use super::level;
 use super::meta::{Command, NodeInfo, Reply};
 use super::meta_replica::propose_remote;
 use super::peers::{Peers, Purpose};
+use super::starts::{StartError, Starts};
 
 const POLL: Duration = Duration::from_millis(200);
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -33,20 +34,32 @@ const JOIN_AFTER_POLLS: u32 = 15;
 /// The data directory and what it is bound to, shared with the gRPC service that peers call.
 #[derive(Debug)]
 pub struct Binding {
-    dir: DataDir,
+    dir: Arc<DataDir>,
     identity: Mutex<Option<Identity>>,
+    starts: Arc<Starts>,
     own: u64,
 }
 
 impl Binding {
-    /// Reads the identity of a locked data directory.
-    pub fn open(dir: DataDir, own: u64) -> Result<Arc<Binding>, IdentityError> {
+    /// Reads the identity and the starts of a locked data directory.
+    pub fn open(dir: DataDir, own: u64) -> Result<Arc<Binding>, StartError> {
+        let dir = Arc::new(dir);
         let identity = dir.identity(own)?;
+        let starts = Arc::new(Starts::open(dir.clone())?);
+        if let Some(identity) = &identity {
+            starts.bound_to(identity);
+        }
         Ok(Arc::new(Binding {
             dir,
             identity: Mutex::new(identity),
+            starts,
             own,
         }))
+    }
+
+    /// The starts of this node and its peers.
+    pub fn starts(&self) -> &Arc<Starts> {
+        &self.starts
     }
 
     /// What the node is bound to.
@@ -60,7 +73,7 @@ impl Binding {
     }
 
     /// Answers a peer's `Hello`.
-    pub fn hello(&self, caller: u64, now_ms: i64) -> HelloResponse {
+    pub fn hello(&self, request: &HelloRequest, now_ms: i64) -> HelloResponse {
         let identity = self.identity.lock();
         let founding = identity.as_ref().and_then(|i| i.founding.as_ref());
         HelloResponse {
@@ -70,9 +83,11 @@ impl Binding {
                 .map(|i| i.cluster_id.clone())
                 .unwrap_or_default(),
             now_ms,
-            awaiting_caller: founding.is_some_and(|f| !f.bound.contains(&caller)),
+            awaiting_caller: founding.is_some_and(|f| !f.bound.contains(&request.node_id)),
             version: env!("CARGO_PKG_VERSION").into(),
             highest_level: level::HIGHEST,
+            origin: identity.as_ref().map(|i| i.origin.clone()).unwrap_or_default(),
+            starts: self.starts.report(request),
         }
     }
 
@@ -80,7 +95,7 @@ impl Binding {
     pub fn found(&self, request: &FoundRequest) -> Result<(), String> {
         let mut identity = self.identity.lock();
         if let Some(bound) = identity.as_ref() {
-            if bound.cluster_id == request.cluster_id {
+            if bound.is_of(&request.cluster_id, &request.origin) {
                 return Ok(());
             }
             return Err(format!(
@@ -88,6 +103,7 @@ impl Binding {
                 self.own, bound.cluster_id
             ));
         }
+        self.dir.check_empty().map_err(|e| e.to_string())?;
         let meta_replicas: Vec<_> = request
             .meta_replicas
             .iter()
@@ -101,6 +117,7 @@ impl Binding {
         };
         let new = Identity {
             cluster_id: request.cluster_id.clone(),
+            origin: request.origin.clone(),
             node_id: self.own,
             meta_replica: Some(own.1),
             meta_replicas,
@@ -108,6 +125,7 @@ impl Binding {
             database: false,
         };
         self.dir.bind(&new).map_err(|e| e.to_string())?;
+        self.starts.bound_to(&new);
         *identity = Some(new);
         Ok(())
     }
@@ -125,8 +143,18 @@ impl Binding {
         }
     }
 
-    /// Notes that the database exists, before anything in it counts.
-    pub fn database_created(&self) -> Result<(), IdentityError> {
+    /// Notes that the database exists, before anything in it counts. `stored` are the replicas that it has logs of.
+    pub fn database_created(&self, stored: &[LogKey]) -> Result<(), IdentityError> {
+        // A node that has just joined gets ids from its meta replica's upwards. Its own cluster gave it only lower ones.
+        let joined = self
+            .identity()
+            .filter(|i| !i.database)
+            .and_then(|i| i.meta_replica);
+        let is_reused = |first| stored.iter().any(|log| log.replica >= first);
+        if joined.is_some_and(is_reused) && !mutant!("founds_over_data") {
+            let dir = self.dir.path().to_path_buf();
+            return Err(IdentityError::OtherDatabase { dir });
+        }
         self.update(|identity| identity.database = true)
     }
 
@@ -142,6 +170,14 @@ impl Binding {
         Ok(())
     }
 
+    /// `Err` if the directory has data and is still not bound. The founder may have bound it since it was asked.
+    fn check_empty(&self) -> Result<(), IdentityError> {
+        match *self.identity.lock() {
+            Some(_) => Ok(()),
+            None => self.dir.check_empty(),
+        }
+    }
+
     /// Binds unless the founder was faster. Returns what holds now.
     fn bind_if_empty(&self, new: Identity) -> Result<Identity, IdentityError> {
         let mut identity = self.identity.lock();
@@ -149,6 +185,7 @@ impl Binding {
             return Ok(bound.clone());
         }
         self.dir.bind(&new)?;
+        self.starts.bound_to(&new);
         *identity = Some(new.clone());
         Ok(new)
     }
@@ -166,22 +203,29 @@ pub async fn form(
     let nonce = rand::random();
     loop {
         if let Some(identity) = binding.identity() {
-            peers.set_cluster_id(&identity.cluster_id);
+            peers.set_cluster(&identity.cluster_id, &identity.origin);
             readiness.done("cluster");
             return Ok(identity);
         }
         let (answers, silent) = hello_all(peers).await;
-        let bound_elsewhere = answers.values().find(|a| !a.cluster_id.is_empty());
-        if let Some(bound) = bound_elsewhere {
+        let foundings = most_common_foundings(&answers);
+        if foundings.len() > 1 {
+            let reason =
+                "the peers to agree: they belong to different foundings of a cluster, so one has an old disk";
+            readiness.wait_for("cluster", reason);
+        } else if let Some(bound) = foundings.first() {
             polls_bound_elsewhere += 1;
             let awaited = answers.values().any(|a| a.awaiting_caller);
             if mutant!("wiped_keeps_id") {
-                binding.bind_if_empty(old_identity(own.id, peers, &bound.cluster_id))?;
+                binding.bind_if_empty(old_identity(own.id, peers, bound))?;
                 continue;
             }
             if !awaited && polls_bound_elsewhere >= JOIN_AFTER_POLLS {
-                join(binding, own, peers, readiness, &bound.cluster_id, nonce).await?;
+                join(binding, own, peers, readiness, bound, nonce).await?;
             } else {
+                if awaited {
+                    binding.check_empty()?;
+                }
                 readiness.wait_for("cluster", "the founder to bind this node");
             }
         } else if !silent.is_empty() {
@@ -190,14 +234,30 @@ pub async fn form(
                 format!("peers that have not answered yet: {}", silent.join(", ")),
             );
         } else if peers.others().iter().all(|id| *id > own.id) {
+            binding.check_empty()?;
             let identity = binding.bind_if_empty(found_identity(own.id, peers))?;
             tracing::info!(cluster = identity.cluster_id, "founding a new cluster");
             continue;
         } else {
+            binding.check_empty()?;
             readiness.wait_for("cluster", "the peer with the lowest id to found the cluster");
         }
         tokio::time::sleep(POLL).await;
     }
+}
+
+/// An answer from each of the foundings that most peers belong to.
+fn most_common_foundings(answers: &BTreeMap<u64, HelloResponse>) -> Vec<&HelloResponse> {
+    let mut foundings: BTreeMap<_, Vec<&HelloResponse>> = BTreeMap::new();
+    for answer in answers.values().filter(|a| !a.cluster_id.is_empty()) {
+        foundings
+            .entry((&answer.cluster_id, &answer.origin))
+            .or_default()
+            .push(answer);
+    }
+    let most = foundings.values().map(Vec::len).max();
+    let common = foundings.values().filter(|members| Some(members.len()) == most);
+    common.filter_map(|members| members.first().copied()).collect()
 }
 
 /// The founder's remaining work: bind every peer. Runs beside the meta group, which needs only a
@@ -244,6 +304,7 @@ pub async fn bind_peers(binding: Arc<Binding>, peers: Arc<Peers>, readiness: Arc
 async fn bind_peer(peers: &Peers, identity: &Identity, node: u64) -> Result<(), String> {
     let request = FoundRequest {
         cluster_id: identity.cluster_id.clone(),
+        origin: identity.origin.clone(),
         founder: identity.node_id,
         meta_replicas: identity
             .meta_replicas
@@ -277,8 +338,13 @@ fn found_identity(own: u64, peers: &Peers) -> Identity {
         .zip(1..)
         .map(|(node, replica)| (node.id, replica))
         .collect();
+    // An older version would be bound without the origin.
+    let all_know_origins = peers.common_level().is_ok_and(|common| common >= level::ORIGIN);
+    let origin =
+        (all_know_origins && !mutant!("origin_ignored")).then(|| format!("{:016x}", rand::random::<u64>()));
     Identity {
         cluster_id: peers.new_cluster_id(),
+        origin: origin.unwrap_or_default(),
         node_id: own,
         meta_replica: meta_replicas
             .iter()
@@ -291,9 +357,10 @@ fn found_identity(own: u64, peers: &Peers) -> Identity {
 }
 
 /// What this node was when the cluster was founded, as if it had lost nothing.
-fn old_identity(own: u64, peers: &Peers, cluster_id: &str) -> Identity {
+fn old_identity(own: u64, peers: &Peers, bound: &HelloResponse) -> Identity {
     Identity {
-        cluster_id: cluster_id.to_string(),
+        cluster_id: bound.cluster_id.clone(),
+        origin: bound.origin.clone(),
         founding: None,
         ..found_identity(own, peers)
     }
@@ -304,14 +371,14 @@ async fn join(
     own: &NodeInfo,
     peers: &Peers,
     readiness: &Readiness,
-    cluster_id: &str,
+    bound: &HelloResponse,
     nonce: u64,
 ) -> Result<(), IdentityError> {
     readiness.wait_for(
         "cluster",
         "new replica ids from the meta group, because this node came back empty",
     );
-    peers.set_cluster_id(cluster_id);
+    peers.set_cluster(&bound.cluster_id, &bound.origin);
     let command = Command::Join {
         node: own.clone(),
         nonce,
@@ -323,7 +390,8 @@ async fn join(
         }) => {
             tracing::info!(meta_replica, "joining under new replica ids");
             binding.bind_if_empty(Identity {
-                cluster_id: cluster_id.to_string(),
+                cluster_id: bound.cluster_id.clone(),
+                origin: bound.origin.clone(),
                 node_id: own.id,
                 meta_replica: Some(meta_replica),
                 meta_replicas,
@@ -387,12 +455,15 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
         node_id: peers.own(),
         cluster_id: peers.cluster_id().unwrap_or_default().to_string(),
         leaving: peers.leaving(),
+        all_starts: !peers.is_admitted(node),
     };
     let reply = PeerClient::new(channel)
         .hello(peers.request(request, Some(CALL_TIMEOUT)))
         .await?;
     let reply = reply.into_inner();
-    peers.answered(node);
+    if reply.cluster_id.is_empty() || peers.may_belong_to(&reply.cluster_id, &reply.origin) {
+        peers.answered(node);
+    }
     peers.note_release(node, &reply.version, reply.highest_level.max(level::FIRST));
     Ok(reply)
 }
@@ -405,10 +476,18 @@ mod tests {
         Binding::open(DataDir::open(dir).unwrap(), own).unwrap()
     }
 
+    fn from(node_id: u64) -> HelloRequest {
+        HelloRequest {
+            node_id,
+            ..HelloRequest::default()
+        }
+    }
+
     fn found(cluster: &str) -> FoundRequest {
         let meta_replicas = (1..=3).map(|n| MetaReplica { node: n, replica: n }).collect();
         FoundRequest {
             cluster_id: cluster.into(),
+            origin: String::new(),
             founder: 1,
             meta_replicas,
         }
@@ -419,7 +498,7 @@ mod tests {
         let tmp = tempfile::tempdir().unwrap();
         {
             let node = binding(tmp.path(), 2);
-            assert_eq!(node.hello(1, 5).cluster_id, "");
+            assert_eq!(node.hello(&from(1), 5).cluster_id, "");
             node.found(&found("a")).unwrap();
             node.found(&found("a")).unwrap();
             assert!(
@@ -430,7 +509,31 @@ mod tests {
         }
         let reopened = binding(tmp.path(), 2);
         assert_eq!(reopened.identity().unwrap().meta_replica, Some(2));
-        assert_eq!(reopened.hello(1, 5).cluster_id, "a");
+        assert_eq!(reopened.hello(&from(1), 5).cluster_id, "a");
+    }
+
+    #[test]
+    fn a_founder_binds_no_directory_with_data() {
+        let tmp = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(tmp.path().join("db/journal")).unwrap();
+        let refused = binding(tmp.path(), 2).found(&found("a")).unwrap_err();
+        assert!(refused.contains("has a database but no IDENTITY"), "{refused}");
+    }
+
+    #[test]
+    fn a_node_that_joins_opens_no_old_log_under_a_new_id() {
+        let tmp = tempfile::tempdir().unwrap();
+        let node = binding(tmp.path(), 2);
+        let joined = Identity {
+            node_id: 2,
+            meta_replica: Some(1_009),
+            ..Identity::default()
+        };
+        node.bind_if_empty(joined).unwrap();
+        let log = |replica| [LogKey { group: 1, replica }];
+        assert!(node.database_created(&log(1_010)).is_err());
+        node.database_created(&log(1_008)).unwrap();
+        node.database_created(&log(1_010)).unwrap();
     }
 
     #[test]
@@ -439,6 +542,7 @@ mod tests {
         let node = binding(tmp.path(), 1);
         let identity = Identity {
             cluster_id: "a".into(),
+            origin: String::new(),
             node_id: 1,
             meta_replica: Some(1),
             meta_replicas: vec![(1, 1), (2, 2), (3, 3)],
@@ -446,8 +550,8 @@ mod tests {
             database: true,
         };
         node.bind_if_empty(identity).unwrap();
-        assert!(node.hello(3, 0).awaiting_caller);
-        assert!(!node.hello(2, 0).awaiting_caller);
+        assert!(node.hello(&from(3), 0).awaiting_caller);
+        assert!(!node.hello(&from(2), 0).awaiting_caller);
     }
 
     #[test]

@@ -15,10 +15,14 @@ use tokio_util::sync::CancellationToken;
 
 use super::clock_anchor::{ClockAnchor, Comparison, MAX_CLOCK_SKEW_MS, Reading};
 use super::formation::hello;
+use super::identity::Identity;
 use super::peers::Peers;
+use super::starts::{StartError, Starts};
 use crate::memory::MemoryBudget;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The shortest time between two rounds of `Hello`.
+const LEAST_PAUSE: Duration = Duration::from_millis(50);
 /// After the disk fell below its reserve, a node still takes this many bytes of commands until space is free again:
 /// those that were on their way. If they were left out, they would block the entry with which a new leader's term
 /// begins, and then `linearizable` reads.
@@ -183,9 +187,14 @@ pub async fn watch_disk(gate: Arc<Gate>, dir: PathBuf, reserve_bytes: u64, stop:
     }
 }
 
-/// Compares clocks with all peers until cancelled. The same calls tell the peer table which peers answer. Changes
-/// are logged.
-pub async fn watch_clock(gate: Arc<Gate>, peers: Arc<Peers>, stop: CancellationToken) {
+/// Compares clocks and starts with all peers. The same calls tell the peer table which peers answer. Changes are
+/// logged. It ends only if this node must not take part in the cluster.
+pub async fn watch_peers(
+    gate: Arc<Gate>,
+    peers: Arc<Peers>,
+    identity: Identity,
+    starts: Arc<Starts>,
+) -> StartError {
     let mut reachable: BTreeMap<u64, bool> = BTreeMap::new();
     loop {
         // Told with the calls.
@@ -197,14 +206,15 @@ pub async fn watch_clock(gate: Arc<Gate>, peers: Arc<Peers>, stop: CancellationT
             async move {
                 let reply = hello(peers, node).await.ok()?;
                 let half = i64::try_from(reading.at.elapsed().as_millis() / 2).unwrap_or(i64::MAX);
-                Some(reading.wall_ms.saturating_add(half).saturating_sub(reply.now_ms))
+                let ahead_ms = reading.wall_ms.saturating_add(half).saturating_sub(reply.now_ms);
+                Some((ahead_ms, (node, reply)))
             }
         });
-        let mut ahead_ms: Vec<i64> = futures_util::future::join_all(calls)
-            .await
-            .into_iter()
-            .flatten()
-            .collect();
+        let replies = futures_util::future::join_all(calls).await;
+        let (mut ahead_ms, answers): (Vec<i64>, BTreeMap<_, _>) = replies.into_iter().flatten().unzip();
+        if let Err(error) = starts.compare(&identity, &peers, &answers).await {
+            return error;
+        }
         ahead_ms.push(0);
         let agreeing = ahead_ms
             .iter()
@@ -224,8 +234,9 @@ pub async fn watch_clock(gate: Arc<Gate>, peers: Arc<Peers>, stop: CancellationT
                 _ => {}
             }
         }
+        let called = async { tokio::join!(peers.unadmitted_call(), tokio::time::sleep(LEAST_PAUSE)) };
         tokio::select! {
-            () = stop.cancelled() => return,
+            _ = called => {}
             () = next_round(CHECK_INTERVAL) => {}
         }
     }

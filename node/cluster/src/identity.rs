@@ -1,26 +1,32 @@
 //! The data directory: locked by one process, bound for ever to one cluster and one node id.
 
 use std::fs::{self, File};
-use std::io::Write as _;
+use std::io::{ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
+use quorate_fault::mutant;
 use quorate_raft_log::ReplicaId;
 use serde::{Deserialize, Serialize};
 
 use super::framed;
 
 const IDENTITY_FILE: &str = "IDENTITY";
+/// RocksDB has a file `IDENTITY` of its own there.
+const COPY_FILE: &str = "db/NODE";
+const DATABASE: &str = "db";
 const LOCK_FILE: &str = "LOCK";
 const MAGIC: &[u8; 4] = b"QIDN";
-const VERSION: u8 = 1;
+/// Older versions read this one, so an identity without an origin keeps it.
+const WITHOUT_ORIGIN: u8 = 1;
+const WITH_ORIGIN: u8 = 2;
 /// How a node whose data is damaged comes back, without losing what only it has.
 pub const REJOIN: &str = "Remove nothing yet. If the other nodes are healthy and hold all shards of this one, they \
      can fill it again: at one of them, `quorate cluster status` has to show a leader and all other replicas for every \
      group, and `quorate cluster checksums` that these are equal. If so, move the whole data directory of this node away, \
      without deleting it, and start the node: it rejoins under new replica ids. If not, bring the others back first, and \
      copy this directory: `quorate raft-log verify DIR` and `quorate storage verify DIR` say what in it can be read";
-/// Far above any real identity; a longer file is not one of ours.
-const MAX_FILE_BYTES: u64 = 64 * 1024;
+/// Far above any real file. What is longer fails its checksum.
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Why a data directory can't be used.
 #[derive(Debug, thiserror::Error)]
@@ -31,7 +37,7 @@ pub enum IdentityError {
         /// The data directory.
         dir: PathBuf,
         /// The step that failed.
-        what: &'static str,
+        what: String,
         /// The cause.
         #[source]
         source: std::io::Error,
@@ -64,6 +70,24 @@ pub enum IdentityError {
         /// Where the database was.
         database: PathBuf,
     },
+    /// The database was written under another identity.
+    #[error(
+        "data directory {dir}: its database belongs to another node, another cluster or an earlier disk than its \
+         {IDENTITY_FILE} does; if the wrong disk is mounted, mount the right one. {REJOIN}"
+    )]
+    OtherDatabase {
+        /// The data directory.
+        dir: PathBuf,
+    },
+    /// The database is there, the identity is not, and no cluster runs that the node could join.
+    #[error(
+        "data directory {dir} has a database but no {IDENTITY_FILE} and no {COPY_FILE}, so it can't be part of a new \
+         cluster. If there is a backup of one of these files, restore it. To begin a new cluster, move the directory away"
+    )]
+    IdentityLost {
+        /// The data directory.
+        dir: PathBuf,
+    },
     /// The directory belongs to another node.
     #[error(
         "data directory {dir} belongs to node {found}, but node_id is {configured}; point node_id or data_dir at the right one"
@@ -79,10 +103,14 @@ pub enum IdentityError {
 }
 
 /// What a data directory is bound to.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// Random, made once by the founder.
+    /// That of the certificates, or random.
     pub cluster_id: String,
+    /// Random, made once by the founder: the same certificates may found a cluster again. It is empty if an older
+    /// version took part in the founding, and stored behind the other fields otherwise.
+    #[serde(skip)]
+    pub origin: String,
     /// From the configuration; never changes.
     pub node_id: u64,
     /// This node's replica of the meta group; absent between binding and the answer to a join.
@@ -95,6 +123,13 @@ pub struct Identity {
     /// The database was created: from then on its absence means that data was lost, and a replica
     /// that forgot its votes must not go on under its old ids.
     pub database: bool,
+}
+
+impl Identity {
+    /// Whether the directory is of this founding.
+    pub fn is_of(&self, cluster_id: &str, origin: &str) -> bool {
+        self.cluster_id == cluster_id && self.origin == origin
+    }
 }
 
 /// Progress of founding, kept by the founder.
@@ -114,13 +149,7 @@ pub struct DataDir {
 impl DataDir {
     /// Creates the directory if need be and takes its lock.
     pub fn open(dir: &Path) -> Result<DataDir, IdentityError> {
-        let io = |what| {
-            move |source| IdentityError::Io {
-                dir: dir.to_path_buf(),
-                what,
-                source,
-            }
-        };
+        let io = |what: &'static str| move |source| failed(dir, what.into(), source);
         fs::create_dir_all(dir).map_err(io("create it"))?;
         let lock = File::options()
             .create(true)
@@ -145,23 +174,22 @@ impl DataDir {
         &self.dir
     }
 
-    /// What the directory is bound to; `None` when it is new.
+    /// What the directory is bound to; `None` when it is new. An identity that was deleted or emptied is restored from
+    /// its copy.
     pub fn identity(&self, configured_node: u64) -> Result<Option<Identity>, IdentityError> {
-        let path = self.dir.join(IDENTITY_FILE);
-        let io = |what| {
-            move |source| IdentityError::Io {
+        // A damaged copy is written again when the database is opened.
+        let copy = self.read(COPY_FILE)?.and_then(|bytes| decode(&bytes).ok());
+        let copy = copy.filter(|_| !mutant!("founds_over_data"));
+        let stored = self.read(IDENTITY_FILE)?;
+        let is_lost = stored.as_ref().is_none_or(Vec::is_empty);
+        let identity = match (stored, &copy) {
+            (_, Some(copy)) if is_lost => copy.clone(),
+            (Some(bytes), _) => decode(&bytes).map_err(|what| IdentityError::Corrupt {
                 dir: self.dir.clone(),
                 what,
-                source,
-            }
+            })?,
+            (None, _) => return Ok(None),
         };
-        let bytes = match fs::metadata(&path) {
-            Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-            Err(e) => return Err(io("read its identity")(e)),
-            Ok(m) if m.len() > MAX_FILE_BYTES => return Err(self.corrupt("too long")),
-            Ok(_) => fs::read(&path).map_err(io("read its identity"))?,
-        };
-        let identity = decode(&bytes).map_err(|what| self.corrupt(what))?;
         if identity.node_id != configured_node {
             return Err(IdentityError::OtherNode {
                 dir: self.dir.clone(),
@@ -169,43 +197,96 @@ impl DataDir {
                 configured: configured_node,
             });
         }
+        let is_same = |copy: Identity| {
+            identity.is_of(&copy.cluster_id, &copy.origin) && identity.meta_replica == copy.meta_replica
+        };
+        if !copy.is_none_or(is_same) {
+            return Err(IdentityError::OtherDatabase {
+                dir: self.dir.clone(),
+            });
+        }
+        if is_lost {
+            tracing::warn!("{IDENTITY_FILE} was missing or empty; it is restored from {COPY_FILE}");
+            self.bind(&identity)?;
+        }
         Ok(Some(identity))
     }
 
-    /// Replaces the identity durably: written aside, synced, renamed, directory synced.
+    /// Replaces the identity durably, and its copy once there is a database.
     pub fn bind(&self, identity: &Identity) -> Result<(), IdentityError> {
-        let io = |what| {
-            move |source| IdentityError::Io {
-                dir: self.dir.clone(),
-                what,
-                source,
-            }
-        };
-        let bytes = encode(identity).map_err(|what| self.corrupt(what))?;
-        let aside = self.dir.join("IDENTITY.new");
-        let mut file = File::create(&aside).map_err(io("write its identity"))?;
-        file.write_all(&bytes).map_err(io("write its identity"))?;
-        file.sync_all().map_err(io("sync its identity"))?;
-        fs::rename(&aside, self.dir.join(IDENTITY_FILE)).map_err(io("replace its identity"))?;
-        File::open(&self.dir)
-            .and_then(|d| d.sync_all())
-            .map_err(io("sync it"))
+        self.replace(IDENTITY_FILE, encode(identity))?;
+        if identity.database {
+            self.replace(COPY_FILE, encode(identity))?;
+        }
+        Ok(())
     }
 
-    fn corrupt(&self, what: impl Into<String>) -> IdentityError {
-        IdentityError::Corrupt {
-            dir: self.dir.clone(),
-            what: what.into(),
+    /// `Err` if a database, or a part of one, would become part of a new cluster.
+    pub(crate) fn check_empty(&self) -> Result<(), IdentityError> {
+        // The root of a file system has this folder even when it is new.
+        let is_data =
+            |file: std::io::Result<fs::DirEntry>| !file.is_ok_and(|f| f.file_name() == "lost+found");
+        let has_data = fs::read_dir(self.dir.join(DATABASE)).is_ok_and(|mut files| files.any(is_data));
+        if has_data && !mutant!("founds_over_data") {
+            return Err(IdentityError::IdentityLost {
+                dir: self.dir.clone(),
+            });
         }
+        Ok(())
+    }
+
+    /// A small file of the directory; `None` if it doesn't exist.
+    pub(crate) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, IdentityError> {
+        let mut bytes = Vec::new();
+        let read =
+            File::open(self.dir.join(name)).and_then(|f| f.take(MAX_FILE_BYTES).read_to_end(&mut bytes));
+        match read {
+            Ok(_) => Ok(Some(bytes)),
+            Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
+            Err(e) => Err(failed(&self.dir, format!("read {name}"), e)),
+        }
+    }
+
+    /// Replaces a small file durably: it is written aside, synced and renamed, and then its folder is synced.
+    pub(crate) fn replace(&self, name: &str, encoded: Result<Vec<u8>, String>) -> Result<(), IdentityError> {
+        let path = self.dir.join(name);
+        let (aside, folder) = (path.with_extension("new"), path.parent().unwrap_or(&self.dir));
+        let replace = || {
+            if !folder.is_dir() {
+                fs::create_dir_all(folder)?;
+                File::open(&self.dir)?.sync_all()?;
+            }
+            let mut file = File::create(&aside)?;
+            file.write_all(&encoded.map_err(std::io::Error::other)?)?;
+            file.sync_all()?;
+            fs::rename(&aside, &path)?;
+            File::open(folder)?.sync_all()
+        };
+        replace().map_err(|e| failed(&self.dir, format!("write {name}"), e))
+    }
+}
+
+fn failed(dir: &Path, what: String, source: std::io::Error) -> IdentityError {
+    IdentityError::Io {
+        dir: dir.to_path_buf(),
+        what,
+        source,
     }
 }
 
 fn encode(identity: &Identity) -> Result<Vec<u8>, String> {
-    framed::encode(MAGIC, VERSION, identity)
+    match identity.origin.as_str() {
+        "" => framed::encode(MAGIC, WITHOUT_ORIGIN, identity),
+        origin => framed::encode(MAGIC, WITH_ORIGIN, &(identity, origin)),
+    }
 }
 
 fn decode(bytes: &[u8]) -> Result<Identity, String> {
-    framed::decode(MAGIC, VERSION, bytes)
+    if framed::open(MAGIC, bytes)?.0 == WITHOUT_ORIGIN {
+        return framed::decode(MAGIC, WITHOUT_ORIGIN, bytes);
+    }
+    let (identity, origin): (Identity, String) = framed::decode(MAGIC, WITH_ORIGIN, bytes)?;
+    Ok(Identity { origin, ..identity })
 }
 
 #[cfg(test)]
@@ -216,6 +297,7 @@ mod tests {
     fn sample() -> Identity {
         Identity {
             cluster_id: "00112233445566778899aabbccddeeff".into(),
+            origin: String::new(),
             node_id: 2,
             meta_replica: Some(2),
             meta_replicas: vec![(1, 1), (2, 2), (3, 3)],
@@ -235,6 +317,56 @@ mod tests {
             hex,
             "5149444e0178738c61203030313132323333343435353636373738383939616162626363646465656666020102030101020203030102010201"
         );
+    }
+
+    fn with_origin() -> Identity {
+        Identity {
+            origin: "a1b2".into(),
+            ..sample()
+        }
+    }
+
+    #[test]
+    fn golden_bytes_with_an_origin() {
+        let golden = include_bytes!("../tests/golden/identity_v2.bin");
+        assert_eq!(encode(&with_origin()).unwrap(), golden);
+        assert_eq!(decode(golden), Ok(with_origin()));
+    }
+
+    #[test]
+    fn a_deleted_or_emptied_identity_is_restored_from_its_copy() {
+        let tmp = tempfile::tempdir().unwrap();
+        let (dir, file) = (DataDir::open(tmp.path()).unwrap(), tmp.path().join(IDENTITY_FILE));
+        dir.check_empty().unwrap();
+        dir.bind(&with_origin()).unwrap();
+        let bytes = fs::read(&file).unwrap();
+        fs::write(&file, "").unwrap();
+        assert_eq!(dir.identity(2).unwrap(), Some(with_origin()));
+        fs::remove_file(&file).unwrap();
+        assert_eq!(dir.identity(2).unwrap(), Some(with_origin()));
+        assert_eq!(fs::read(&file).unwrap(), bytes);
+        assert!(matches!(
+            dir.check_empty(),
+            Err(IdentityError::IdentityLost { .. })
+        ));
+    }
+
+    #[test]
+    fn the_database_of_another_founding_or_disk_is_refused() {
+        let earlier_disk = Identity {
+            meta_replica: Some(1_009),
+            ..with_origin()
+        };
+        for other in [sample(), earlier_disk] {
+            let tmp = tempfile::tempdir().unwrap();
+            let dir = DataDir::open(tmp.path()).unwrap();
+            dir.bind(&with_origin()).unwrap();
+            dir.replace(COPY_FILE, encode(&other)).unwrap();
+            assert!(matches!(
+                dir.identity(2),
+                Err(IdentityError::OtherDatabase { .. })
+            ));
+        }
     }
 
     #[test]
@@ -260,8 +392,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_corruption_is_an_error_or_the_same(at in 0usize..200, bit in 0u8..8, cut in 0usize..200) {
-            let good = encode(&sample()).unwrap();
+        fn any_corruption_is_an_error_or_the_same(at in 0usize..200, bit in 0u8..8, cut in 0usize..200, has_origin: bool) {
+            let good = encode(&if has_origin { with_origin() } else { sample() }).unwrap();
             let mut bad = good.clone();
             bad.truncate(cut.min(good.len()));
             if let Some(b) = bad.get_mut(at) { *b ^= 1 << bit; }

@@ -12,7 +12,7 @@
 //! | 3 | the watch group, which holds rules and alerts |
 //! | 4 | parts with deltas; meta commands with their audit record; version 4 of the meta state, which holds what is scraped |
 //! | 5 | version 5 of the meta state, which holds documents; the journal |
-//! | 6 | changes of the watch group that take several entries; its intents without texts; the meta command `AddReplicas` |
+//! | 6 | changes of the watch group that take several entries; its intents without texts; the meta command `AddReplicas`; an origin for a cluster that is founded at it |
 
 /// The formats of the first release.
 pub const FIRST: u32 = 1;
@@ -34,6 +34,8 @@ pub const DOCUMENTS: u32 = 5;
 pub const JOURNAL: u32 = 5;
 /// From here on, a change of the watch group may take several entries.
 pub const STAGED_CHANGES: u32 = 6;
+/// A cluster gets an origin if all its founders know this level.
+pub const ORIGIN: u32 = 6;
 
 /// `Err` if this version can't take part in a cluster at `level`.
 pub fn check(level: u32) -> Result<(), String> {

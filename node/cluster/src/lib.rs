@@ -4,6 +4,7 @@
 mod announce;
 mod append_links;
 mod callers;
+mod catch_up;
 mod clock_anchor;
 mod control_links;
 mod document_store;
@@ -24,19 +25,21 @@ mod meta_replica;
 mod others;
 mod peers;
 mod reconcile;
+mod starts;
 mod supervisor;
 mod transport;
 mod view;
 
 pub use announce::announce;
 pub use callers::Callers;
+pub use catch_up::await_replicas;
 pub use document_store::DocumentStore;
 pub use errors::propose_error;
 pub use exchange::{Exchange, Exchanges};
 pub use finalize::LevelKeeper;
 pub use formation::{Binding, bind_peers, form, hello, say_goodbye};
 pub use gather::{Frames, Gather};
-pub use health::{Gate, watch_clock, watch_disk};
+pub use health::{Gate, watch_disk, watch_peers};
 pub use identity::{DataDir, Identity, IdentityError, REJOIN};
 pub use leaders::{Leader, Leaders};
 pub use meta::{ClusterLimits, MetaMachine, NodeInfo};
@@ -47,6 +50,7 @@ pub use peers::{
     STREAM_WINDOW_BYTES, answer_within,
 };
 pub use reconcile::{Reconciler, missing_limits};
+pub use starts::{Conflict, StartError, Starts, accept_rollback};
 pub use supervisor::{Supervisor, SupervisorParts, open_meta, report_leader};
 pub use transport::Transport;
 pub use view::{CurrentView, View};

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use parking_lot::RwLock;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::{CLUSTER_ID_HEADER, ErrorCode, FORMAT_LEVEL_HEADER, NODE_ID_HEADER, PASS_HEADER, status};
+use tokio::sync::Notify;
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Response, Status};
@@ -32,6 +33,8 @@ pub const MAX_MESSAGE_BYTES: usize = 80 << 20;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A peer that answered within this time counts as reachable.
 const REACHABLE_WITHIN: Duration = Duration::from_secs(3);
+/// A peer that was away for longer is compared again: a third node may have been restored meanwhile.
+const ADMITTED_FOR: Duration = Duration::from_secs(60);
 
 /// What a connection is for. Each purpose has its own, so that none waits behind another's bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -53,6 +56,8 @@ struct Peer {
     info: NodeInfo,
     configured: bool,
     leaving: bool,
+    /// When it was last found to fit together with this node.
+    admitted: Option<Instant>,
     channels: HashMap<Purpose, Channel>,
     answered: Option<Instant>,
     release: Option<Release>,
@@ -73,6 +78,7 @@ impl Peer {
             info,
             configured,
             leaving: false,
+            admitted: None,
             channels: HashMap::new(),
             answered: None,
             release: None,
@@ -92,7 +98,12 @@ pub struct Peers {
     pass_header: AsciiMetadataValue,
     connect: OnceLock<Connect>,
     planned_cluster_id: OnceLock<String>,
-    cluster_id: OnceLock<AsciiMetadataValue>,
+    /// The cluster id, and the header that also names the origin.
+    cluster: OnceLock<(String, AsciiMetadataValue)>,
+    /// Whether peers have to be admitted.
+    admits: AtomicBool,
+    /// Told when a peer calls that isn't admitted.
+    unadmitted_call: Notify,
     leaving: AtomicBool,
     unfit: AtomicBool,
     level: AtomicU32,
@@ -118,7 +129,9 @@ impl Peers {
             planned_cluster_id: OnceLock::new(),
             own_header: AsciiMetadataValue::from(own),
             level_header: AsciiMetadataValue::from(level::HIGHEST),
-            cluster_id: OnceLock::new(),
+            cluster: OnceLock::new(),
+            admits: AtomicBool::new(false),
+            unadmitted_call: Notify::new(),
             leaving: AtomicBool::new(false),
             unfit: AtomicBool::new(false),
             level: AtomicU32::new(level::FIRST),
@@ -143,12 +156,58 @@ impl Peers {
             .is_ok_and(|pass| u128::from_be_bytes(pass) == self.pass)
     }
 
-    /// Sets the cluster id that every call carries from now on. It never changes.
-    pub fn set_cluster_id(&self, id: &str) {
-        if let Ok(value) = AsciiMetadataValue::try_from(id) {
+    /// Sets the cluster id and the origin that every call carries from now on. They never change.
+    pub fn set_cluster(&self, id: &str, origin: &str) {
+        if let Ok(value) = AsciiMetadataValue::try_from(cluster_header(id, origin)) {
             // A second call carries the same id: the data directory is bound to it.
-            let _ = self.cluster_id.set(value);
+            let _ = self.cluster.set((id.to_owned(), value));
         }
+    }
+
+    /// Whether this node is of this founding, or of none yet.
+    pub(crate) fn may_belong_to(&self, id: &str, origin: &str) -> bool {
+        let own = self.cluster.get();
+        own.is_none_or(|(_, header)| *header == cluster_header(id, origin).as_str())
+    }
+
+    /// From now on, only `Hello` is exchanged with a peer until it is admitted.
+    pub fn admit_none(&self) {
+        self.admits.store(true, Ordering::Relaxed);
+        for peer in self.table.write().values_mut() {
+            peer.admitted = None;
+        }
+    }
+
+    /// Notes whether the data directories of this node and of `node` fit together.
+    pub(crate) fn admit(&self, node: u64, admitted: bool) {
+        if let Some(peer) = self.table.write().get_mut(&node) {
+            peer.admitted = admitted.then(Instant::now);
+        }
+    }
+
+    /// Returns when a peer that isn't admitted has called, so that it can be greeted at once.
+    pub(crate) async fn unadmitted_call(&self) {
+        self.unadmitted_call.notified().await;
+    }
+
+    /// Whether more than `Hello` may be exchanged with `node`. One that this node doesn't know yet has joined
+    /// meanwhile, and has compared by itself.
+    pub(crate) fn is_admitted(&self, node: u64) -> bool {
+        let is_admitted = |peer: &Peer| peer.admitted.is_some_and(|at| at.elapsed() < ADMITTED_FOR);
+        node == self.own
+            || !self.admits.load(Ordering::Relaxed)
+            || self.table.read().get(&node).is_none_or(is_admitted)
+    }
+
+    fn check_admitted(&self, node: u64) -> Result<(), Status> {
+        if self.is_admitted(node) {
+            return Ok(());
+        }
+        let what = format!(
+            "node {} has not compared its starts with node {node}; retry",
+            self.own
+        );
+        Err(status(ErrorCode::Starting, what))
     }
 
     /// Gives a cluster that is yet to be founded its id. Only the first call counts.
@@ -165,7 +224,7 @@ impl Peers {
 
     /// The cluster id; `None` while the cluster forms.
     pub fn cluster_id(&self) -> Option<&str> {
-        self.cluster_id.get().and_then(|v| v.to_str().ok())
+        self.cluster.get().map(|(id, _)| id.as_str())
     }
 
     /// Takes over what the meta state says of other nodes. A changed address drops the old connections.
@@ -300,10 +359,11 @@ impl Peers {
                 .and_then(|peer| Some(peer.release.as_ref()?.highest_level))
         };
         self.check_level(node, highest.unwrap_or(level::HIGHEST))?;
+        self.check_admitted(node)?;
         self.dial(node, purpose)
     }
 
-    /// As [`Self::channel`], whatever the node runs.
+    /// As [`Self::channel`], whatever the node runs and whether or not it is admitted.
     pub(crate) fn dial(&self, node: u64, purpose: Purpose) -> Result<Channel, Status> {
         if let Some(channel) = self
             .table
@@ -380,7 +440,7 @@ impl Peers {
         metadata.insert(NODE_ID_HEADER, self.own_header.clone());
         metadata.insert(FORMAT_LEVEL_HEADER, self.level_header.clone());
         metadata.insert(PASS_HEADER, self.pass_header.clone());
-        if let Some(id) = self.cluster_id.get() {
+        if let Some((_, id)) = self.cluster.get() {
             metadata.insert(CLUSTER_ID_HEADER, id.clone());
         }
         if let Some(timeout) = timeout {
@@ -389,17 +449,20 @@ impl Peers {
         request
     }
 
-    /// The sending node of a call, refused when it belongs to another cluster or is too old for this one.
+    /// The sending node of a call, refused when it belongs to another cluster, is too old for this one or isn't admitted.
     pub fn caller(&self, metadata: &MetadataMap) -> Result<u64, Status> {
         let node = metadata
             .get(NODE_ID_HEADER)
             .and_then(|v| v.to_str().ok()?.parse().ok());
         let theirs = metadata.get(CLUSTER_ID_HEADER).and_then(|v| v.to_str().ok());
-        match (node, theirs, self.cluster_id()) {
+        let ours = self.cluster.get().and_then(|(_, header)| header.to_str().ok());
+        match (node, theirs, ours) {
             (Some(node), Some(theirs), Some(ours)) if theirs == ours => {
                 let highest = metadata.get(FORMAT_LEVEL_HEADER);
                 let highest = highest.and_then(|v| v.to_str().ok()?.parse().ok());
                 self.check_level(node, highest.unwrap_or(level::FIRST))?;
+                self.check_admitted(node)
+                    .inspect_err(|_| self.unadmitted_call.notify_one())?;
                 Ok(node)
             }
             (_, _, None) => Err(status(
@@ -414,6 +477,14 @@ impl Peers {
                 ),
             )),
         }
+    }
+}
+
+/// The origin is part of the cluster's header, so that older versions refuse another founding too.
+fn cluster_header(id: &str, origin: &str) -> String {
+    match origin {
+        "" => id.to_owned(),
+        origin => format!("{id}/{origin}"),
     }
 }
 
@@ -480,7 +551,7 @@ mod tests {
     #[tokio::test]
     async fn a_node_that_lacks_the_formats_of_the_cluster_is_cut_off() {
         let ours = Peers::new(1, [info(1, "a:1", 1.0), info(2, "b:1", 1.0)]);
-        ours.set_cluster_id("x");
+        ours.set_cluster("x", "");
         let mut old = MetadataMap::new();
         old.insert(NODE_ID_HEADER, "2".parse().unwrap());
         old.insert(CLUSTER_ID_HEADER, "x".parse().unwrap());
@@ -507,14 +578,20 @@ mod tests {
         let call = |from: &Peers| from.request((), None).metadata().clone();
         let code = |result: Result<u64, Status>| result.map_err(|e| quorate_proto::code_of(&e));
         assert_eq!(code(ours.caller(&call(&theirs))), Err(ErrorCode::Starting));
-        ours.set_cluster_id("x");
+        ours.set_cluster("x", "");
         assert_eq!(code(ours.caller(&call(&theirs))), Err(ErrorCode::WrongCluster));
-        theirs.set_cluster_id("y");
+        theirs.set_cluster("y", "");
         assert_eq!(code(ours.caller(&call(&theirs))), Err(ErrorCode::WrongCluster));
-        ours.set_cluster_id("y");
+        ours.set_cluster("y", "");
         assert_eq!(ours.cluster_id(), Some("x"));
         let same = Peers::new(3, [info(3, "c:1", 1.0)]);
-        same.set_cluster_id("x");
+        same.set_cluster("x", "");
         assert_eq!(code(ours.caller(&call(&same))), Ok(3));
+        let founded_again = Peers::new(3, [info(3, "c:1", 1.0)]);
+        founded_again.set_cluster("x", "a1");
+        assert_eq!(
+            code(ours.caller(&call(&founded_again))),
+            Err(ErrorCode::WrongCluster)
+        );
     }
 }

@@ -7,16 +7,24 @@ use std::time::Duration;
 use quorate_access::{AccessControl, Tls};
 use quorate_api::Readiness;
 use quorate_cluster::{Binding, DataDir, Identity, NodeInfo, Peers, bind_peers, form};
-use quorate_proto::internal::{FoundRequest, MetaReplica};
+use quorate_proto::internal::{FoundRequest, HelloRequest, MetaReplica};
 
 fn binding(dir: &Path, own: u64) -> Arc<Binding> {
     Binding::open(DataDir::open(dir).unwrap(), own).unwrap()
+}
+
+fn from(node_id: u64) -> HelloRequest {
+    HelloRequest {
+        node_id,
+        ..HelloRequest::default()
+    }
 }
 
 fn found(cluster: &str) -> FoundRequest {
     let meta_replicas = (1..=3).map(|n| MetaReplica { node: n, replica: n }).collect();
     FoundRequest {
         cluster_id: cluster.into(),
+        origin: String::new(),
         founder: 1,
         meta_replicas,
     }
@@ -140,12 +148,14 @@ async fn three_empty_nodes_become_one_cluster_and_remember_it() {
     assert!(
         formed
             .iter()
-            .all(|i| i.cluster_id == formed[0].cluster_id && i.cluster_id.len() == 32)
+            .all(|i| i.is_of(&formed[0].cluster_id, &formed[0].origin)
+                && i.cluster_id.len() == 32
+                && !i.origin.is_empty())
     );
     assert!(formers.iter().all(|f| f.readiness.pending().is_empty()));
     // The founder's work is done and durable: nobody is awaited any more.
     assert_eq!(formers[0].binding.identity().unwrap().founding, None);
-    assert!(!formers[0].binding.hello(3, 0).awaiting_caller);
+    assert!(!formers[0].binding.hello(&from(3), 0).awaiting_caller);
     for former in &formers {
         former.stop.cancel();
     }
@@ -182,7 +192,7 @@ async fn an_empty_node_that_meets_a_cluster_never_founds_another() {
     // Node 2 has a cluster but no log to admit anybody by; node 1 would be the founder.
     let bound = Former::start(&tmp.path().join("2"), 2, listeners.remove(1), &nodes);
     bound.binding.found(&found("a")).unwrap();
-    bound.peers.set_cluster_id("a");
+    bound.peers.set_cluster("a", "");
     let empty = Former::start(&tmp.path().join("1"), 1, listeners.remove(0), &nodes);
     let asked_to_join = async {
         while !empty

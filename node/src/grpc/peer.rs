@@ -63,14 +63,13 @@ type Replies<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 #[tonic::async_trait]
 impl Peer for PeerService {
     async fn hello(&self, request: Request<HelloRequest>) -> Result<Response<HelloResponse>, Status> {
+        let caller = self.cells.peers.caller(request.metadata());
         let request = request.into_inner();
-        if self.cells.peers.cluster_id() == Some(request.cluster_id.as_str()) {
-            self.cells.peers.note_leaving(request.node_id, request.leaving);
+        if let Ok(node) = caller {
+            self.cells.peers.note_leaving(node, request.leaving);
         }
         Ok(Response::new(
-            self.cells
-                .binding
-                .hello(request.node_id, self.cells.clock.now_ms()),
+            self.cells.binding.hello(&request, self.cells.clock.now_ms()),
         ))
     }
 

@@ -7,7 +7,7 @@ use quorate_cluster as cluster;
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::meta::MetaState;
 use quorate_cluster::{
-    Binding, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaReplica, Peers, Transport,
+    Binding, Conflict, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaReplica, Peers, Transport,
 };
 use quorate_config::Config;
 use quorate_raft_log::{GroupConfig, Hooks, JournalDevice};
@@ -57,7 +57,7 @@ impl Groups {
         let (db, journal, store) = database::open(config, binding, memory.bytes()).await?;
         let view = Arc::new(CurrentView::default());
         let network = Transport::new(peers.clone(), view.clone(), identity.meta_replicas.clone());
-        let log = open_log(config, journal.clone(), network, tasks)?;
+        let log = open_log(config, journal.clone(), network, cells, tasks)?;
         // The cell is empty: this function runs once.
         let _ = cells.log.set(log.clone());
         let gate = cells.gate.clone();
@@ -110,11 +110,13 @@ fn open_log(
     config: &Config,
     device: Arc<JournalDevice>,
     network: Transport,
+    cells: &grpc::Cells,
     tasks: &Tasks,
 ) -> anyhow::Result<RaftLog> {
     let (hooks, stopped_group) = hooks();
+    let cells = cells.clone();
     tasks.spawn("group watch", Kind::Essential, move |stop| {
-        group_watch(stopped_group, stop)
+        group_watch(stopped_group, cells, stop)
     });
     let log =
         quorate_raft_log::RaftLog::open(device, Arc::new(network), settings::log_options(config), hooks)?;
@@ -140,30 +142,49 @@ async fn begin_journal(
     }
 }
 
-/// Hooks that abort when the log can't be written, and tell when a group stopped because of an error.
-fn hooks() -> (Hooks, mpsc::UnboundedReceiver<String>) {
-    let (tell, stopped) = mpsc::unbounded_channel();
-    let on_group_fatal = move |group, replica, reason: &str| {
-        // When the node is stopping, the receiver may be gone.
-        let _ = tell.send(format!("replica {replica} of group {group} stopped: {reason}"));
-    };
-    (
-        Hooks {
-            on_group_fatal: Arc::new(on_group_fatal),
-            ..Hooks::default()
-        },
-        stopped,
-    )
+/// Why a replica can't go on.
+enum Stopped {
+    Failed(String),
+    Contradicted(Conflict),
 }
 
-/// Fails when a group fails. Its memory can't be trusted then; a restart reads what is on disk.
+/// Hooks that abort when the log can't be written, and tell when a replica can't go on.
+fn hooks() -> (Hooks, mpsc::UnboundedReceiver<Stopped>) {
+    let (failed, stopped) = mpsc::unbounded_channel();
+    let contradicted = failed.clone();
+    // When the node is stopping, the receiver may be gone.
+    let on_group_fatal = move |group, replica, reason: &str| {
+        let reason = format!("replica {replica} of group {group} stopped: {reason}");
+        let _ = failed.send(Stopped::Failed(reason));
+    };
+    let on_contradiction = move |group, replica, what: &str| {
+        let what = what.to_owned();
+        let _ = contradicted.send(Stopped::Contradicted(Conflict::Contradicted {
+            group,
+            replica,
+            what,
+        }));
+    };
+    let hooks = Hooks {
+        on_group_fatal: Arc::new(on_group_fatal),
+        on_contradiction: Arc::new(on_contradiction),
+        ..Hooks::default()
+    };
+    (hooks, stopped)
+}
+
+/// Fails when a replica can't go on. After an error its memory can't be trusted; a restart reads what is on disk.
 async fn group_watch(
-    mut stopped: mpsc::UnboundedReceiver<String>,
+    mut stopped: mpsc::UnboundedReceiver<Stopped>,
+    cells: grpc::Cells,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     tokio::select! {
         () = stop.cancelled() => Ok(()),
-        Some(reason) = stopped.recv() => anyhow::bail!(reason),
+        Some(stopped) = stopped.recv() => match stopped {
+            Stopped::Failed(reason) => anyhow::bail!(reason),
+            Stopped::Contradicted(conflict) => Err(cells.binding.starts().refuse(&cells.peers, conflict).await.into()),
+        },
     }
 }
 

@@ -79,6 +79,7 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
     } = start;
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let binding = Binding::open(DataDir::open(&config.data_dir)?, config.node_id)?;
+    binding.database_expected(&config.data_dir.join("db"))?;
     let nodes = settings::nodes(&config);
     let own = nodes
         .iter()
@@ -126,6 +127,7 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
             identity.cluster_id
         );
     }
+    watch_peers(&cells, &identity, &tasks);
     if identity.founding.is_some() {
         let (binding, peers, readiness) = (binding.clone(), peers.clone(), readiness.clone());
         tasks.spawn("founding", Kind::Passing, move |stop| {
@@ -142,6 +144,21 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
         "every replica of this node is open"
     );
     Ok(node)
+}
+
+/// Begins to compare this node with its peers. Until a peer agrees, nothing else is exchanged with it.
+fn watch_peers(cells: &grpc::Cells, identity: &Identity, tasks: &Tasks) {
+    let (peers, starts) = (cells.peers.clone(), cells.binding.starts().clone());
+    peers.admit_none();
+    let counting = starts.clone().run(peers.clone());
+    tasks.spawn("start counts", Kind::Essential, async move |stop| {
+        stop.run_until_cancelled(counting).await.unwrap_or(Ok(()))
+    });
+    let watching = cluster::watch_peers(cells.gate.clone(), peers, identity.clone(), starts);
+    tasks.spawn("peer watch", Kind::Essential, async move |stop| {
+        let refused = stop.run_until_cancelled(watching).await;
+        refused.map_or(Ok(()), |error| Err(error.into()))
+    });
 }
 
 /// Runs work that the node can't do without, until it stops.
@@ -316,7 +333,7 @@ impl Node {
         })
     }
 
-    /// Starts what keeps the node's groups, flushes them, and watches over memory, disk and clock.
+    /// Starts what keeps the node's groups, flushes them, and watches over memory and disk.
     fn run_in_background(
         &self,
         config: &Arc<Config>,
@@ -348,6 +365,9 @@ impl Node {
             "announcements",
             cluster::announce(view, meta.clone(), peers.clone(), own, stop.clone()),
         );
+        let (log, readiness) = (self.groups.log.clone(), self.readiness.clone());
+        let caught_up = cluster::await_replicas(log, meta.clone(), peers.own(), readiness);
+        tasks.spawn("catching up", Kind::Passing, move |stop| until(stop, caught_up));
         let policy = FlushPolicy {
             interval: config.flush.interval,
             log_bytes: config.flush.log_bytes.0,
@@ -387,12 +407,7 @@ impl Node {
         essential(tasks, "meta flushes", cluster::run_meta_flushes(meta, log));
         essential(tasks, "memory watch", watch_memory(memory, stop.clone()));
         let (dir, reserve) = (config.data_dir.clone(), config.disk_reserve_bytes.0);
-        essential(
-            tasks,
-            "disk watch",
-            cluster::watch_disk(gate.clone(), dir, reserve, stop.clone()),
-        );
-        essential(tasks, "clock watch", cluster::watch_clock(gate, peers, stop));
+        essential(tasks, "disk watch", cluster::watch_disk(gate, dir, reserve, stop));
         Ok(())
     }
 

@@ -3,4 +3,5 @@
 mod database;
 pub(crate) mod promqltest;
 pub(crate) mod raft_log;
+pub(crate) mod rollback;
 pub(crate) mod storage;

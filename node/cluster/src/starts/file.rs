@@ -1,0 +1,168 @@
+//! The file `STARTS`. It lies in the folder of the database, so that it goes back whenever that does.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use quorate_raft_log::{GroupId, ReplicaId};
+use serde::{Deserialize, Serialize};
+
+use super::history::History;
+use crate::framed;
+use crate::identity::{DataDir, IdentityError, REJOIN};
+
+const FILE: &str = "db/STARTS";
+const MAGIC: &[u8; 4] = b"QSTA";
+const VERSION: u8 = 1;
+
+/// What is stored.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Stored {
+    pub(super) own: History,
+    /// What the peers have reported of themselves, by node.
+    pub(super) peers: BTreeMap<u64, History>,
+    /// It is kept because the node that knew better may be away at the next start.
+    pub(super) conflict: Option<Conflict>,
+}
+
+/// How a data directory contradicts the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum Conflict {
+    /// This directory went back.
+    #[error(
+        "is older than what node {seen_by} has seen of it: it was restored from a backup or a disk image, or files \
+         were deleted. It has forgotten votes and acknowledged writes, so the node takes no part"
+    )]
+    Behind {
+        /// The node that knows of a later state.
+        seen_by: u64,
+    },
+    /// Another directory went back, and the cluster went on with it.
+    #[error(
+        "may hold the only copy of acknowledged writes: node {node} was restored to an older state, and the cluster \
+         went on from there while this node was away. The node takes no part, so that nothing overwrites them"
+    )]
+    PeerForked {
+        /// The node that was restored.
+        node: u64,
+    },
+    /// A leader's log lacks what is committed here.
+    #[error(
+        "may hold the only copy of acknowledged writes: the leader of group {group} contradicts replica {replica} \
+         ({what}). The disk of another node has lost what it had synced, or was restored. The node takes no part, so \
+         that nothing overwrites them"
+    )]
+    Contradicted {
+        /// The group.
+        group: GroupId,
+        /// Its replica on this node.
+        replica: ReplicaId,
+        /// Where the logs differ.
+        what: String,
+    },
+}
+
+/// Why a node must not take part in its cluster.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// The data directory contradicts the cluster.
+    #[error(
+        "data directory {dir} {conflict}. {REJOIN}. If too few nodes are left for a majority, see `quorate \
+         accept-rollback --help`"
+    )]
+    Conflict {
+        /// The data directory.
+        dir: PathBuf,
+        /// What was found.
+        conflict: Conflict,
+    },
+    /// Most nodes are of another founding.
+    #[error(
+        "data directory {dir} belongs to another founding of a cluster than nodes {nodes:?} do: it is an old disk, or \
+         peers names the wrong nodes. If it is an old disk, move the directory away, without deleting it, and start \
+         the node: it joins empty"
+    )]
+    OtherFounding {
+        /// The data directory.
+        dir: PathBuf,
+        /// The majority.
+        nodes: Vec<u64>,
+    },
+    /// The operator accepts a rollback that nobody has found.
+    #[error(
+        "data directory {dir} was not refused for being older than its cluster, so there is nothing to accept"
+    )]
+    NothingToAccept {
+        /// The data directory.
+        dir: PathBuf,
+    },
+    /// The directory can't be read or written.
+    #[error(transparent)]
+    Directory(#[from] IdentityError),
+}
+
+impl Stored {
+    /// A file that is missing or damaged remembers no start. Peers that know of one then refuse the directory.
+    pub(super) fn read(dir: &DataDir) -> Result<Stored, IdentityError> {
+        let Some(bytes) = dir.read(FILE)? else {
+            return Ok(Stored::default());
+        };
+        Ok(framed::decode(MAGIC, VERSION, &bytes).unwrap_or_else(|what| {
+            tracing::warn!(file = FILE, what, "the count of this node's starts is damaged");
+            Stored::default()
+        }))
+    }
+
+    pub(super) fn write(&self, dir: &DataDir) -> Result<(), IdentityError> {
+        dir.replace(FILE, framed::encode(MAGIC, VERSION, self))
+    }
+}
+
+/// Lets a directory that was refused take part again, as it is. Returns why it was refused.
+pub fn accept_rollback(dir: &DataDir) -> Result<Conflict, StartError> {
+    let mut stored = Stored::read(dir)?;
+    let conflict = stored
+        .conflict
+        .take()
+        .ok_or_else(|| StartError::NothingToAccept {
+            dir: dir.path().to_path_buf(),
+        })?;
+    stored.own.accepts_rollback = true;
+    stored.write(dir)?;
+    Ok(conflict)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn sample() -> Stored {
+        let (mut own, mut peer) = (History::of(2), History::of(1_009));
+        own.start(7, 10);
+        own.tick();
+        peer.start(8, 20);
+        peer.start(9, 30);
+        Stored {
+            own,
+            peers: BTreeMap::from([(3, peer)]),
+            conflict: Some(Conflict::PeerForked { node: 3 }),
+        }
+    }
+
+    #[test]
+    fn golden_bytes() {
+        let golden = include_bytes!("../../tests/golden/starts_v1.bin");
+        assert_eq!(framed::encode(MAGIC, VERSION, &sample()).unwrap(), golden);
+        assert_eq!(framed::decode(MAGIC, VERSION, golden), Ok(sample()));
+    }
+
+    proptest! {
+        #[test]
+        fn damage_is_never_read_as_other_starts(at in 0usize..40, bit in 0u8..8, cut in 0usize..60) {
+            let good = framed::encode(MAGIC, VERSION, &sample()).unwrap();
+            let mut bad = good[..cut.min(good.len())].to_vec();
+            if let Some(byte) = bad.get_mut(at) { *byte ^= 1 << bit; }
+            prop_assert_eq!(framed::decode::<Stored>(MAGIC, VERSION, &bad).is_ok(), bad == good);
+        }
+    }
+}

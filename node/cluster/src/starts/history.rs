@@ -1,0 +1,166 @@
+//! The starts of one data directory, and whether a later report of them continues an earlier one.
+
+use quorate_raft_log::ReplicaId;
+use serde::{Deserialize, Serialize};
+
+/// So many starts are remembered.
+const KEPT_STARTS: usize = 16;
+
+/// One run of a node in which it worked with other nodes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Start {
+    /// Counts from 1.
+    count: u64,
+    /// A restored directory counts the same numbers again, with other ids.
+    id: u64,
+    /// By the node's clock, in ms since the Unix epoch.
+    at_ms: i64,
+    /// Rises while the node runs, so that an image of a running node is noticed too.
+    ticks: u64,
+}
+
+/// The last starts of a data directory.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct History {
+    /// The directory's replica of the meta group. A node's next directory has a higher one.
+    pub(super) directory: ReplicaId,
+    /// The oldest is first.
+    starts: Vec<Start>,
+    /// The operator knows that the directory is an old one. This holds until its next start is counted.
+    pub(super) accepts_rollback: bool,
+}
+
+/// How a directory stands to what was known of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// It has all that was known.
+    Current,
+    /// It was put back to an earlier state, and hasn't worked with another node since.
+    Behind,
+    /// It was put back, and has gone on from there.
+    Forked,
+}
+
+impl History {
+    /// The history of a directory that has never run.
+    pub(super) fn of(directory: ReplicaId) -> History {
+        History {
+            directory,
+            ..History::default()
+        }
+    }
+
+    /// Counts a start.
+    pub(super) fn start(&mut self, id: u64, at_ms: i64) {
+        let count = self.starts.last().map_or(1, |last| last.count.saturating_add(1));
+        self.starts.push(Start {
+            count,
+            id,
+            at_ms,
+            ticks: 0,
+        });
+        self.starts.drain(..self.starts.len().saturating_sub(KEPT_STARTS));
+        self.accepts_rollback = false;
+    }
+
+    /// Counts that the last start still runs.
+    pub(super) fn tick(&mut self) {
+        if let Some(last) = self.starts.last_mut() {
+            last.ticks = last.ticks.saturating_add(1);
+        }
+    }
+
+    /// Whether both end in the same start of the same directory.
+    pub(super) fn is_same_start(&self, other: &History) -> bool {
+        let last = |history: &History| (history.directory, history.starts.last().map(|last| last.id));
+        last(self) == last(other)
+    }
+
+    /// Of two histories that have forked, the one with the later start is the one that the node went on with.
+    pub(super) fn is_lost_to(&self, other: &History) -> bool {
+        let last = |history: &History| history.starts.last().map(|last| (last.at_ms, last.id));
+        self.standing(other) == Standing::Forked && last(self) < last(other)
+    }
+
+    /// How this history stands to one that the same node has reported before.
+    pub(super) fn standing(&self, known: &History) -> Standing {
+        if self.reaches(known) {
+            Standing::Current
+        } else if known.reaches(self) {
+            Standing::Behind
+        } else {
+            Standing::Forked
+        }
+    }
+
+    /// Whether this history has passed through the end of `other`, as far as it remembers.
+    fn reaches(&self, other: &History) -> bool {
+        if self.directory != other.directory {
+            return self.directory > other.directory;
+        }
+        let Some(end) = other.starts.last() else {
+            return true;
+        };
+        match self.starts.iter().find(|start| start.count == end.count) {
+            Some(same) => same.id == end.id && same.ticks >= end.ticks,
+            None => self.starts.first().is_some_and(|first| first.count > end.count),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    /// Goes on from `history`: `true` is a start and `false` a tick.
+    fn after(mut history: History, steps: &[bool], first_id: u64) -> History {
+        for (is_start, id) in steps.iter().zip(first_id..) {
+            if *is_start {
+                history.start(id, id.cast_signed());
+            } else {
+                history.tick();
+            }
+        }
+        history
+    }
+
+    proptest! {
+        #[test]
+        fn a_directory_that_only_goes_on_is_current(steps in prop::collection::vec(any::<bool>(), 0..90), seen in 0usize..90) {
+            let known = after(History::of(1), &steps[..seen.min(steps.len())], 0);
+            let now = after(History::of(1), &steps, 0);
+            prop_assert_eq!(now.standing(&known), Standing::Current);
+            prop_assert!(now.starts.len() <= KEPT_STARTS);
+        }
+
+        #[test]
+        fn an_image_is_behind_until_it_starts_again(
+            before in prop::collection::vec(any::<bool>(), 0..40),
+            lost in prop::collection::vec(any::<bool>(), 1..KEPT_STARTS - 1),
+            since in prop::collection::vec(any::<bool>(), 0..KEPT_STARTS - 1),
+        ) {
+            let image = after(after(History::of(1), &[true], 0), &before, 1);
+            let known = after(image.clone(), &lost, 100);
+            prop_assert_eq!(image.standing(&known), Standing::Behind);
+            let went_on = after(after(image, &[true], 200), &since, 201);
+            prop_assert_eq!(went_on.standing(&known), Standing::Forked);
+            prop_assert!(known.is_lost_to(&went_on) && !went_on.is_lost_to(&known));
+        }
+    }
+
+    #[test]
+    fn a_new_directory_replaces_the_old_one_for_good() {
+        let (old, new) = (after(History::of(2), &[true, false], 0), History::of(1_009));
+        assert_eq!(new.standing(&old), Standing::Current);
+        assert_eq!(old.standing(&new), Standing::Behind);
+    }
+
+    #[test]
+    fn an_image_from_before_all_remembered_starts_is_behind() {
+        let image = after(History::of(1), &[true], 0);
+        let known = after(image.clone(), &[true; 2 * KEPT_STARTS], 1);
+        assert_eq!(image.standing(&known), Standing::Behind);
+        assert_eq!(History::of(1).standing(&known), Standing::Behind);
+    }
+}

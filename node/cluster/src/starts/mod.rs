@@ -1,0 +1,345 @@
+//! Notices a data directory that went back in time (IDS-5).
+//!
+//! Raft relies on a replica that never forgets what it has synced. A restored disk image forgets, and can't know it.
+//! So each node counts its starts, and its peers remember the counts. A process exchanges nothing with a peer until it
+//! has compared both directories with what the other remembers.
+//!
+//! A start is counted only when the node is about to work with a peer. So a directory that is merely behind has done
+//! no harm, and its node stops. One that has a start of its own has helped to write another history. Then the node
+//! that remembers the lost one stops, because its replicas may hold the only copy of it.
+
+mod file;
+mod history;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use quorate_api::{Clock as _, SystemClock, next_round};
+use quorate_fault::mutant;
+use quorate_proto::internal::{HelloRequest, HelloResponse};
+use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
+
+use self::file::Stored;
+pub use self::file::{Conflict, StartError, accept_rollback};
+use self::history::{History, Standing};
+use crate::identity::{DataDir, Identity, IdentityError};
+use crate::peers::Peers;
+
+/// How often a running node stores that it runs, and what its peers have reported.
+const TICK: Duration = Duration::from_secs(5);
+
+/// What a node answers to `Hello`. All of it is on its disk.
+#[derive(Debug, Serialize, Deserialize)]
+struct Report {
+    own: History,
+    /// What it knows of the caller, or of all nodes.
+    peers: BTreeMap<u64, History>,
+}
+
+/// The starts of this node and of its peers.
+#[derive(Debug)]
+pub struct Starts {
+    dir: Arc<DataDir>,
+    state: Mutex<State>,
+    /// Held while the file is written.
+    writing: Mutex<()>,
+    /// Told when something should be stored before the next tick.
+    urgent: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// As it is on disk.
+    stored: Stored,
+    /// The newest reports of the peers.
+    reported: BTreeMap<u64, History>,
+    /// Whether the start of this process is on disk.
+    is_counted: bool,
+    /// Peers that are admitted as soon as it is.
+    waiting: BTreeSet<u64>,
+    /// Peers that are refused, so that each is logged once.
+    refused: BTreeMap<u64, Refusal>,
+    has_conflict: bool,
+}
+
+/// Why nothing is exchanged with a peer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+enum Refusal {
+    #[error(
+        "a peer belongs to another founding of a cluster; check the peers list, and whether it has an old disk"
+    )]
+    OtherFounding,
+    #[error("node {0} answers at the address of a peer; correct the peers list")]
+    OtherNode(u64),
+    #[error(
+        "the data directory of a peer is older than what this node has seen of it; its log says what to do"
+    )]
+    Behind,
+    #[error(
+        "node {0} was restored to an older state while a peer was away, and the cluster went on from there; that \
+         peer may hold the only copy of acknowledged writes"
+    )]
+    Forked(u64),
+}
+
+/// What follows from the answer of one peer.
+enum Outcome {
+    /// It is empty, so it can't have gone back.
+    Empty,
+    Agrees,
+    Refused(Refusal),
+    /// It has yet to store that this node's rollback is accepted.
+    NotYetAccepted,
+}
+
+impl Starts {
+    /// Reads what a locked data directory remembers. One that was found in conflict is refused.
+    pub(crate) fn open(dir: Arc<DataDir>) -> Result<Starts, StartError> {
+        let stored = Stored::read(&dir)?;
+        if let Some(conflict) = stored.conflict {
+            let dir = dir.path().to_path_buf();
+            return Err(StartError::Conflict { dir, conflict });
+        }
+        let state = State {
+            reported: stored.peers.clone(),
+            stored,
+            ..State::default()
+        };
+        Ok(Starts {
+            dir,
+            state: Mutex::new(state),
+            writing: Mutex::default(),
+            urgent: Notify::new(),
+        })
+    }
+
+    /// Takes note of the replica that the directory is bound to. What an earlier one has left is forgotten.
+    pub(crate) fn bound_to(&self, identity: &Identity) {
+        let directory = identity.meta_replica.unwrap_or_default();
+        let mut state = self.state.lock();
+        if state.stored.own.directory != directory {
+            *state = State::default();
+            state.stored.own = History::of(directory);
+        }
+    }
+
+    /// What a caller is told. The starts of third nodes are only sent for an admission: they grow with the cluster.
+    pub(crate) fn report(&self, request: &HelloRequest) -> Bytes {
+        let state = self.state.lock();
+        let asked = state.stored.peers.iter();
+        let asked = asked.filter(|(node, _)| request.all_starts || **node == request.node_id);
+        let report = Report {
+            own: state.stored.own.clone(),
+            peers: asked.map(|(node, history)| (*node, history.clone())).collect(),
+        };
+        // Numbers and lists can always be encoded.
+        postcard::to_allocvec(&report).unwrap_or_default().into()
+    }
+
+    /// Admits and refuses peers by their answers to one round of `Hello`. Rounds must not overlap: a late answer
+    /// would look like a directory that went back.
+    pub(crate) async fn compare(
+        self: &Arc<Self>,
+        identity: &Identity,
+        peers: &Peers,
+        answers: &BTreeMap<u64, HelloResponse>,
+    ) -> Result<(), StartError> {
+        if let Some(nodes) = other_majority(identity, answers, peers.nodes().len()) {
+            let dir = self.dir.path().to_path_buf();
+            return Err(StartError::OtherFounding { dir, nodes });
+        }
+        let compared = self.state.lock().compare(identity, peers, answers);
+        match compared {
+            Ok(true) => self.urgent.notify_one(),
+            Ok(false) => {}
+            Err(conflict) => return Err(self.refuse(peers, conflict).await),
+        }
+        Ok(())
+    }
+
+    /// Ends all exchange with peers, and keeps the node from starting again. Returns the error that it ends with.
+    pub async fn refuse(self: &Arc<Self>, peers: &Peers, conflict: Conflict) -> StartError {
+        {
+            let mut state = self.state.lock();
+            state.has_conflict = true;
+            peers.admit_none();
+        }
+        let (starts, found) = (self.clone(), conflict.clone());
+        let stored = tokio::task::spawn_blocking(move || starts.store(|next| next.conflict = Some(found)));
+        if let Ok(Err(error)) = stored.await {
+            tracing::error!(%error, "can't store that this node must not start again");
+        }
+        let dir = self.dir.path().to_path_buf();
+        StartError::Conflict { dir, conflict }
+    }
+
+    /// Counts this start once a peer agrees, and then that the node runs. It ends only if the disk fails.
+    pub async fn run(self: Arc<Self>, peers: Arc<Peers>) -> anyhow::Result<()> {
+        loop {
+            tokio::select! {
+                () = self.urgent.notified() => {}
+                () = next_round(TICK) => {}
+            }
+            let (starts, peers) = (self.clone(), peers.clone());
+            tokio::task::spawn_blocking(move || starts.advance(&peers)).await??;
+        }
+    }
+
+    /// Stores what has changed, and then admits the peers that waited for it.
+    fn advance(&self, peers: &Peers) -> Result<(), IdentityError> {
+        let (is_counted, is_awaited, reported) = {
+            let state = self.state.lock();
+            let is_awaited = !state.waiting.is_empty() && !state.has_conflict;
+            (state.is_counted, is_awaited, state.reported.clone())
+        };
+        self.store(|next| {
+            next.peers = reported;
+            if is_counted {
+                next.own.tick();
+            } else if is_awaited {
+                next.own.start(rand::random(), SystemClock.now_ms());
+            }
+        })?;
+        let mut state = self.state.lock();
+        if is_awaited && !state.has_conflict {
+            state.is_counted = true;
+            for node in std::mem::take(&mut state.waiting) {
+                peers.admit(node, true);
+            }
+        }
+        Ok(())
+    }
+
+    /// Peers hear of a change only when it is durable. Otherwise a power cut would look like a restored image.
+    fn store(&self, change: impl FnOnce(&mut Stored)) -> Result<(), IdentityError> {
+        let _writing = self.writing.lock();
+        let before = self.state.lock().stored.clone();
+        let mut next = before.clone();
+        change(&mut next);
+        if next != before {
+            next.write(&self.dir)?;
+            self.state.lock().stored = next;
+        }
+        Ok(())
+    }
+}
+
+impl State {
+    /// Returns whether something should be stored at once.
+    fn compare(
+        &mut self,
+        identity: &Identity,
+        peers: &Peers,
+        answers: &BTreeMap<u64, HelloResponse>,
+    ) -> Result<bool, Conflict> {
+        // All are heard before one is admitted: a peer that knows nothing must not beat one that knows better.
+        let mut outcomes = Vec::new();
+        for (node, answer) in answers {
+            outcomes.push((*node, self.outcome(identity, *node, answer)?));
+        }
+        let is_held = self.has_conflict || outcomes.iter().any(|(_, o)| matches!(o, Outcome::NotYetAccepted));
+        for (node, outcome) in outcomes {
+            if let Outcome::Refused(refusal) = outcome {
+                peers.admit(node, false);
+                self.waiting.remove(&node);
+                if self.refused.insert(node, refusal) != Some(refusal) {
+                    tracing::error!(node, "{refusal}");
+                }
+            } else if !is_held {
+                self.refused.remove(&node);
+                if self.is_counted || matches!(outcome, Outcome::Empty) {
+                    peers.admit(node, true);
+                } else {
+                    self.waiting.insert(node);
+                }
+            }
+        }
+        let is_stored = |(node, reported): (&u64, &History)| {
+            let stored = self.stored.peers.get(node);
+            stored.is_some_and(|s| s.is_same_start(reported) && reported.standing(s) == Standing::Current)
+        };
+        Ok(!self.waiting.is_empty() || !self.reported.iter().all(is_stored))
+    }
+
+    fn outcome(
+        &mut self,
+        identity: &Identity,
+        node: u64,
+        answer: &HelloResponse,
+    ) -> Result<Outcome, Conflict> {
+        if answer.node_id != node {
+            return Ok(Outcome::Refused(Refusal::OtherNode(answer.node_id)));
+        }
+        if answer.cluster_id.is_empty() {
+            return Ok(Outcome::Empty);
+        }
+        if !identity.is_of(&answer.cluster_id, &answer.origin) {
+            return Ok(Outcome::Refused(Refusal::OtherFounding));
+        }
+        // Older versions report nothing.
+        let report = postcard::from_bytes::<Report>(&answer.starts).ok();
+        let Some(Report { own: theirs, peers }) = report.filter(|_| !are_ignored()) else {
+            return Ok(Outcome::Agrees);
+        };
+        let (own, known) = (&self.stored.own, peers.get(&identity.node_id));
+        let mut outcome = match known.map_or(Standing::Current, |known| own.standing(known)) {
+            Standing::Current => Outcome::Agrees,
+            Standing::Behind if own.accepts_rollback => Outcome::NotYetAccepted,
+            Standing::Behind => return Err(Conflict::Behind { seen_by: node }),
+            Standing::Forked => Outcome::Refused(Refusal::Forked(identity.node_id)),
+        };
+        // The restored node itself may be down by now.
+        for (third, told) in &peers {
+            match self.reported.get(third) {
+                Some(known) if known.is_lost_to(told) => return Err(Conflict::PeerForked { node: *third }),
+                Some(known) if told.is_lost_to(known) => outcome = Outcome::Refused(Refusal::Forked(*third)),
+                _ => {}
+            }
+        }
+        let known = self.reported.get(&node);
+        match known.map_or(Standing::Current, |known| theirs.standing(known)) {
+            Standing::Current => {}
+            Standing::Behind if theirs.accepts_rollback => {
+                tracing::warn!(
+                    node,
+                    "a peer goes on from an older state, as the operator has accepted"
+                );
+            }
+            Standing::Behind => return Ok(Outcome::Refused(Refusal::Behind)),
+            Standing::Forked => return Err(Conflict::PeerForked { node }),
+        }
+        self.reported.insert(node, theirs);
+        Ok(outcome)
+    }
+}
+
+/// The nodes of another founding, if they are more than half of all `nodes`.
+fn other_majority(
+    identity: &Identity,
+    answers: &BTreeMap<u64, HelloResponse>,
+    nodes: usize,
+) -> Option<Vec<u64>> {
+    let mut foundings: BTreeMap<_, Vec<u64>> = BTreeMap::new();
+    for (node, answer) in answers {
+        if !answer.cluster_id.is_empty() && !identity.is_of(&answer.cluster_id, &answer.origin) {
+            let founding = (&answer.cluster_id, &answer.origin);
+            foundings.entry(founding).or_default().push(*node);
+        }
+    }
+    foundings.into_values().find(|members| members.len() * 2 > nodes)
+}
+
+/// Start counts would hide these planted bugs.
+fn are_ignored() -> bool {
+    mutant!("rollback_unnoticed")
+        || mutant!("contradiction_ignored")
+        || mutant!("origin_ignored")
+        || mutant!("founds_over_data")
+        || mutant!("wiped_keeps_id")
+}

@@ -1,0 +1,224 @@
+//! Nodes that compare their starts, on real directories and without a network.
+
+use std::path::PathBuf;
+
+use super::*;
+use crate::meta::NodeInfo;
+use crate::peers::Purpose;
+
+struct Node {
+    identity: Identity,
+    starts: Arc<Starts>,
+    peers: Arc<Peers>,
+}
+
+struct Disks(tempfile::TempDir);
+
+impl Disks {
+    fn new() -> Disks {
+        Disks(tempfile::tempdir().unwrap())
+    }
+
+    fn path(&self, node: u64) -> PathBuf {
+        self.0.path().join(node.to_string())
+    }
+
+    fn file(&self, node: u64) -> PathBuf {
+        self.path(node).join("db/STARTS")
+    }
+
+    fn image(&self, node: u64) -> Vec<u8> {
+        std::fs::read(self.file(node)).unwrap()
+    }
+
+    fn restore(&self, node: u64, image: &[u8]) {
+        std::fs::write(self.file(node), image).unwrap();
+    }
+
+    fn try_start(&self, node: u64) -> Result<Node, StartError> {
+        let starts = Starts::open(Arc::new(DataDir::open(&self.path(node))?))?;
+        let info = |id| NodeInfo {
+            id,
+            grpc: "127.0.0.1:1".into(),
+            http: String::new(),
+            zone: String::new(),
+            weight: 1.0,
+        };
+        let peers = Peers::new(node, (1..=3).map(info));
+        peers.admit_none();
+        let identity = Identity {
+            cluster_id: "c".into(),
+            node_id: node,
+            meta_replica: Some(node),
+            ..Identity::default()
+        };
+        starts.bound_to(&identity);
+        Ok(Node {
+            identity,
+            starts: Arc::new(starts),
+            peers,
+        })
+    }
+
+    fn start(&self, node: u64) -> Node {
+        self.try_start(node).unwrap()
+    }
+}
+
+impl Node {
+    /// One round of `Hello`, and the tick after it.
+    async fn greet(&self, others: &[&Node]) -> Result<(), StartError> {
+        let answer = |other: &&Node| {
+            let request = HelloRequest {
+                node_id: self.identity.node_id,
+                all_starts: !self.admits(other.identity.node_id),
+                ..HelloRequest::default()
+            };
+            let answer = HelloResponse {
+                node_id: other.identity.node_id,
+                cluster_id: other.identity.cluster_id.clone(),
+                origin: other.identity.origin.clone(),
+                starts: other.starts.report(&request),
+                ..HelloResponse::default()
+            };
+            (answer.node_id, answer)
+        };
+        let answers = others.iter().map(answer).collect();
+        self.starts.compare(&self.identity, &self.peers, &answers).await?;
+        Ok(self.starts.advance(&self.peers)?)
+    }
+
+    fn admits(&self, node: u64) -> bool {
+        self.peers.channel(node, Purpose::Log).is_ok()
+    }
+}
+
+/// The nodes run together for some ticks.
+async fn run(nodes: &[&Node]) {
+    for _ in 0..3 {
+        for node in nodes {
+            let others = nodes.iter().filter(|other| other.identity != node.identity);
+            node.greet(&others.copied().collect::<Vec<_>>()).await.unwrap();
+        }
+    }
+}
+
+fn conflict<T>(result: Result<T, StartError>) -> Conflict {
+    match result {
+        Err(StartError::Conflict { conflict, .. }) => conflict,
+        other => panic!("no conflict: {:?}", other.err()),
+    }
+}
+
+/// Nodes 1 and 2 have gone on without 3, and then 2 is put back to the moment when 3 stopped.
+async fn restored_while_only_one_knows() -> Disks {
+    let disks = Disks::new();
+    let (one, two, three) = (disks.start(1), disks.start(2), disks.start(3));
+    run(&[&one, &two, &three]).await;
+    let image = disks.image(2);
+    run(&[&one, &two]).await;
+    disks.restore(2, &image);
+    disks
+}
+
+#[tokio::test]
+async fn a_peer_is_admitted_when_it_is_compared_and_after_any_restart() {
+    let disks = Disks::new();
+    for _ in 0..3 {
+        let (one, two) = (disks.start(1), disks.start(2));
+        assert!(!one.admits(2));
+        run(&[&one, &two]).await;
+        assert!(one.admits(2) && two.admits(1) && !one.admits(3));
+    }
+}
+
+#[tokio::test]
+async fn a_restored_node_stops_for_good_if_one_peer_knows_better() {
+    let disks = restored_while_only_one_knows().await;
+    let (one, two, three) = (disks.start(1), disks.start(2), disks.start(3));
+    one.greet(&[&two, &three]).await.unwrap();
+    assert!(one.admits(3) && !one.admits(2));
+    let behind = Conflict::Behind { seen_by: 1 };
+    assert_eq!(conflict(two.greet(&[&three, &one]).await), behind);
+    assert!(!two.admits(3));
+    drop(two);
+    assert_eq!(conflict(disks.try_start(2)), behind);
+}
+
+#[tokio::test]
+async fn a_restored_node_that_ran_alone_is_still_the_one_to_stop() {
+    let disks = restored_while_only_one_knows().await;
+    let two = disks.start(2);
+    run(&[&two]).await;
+    let one = disks.start(1);
+    one.greet(&[&two]).await.unwrap();
+    assert_eq!(
+        conflict(two.greet(&[&one]).await),
+        Conflict::Behind { seen_by: 1 }
+    );
+}
+
+#[tokio::test]
+async fn the_node_with_the_lost_history_stops_if_the_others_went_on() {
+    let disks = restored_while_only_one_knows().await;
+    let (two, three) = (disks.start(2), disks.start(3));
+    run(&[&two, &three]).await;
+    let one = disks.start(1);
+    two.greet(&[&one, &three]).await.unwrap();
+    assert!(two.admits(3) && !two.admits(1));
+    let forked = Conflict::PeerForked { node: 2 };
+    assert_eq!(conflict(one.greet(&[&two, &three]).await), forked);
+    assert!(!one.admits(3));
+    drop(one);
+    assert_eq!(conflict(disks.try_start(1)), forked);
+}
+
+#[tokio::test]
+async fn the_lost_history_is_noticed_while_the_restored_node_is_down() {
+    let disks = restored_while_only_one_knows().await;
+    let restored_ms = SystemClock.now_ms();
+    while SystemClock.now_ms() == restored_ms {
+        std::hint::spin_loop();
+    }
+    run(&[&disks.start(2), &disks.start(3)]).await;
+    let (one, three) = (disks.start(1), disks.start(3));
+    three.greet(&[&one]).await.unwrap();
+    assert!(!three.admits(1));
+    assert_eq!(
+        conflict(one.greet(&[&three]).await),
+        Conflict::PeerForked { node: 2 }
+    );
+}
+
+#[tokio::test]
+async fn a_rollback_is_accepted_once_and_only_after_a_refusal() {
+    let disks = restored_while_only_one_knows().await;
+    let accept = || accept_rollback(&DataDir::open(&disks.path(2)).unwrap());
+    assert!(matches!(accept(), Err(StartError::NothingToAccept { .. })));
+    let (one, three) = (disks.start(1), disks.start(3));
+    conflict(disks.start(2).greet(&[&one]).await);
+    accept().unwrap();
+    let two = disks.start(2);
+    two.greet(&[&one, &three]).await.unwrap();
+    assert!(!two.admits(3), "node 1 would take its start for a second history");
+    run(&[&one, &two, &three]).await;
+    assert!(two.admits(1) && one.admits(2));
+    let image = disks.image(2);
+    run(&[&one, &two]).await;
+    drop(two);
+    disks.restore(2, &image);
+    conflict(disks.start(2).greet(&[&one]).await);
+}
+
+#[tokio::test]
+async fn a_node_of_another_founding_is_refused_and_stops_before_a_majority() {
+    let disks = Disks::new();
+    let (one, two, mut old) = (disks.start(1), disks.start(2), disks.start(3));
+    old.identity.origin = "earlier".into();
+    one.greet(&[&two, &old]).await.unwrap();
+    assert!(one.admits(2) && !one.admits(3));
+    old.greet(&[&one]).await.unwrap();
+    assert!(!old.admits(1));
+    let stopped = old.greet(&[&one, &two]).await;
+    assert!(matches!(stopped, Err(StartError::OtherFounding { nodes, .. }) if nodes == [1, 2]));
+}

@@ -1,0 +1,30 @@
+//! `quorate accept-rollback`: the operator's word that an old data directory shall take part again.
+
+use std::path::PathBuf;
+
+use anyhow::ensure;
+use clap::Args;
+use quorate_cli::print;
+use quorate_cluster::{DataDir, accept_rollback};
+
+/// The node's data directory.
+#[derive(Debug, Args)]
+pub(crate) struct RollbackArgs {
+    /// The data directory of the node that was refused. The node must not run.
+    #[arg(value_name = "DIR")]
+    dir: PathBuf,
+}
+
+/// Runs `quorate accept-rollback`.
+pub(crate) fn run(RollbackArgs { dir }: RollbackArgs) -> anyhow::Result<()> {
+    ensure!(
+        dir.join("db").is_dir(),
+        "{} is no node's data directory",
+        dir.display()
+    );
+    accept_rollback(&DataDir::open(&dir)?)?;
+    print::text(format_args!(
+        "{} may take part again as it is. Start its node while the nodes with newer data run.\n",
+        dir.display()
+    ))
+}
