@@ -1,4 +1,4 @@
-//! Keeps a node that has started from being ready until the next one may be taken down (IDS-7).
+//! Keeps a node that has started from being ready until the next one may be taken down (IDS-6).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Keeps a replica from following a leader whose log contradicts what the replica has committed (RFT-14).
+//! Keeps a replica from following a leader whose log contradicts what the replica has committed (RFT-15).
 //!
 //! Raft rules this out, unless a disk has lost what it had synced. openraft takes whatever a leader names at or below
 //! the committed index for equal, so it would put the rest of the leader's log behind another history.

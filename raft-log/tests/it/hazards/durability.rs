@@ -232,7 +232,7 @@ async fn a_replica_that_lost_acknowledged_entries_gets_them_again() {
     cluster.shutdown().await;
 }
 
-/// RFT-14. The leader and one follower commit entries. The follower forgets them, and goes on with the third replica.
+/// RFT-15. The leader and one follower commit entries. The follower forgets them, and goes on with the third replica.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_follows_no_leader_that_lacks_its_committed_entries() {
     let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
