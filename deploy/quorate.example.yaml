@@ -168,6 +168,9 @@ write:
   # Writes _ for dots and other characters that PromQL takes only in quotes, in names that come by Graphite, Influx,
   # StatsD and the like. Remote write and OpenTelemetry are not meant.
   escape_names: false
+  # Databases that SHOW DATABASES lists, for clients of InfluxDB that write only if they find theirs: a list, or
+  # separated by commas.
+  influx_databases: ""
 
 # How OpenTelemetry's metrics become series, with the keys of Prometheus. Give all nodes the same.
 otlp:

@@ -47,6 +47,7 @@ pub(crate) const DECODERS: &[(&str, Decoder)] = &[
     ("opentsdb_json", Push(Format::OpenTsdbJson)),
     ("json_lines", Push(Format::JsonLines)),
     ("text", Push(Format::Text)),
+    ("csv", Push(Format::Csv)),
     ("events", Push(Format::Events)),
     ("xml", Push(Format::Xml)),
     ("collectd", Push(Format::Collectd)),
@@ -87,6 +88,10 @@ impl Decoder {
             ..Naming::default()
         };
         let parameters = [
+            (
+                "format",
+                "1:label:city,2:metric:celsius,3:time:custom:02.01.2006 15:04",
+            ),
             ("extra_label", "a=b"),
             ("db", "d"),
             ("precision", "h"),
@@ -98,7 +103,7 @@ impl Decoder {
             now_ms: NOW_MS,
             limits: &LIMITS,
             naming: &naming,
-            parameters: if is_on(4) { &parameters } else { &[] },
+            parameters: if is_on(4) { &parameters } else { &parameters[..1] },
         };
         let (samples, peak_bytes) = peak_of(|| self.read(body, &context));
         let tree_bytes = if let Push(format) = self {

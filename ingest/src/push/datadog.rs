@@ -15,6 +15,11 @@ use super::sink::{Flaw, Sink, TOO_MANY_LABELS};
 use crate::DecodeError;
 use crate::message::{Field, Message};
 
+/// PromQL would take a sum that falls for a restart from 0, and all of it for an increase.
+pub(super) const NEGATIVE_COUNT: &str = "a count is negative; send what can fall as a gauge";
+/// The value of a tag that has none.
+pub(super) const NO_VALUE: &[u8] = b"no_label_value";
+
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
     let (mut payload, mut position) = (Message::new(body), 0);
     while let Some(message) = payload.next_of(1)? {
@@ -119,7 +124,7 @@ impl Series {
         }
     }
 
-    fn finish(self, name: &[u8], sink: &mut Sink<'_>) -> Result<(), Flaw> {
+    fn finish(mut self, name: &[u8], sink: &mut Sink<'_>) -> Result<(), Flaw> {
         if name.is_empty() {
             return Err("`metric` is missing".into());
         }
@@ -127,6 +132,15 @@ impl Series {
             return Err("a count is not finite".into());
         }
         let labels = joined(&self.tags)?;
+        if self.is_count {
+            for (position, _) in (1..).zip(&self.points).filter(|(_, point)| point.1 < 0.0) {
+                sink.settle(Err(NEGATIVE_COUNT.into()), ("point", position, name))?;
+            }
+            self.points.retain(|(_, count)| *count >= 0.0);
+            if self.points.is_empty() {
+                return Ok(());
+            }
+        }
         match self.is_count {
             true => counter(sink, name, &labels)?,
             false => sink.series(&[name], &labels)?,
@@ -146,7 +160,7 @@ pub(super) fn counter(sink: &mut Sink<'_>, name: &[u8], labels: &LabelSet) -> Re
 
 /// Name and value of `name:value`, or of a name alone.
 pub(super) fn split_tag(tag: &[u8]) -> (&[u8], &[u8]) {
-    split_once(tag, b':').unwrap_or((tag, b"no_label_value"))
+    split_once(tag, b':').unwrap_or((tag, NO_VALUE))
 }
 
 /// Tags as labels, by name. A name may come several times: `role:a` and `role:b` are `role="a,b"`.

@@ -44,9 +44,10 @@ pub(super) fn decode_json_lines(body: &[u8], sink: &mut Sink<'_>) -> Result<(), 
 
 pub(super) fn decode_text(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
     let (mut labels, mut family) = (LabelSet::default(), Family::default());
+    let default_ms = sink.context.given_time_ms()?;
     sink.lines(body, |sink, line| {
         let line = std::str::from_utf8(line).map_err(|_| "it is not UTF-8")?;
-        let entry = TextEntries::new(line, sink.context.now_ms).next();
+        let entry = TextEntries::new(line, default_ms).next();
         match entry.transpose().map_err(|error| error.what)? {
             None => {}
             Some(TextEntry::Sample(sample)) => {

@@ -18,6 +18,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
         database: context.parameter("db").unwrap_or_default(),
         labels: LabelSet::default(),
         fields: Vec::new(),
+        pairs_backslashes: false,
     };
     let mut number = 0;
     while !reader.rest.is_empty() {
@@ -26,11 +27,16 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
         let length = memchr::memchr(b'\n', start).map_or(start.len(), |end| end + 1);
         let line = start[..length].trim_ascii();
         if !line.is_empty() && !line.starts_with(b"#") {
-            let outcome = reader.point(sink);
             // A text in quotes may go on in the next lines.
-            let beyond = start
-                .get(length..start.len() - reader.rest.len())
-                .unwrap_or_default();
+            let beyond = |rest: &[u8]| start.get(length..start.len() - rest.len()).unwrap_or_default();
+            let mut outcome = reader.point(sink);
+            if matches!(outcome, Err(Flaw::Item(_))) && memchr::memmem::find(line, br"\\").is_some() {
+                sink.spend(beyond(reader.rest).len())?;
+                (reader.rest, reader.pairs_backslashes) = (start, true);
+                outcome = reader.point(sink);
+                reader.pairs_backslashes = false;
+            }
+            let beyond = beyond(reader.rest);
             if outcome.is_ok() {
                 number += beyond.iter().filter(|byte| **byte == b'\n').count();
                 continue;
@@ -45,17 +51,17 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
 
 fn precision(name: Option<&str>) -> Result<fn(i64) -> i64, DecodeError> {
     Ok(match name {
-        None => ms_by_size,
-        Some("n" | "ns") => |time| time / 1_000_000,
-        Some("u" | "us" | "µ") => |time| time / 1_000,
-        Some("ms") => |time| time,
-        Some("s") => |time| time.saturating_mul(1_000),
+        None | Some("auto") => ms_by_size,
+        Some("n" | "ns" | "nanosecond") => |time| time / 1_000_000,
+        Some("u" | "us" | "µ" | "microsecond") => |time| time / 1_000,
+        Some("ms" | "millisecond") => |time| time,
+        Some("s" | "second") => |time| time.saturating_mul(1_000),
         Some("m") => |time| time.saturating_mul(60_000),
         Some("h") => |time| time.saturating_mul(3_600_000),
         Some(other) => {
             let found = shown(other.as_bytes());
             return Err(DecodeError::Unreadable(format!(
-                "expected the precision ns, us, ms, s, m or h, found {found}"
+                "expected the precision ns, us, ms, s, m, h or auto, found {found}"
             )));
         }
     })
@@ -68,7 +74,14 @@ struct Reader<'a> {
     labels: LabelSet,
     /// They wait for the time, which comes last. `None` is a text.
     fields: Vec<(Cow<'a, [u8]>, Option<f64>)>,
+    /// For InfluxDB 1 and 2, `\\` is two backslashes, so no tag can end with one. A line that they refuse is read again
+    /// with `\\` as one backslash, as its sender must have meant it.
+    pairs_backslashes: bool,
 }
+
+/// What a backslash escapes in tags, and in the names of measurements and fields. Before anything else it is itself.
+const ESCAPED_IN_TAGS: &[u8] = b", =";
+const ESCAPED_IN_NAMES: &[u8] = b", =\"";
 
 impl<'a> Reader<'a> {
     /// Reads a point with the end of its line.
@@ -76,8 +89,8 @@ impl<'a> Reader<'a> {
         let measurement = self.measurement();
         self.labels.clear();
         while self.take(b',') {
-            let name = self.key().ok_or("expected a tag as name=value")?;
-            let value = self.text(b',');
+            let name = self.key(ESCAPED_IN_TAGS).ok_or("expected a tag as name=value")?;
+            let value = self.tag_value()?;
             self.labels.push(name, value);
         }
         if !self.database.is_empty() && !self.labels.has(b"db") {
@@ -86,7 +99,7 @@ impl<'a> Reader<'a> {
         while self.take(b' ') {}
         self.fields.clear();
         while self.fields.is_empty() || self.take(b',') {
-            let name = self.key().filter(|name| !name.is_empty());
+            let name = self.key(ESCAPED_IN_NAMES).filter(|name| !name.is_empty());
             let field = (name.ok_or("expected a field as name=value")?, self.value()?);
             self.fields.push(field);
             sink.has_room_for(self.fields.len())?;
@@ -113,26 +126,48 @@ impl<'a> Reader<'a> {
     fn measurement(&mut self) -> Cow<'a, [u8]> {
         let is_indented = !self.until(|byte| byte != b' ' && byte != b'\t').is_empty();
         let start = self.rest;
-        let has_none = is_indented && self.key().is_some();
+        let has_none = is_indented && self.key(ESCAPED_IN_NAMES).is_some();
         self.rest = start;
-        if has_none { Cow::default() } else { self.text(b',') }
+        if has_none {
+            Cow::default()
+        } else {
+            self.text(b',', ESCAPED_IN_NAMES)
+        }
     }
 
     /// A name with the `=` behind it.
     #[inline]
-    fn key(&mut self) -> Option<Cow<'a, [u8]>> {
-        let name = self.text(b'=');
+    fn key(&mut self, escaped: &[u8]) -> Option<Cow<'a, [u8]>> {
+        let name = self.text(b'=', escaped);
         self.take(b'=').then_some(name)
+    }
+
+    /// It may have a bare `=`, but not behind `\\,` or `\\ `: there the next tag or a field has begun.
+    #[inline]
+    fn tag_value(&mut self) -> Result<Cow<'a, [u8]>, &'static str> {
+        let start = self.rest;
+        let value = self.text(b',', ESCAPED_IN_TAGS);
+        if matches!(value, Cow::Owned(_)) && !self.pairs_backslashes {
+            let written = &start[..start.len() - self.rest.len()];
+            let mut behind = written
+                .windows(3)
+                .skip_while(|three| !matches!(three, [b'\\', b'\\', b',' | b' ']));
+            if behind.any(|three| three[1] != b'\\' && three[2] == b'=') {
+                return Err("a tag ends with a backslash");
+            }
+        }
+        Ok(value)
     }
 
     /// Up to a comma, a blank or `end`, unless a backslash is before it.
     #[inline]
-    fn text(&mut self, end: u8) -> Cow<'a, [u8]> {
+    fn text(&mut self, end: u8, escaped: &[u8]) -> Cow<'a, [u8]> {
         let stops = |byte| matches!(byte, b',' | b' ' | b'\n' | b'\\') || byte == end;
         let mut text = Cow::Borrowed(self.until(stops));
         while self.take(b'\\') {
-            let escaped = b", =\\".iter().find(|byte| self.take(**byte));
-            text.to_mut().push(*escaped.unwrap_or(&b'\\'));
+            let is_pair = self.pairs_backslashes && self.take(b'\\');
+            let sign = escaped.iter().find(|byte| !is_pair && self.take(**byte));
+            text.to_mut().push(*sign.unwrap_or(&b'\\'));
             text.to_mut().extend_from_slice(self.until(stops));
         }
         text

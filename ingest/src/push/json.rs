@@ -23,10 +23,11 @@ const NULL: Json<'static> = Json("null");
 
 impl<'a> Json<'a> {
     pub(super) fn parse(body: &'a [u8]) -> Result<Json<'a>, DecodeError> {
-        match serde_json::from_slice::<&RawValue>(body) {
-            Ok(value) => Ok(Json(value.get())),
-            Err(error) => Err(DecodeError::Unreadable(format!("the body is not JSON: {error}"))),
-        }
+        Json::read(body).map_err(|error| not_json(body, &error))
+    }
+
+    fn read(text: &'a [u8]) -> serde_json::Result<Json<'a>> {
+        serde_json::from_slice::<&RawValue>(text).map(|value| Json(value.get()))
     }
 
     pub(super) fn is_null(self) -> bool {
@@ -148,6 +149,31 @@ impl<'a> Json<'a> {
     }
 }
 
+fn not_json(body: &[u8], error: &serde_json::Error) -> DecodeError {
+    DecodeError::Unreadable(match bare_word(body, error) {
+        Some(what) => format!("line {}, column {}: {what}", error.line(), error.column()),
+        None => format!("the body is not JSON: {error}"),
+    })
+}
+
+/// What to say if the parser has stopped at a word that Python and others write for a number.
+fn bare_word(text: &[u8], error: &serde_json::Error) -> Option<&'static str> {
+    let line = text
+        .split(|byte| *byte == b'\n')
+        .nth(error.line().checked_sub(1)?)?;
+    let before = line.get(..error.column())?;
+    let start = before.iter().rposition(|byte| !byte.is_ascii_alphabetic());
+    let word = line[start.map_or(0, |at| at + 1)..]
+        .split(|byte| !byte.is_ascii_alphabetic())
+        .next()?;
+    let value = scan::number(word)?;
+    Some(if value.is_nan() {
+        r#"a bare NaN is not JSON; write null, or "NaN" in quotes"#
+    } else {
+        r#"a bare Infinity is not JSON; write null, or "Infinity" in quotes"#
+    })
+}
+
 /// A flaw outside of all items is one of the request.
 pub(super) fn of_request(flaw: Flaw) -> DecodeError {
     match flaw {
@@ -162,13 +188,22 @@ pub(super) fn records<'a, 's>(
     sink: &mut Sink<'s>,
     mut read: impl FnMut(&mut Sink<'s>, Json<'a>) -> Result<(), Flaw>,
 ) -> Result<(), DecodeError> {
-    match Json::parse(body) {
-        Ok(all) => all.records(sink, read),
-        Err(error) if body.trim_ascii_start().starts_with(b"[") => Err(error),
-        Err(_) => sink.lines(body, |sink, line| {
-            read(sink, Json::parse(line).map_err(|_| "it is not JSON")?)
-        }),
+    let error = match Json::read(body) {
+        Ok(all) => return all.records(sink, read),
+        Err(error) => error,
+    };
+    let trimmed = body.trim_ascii_start();
+    let first_line = trimmed.split(|byte| *byte == b'\n').next().unwrap_or_default();
+    // A first value that is sound up to such a word in a later line is spread over lines.
+    let is_spread =
+        bare_word(body, &error).is_some() && Json::read(first_line).is_err_and(|error| error.is_eof());
+    if trimmed.starts_with(b"[") || is_spread {
+        return Err(not_json(body, &error));
     }
+    sink.lines(body, |sink, line| {
+        let record = Json::read(line).map_err(|error| bare_word(line, &error).unwrap_or("it is not JSON"))?;
+        read(sink, record)
+    })
 }
 
 /// Takes name and value. Items of lists have no name.

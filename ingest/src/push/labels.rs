@@ -8,7 +8,7 @@ use crate::wire::{put_varint, varint_len};
 /// A series with more labels is refused, whatever the tenant may have.
 pub(super) const MAX_LABELS: usize = 1_024;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct LabelSet {
     bytes: Vec<u8>,
     /// Name and value of each.

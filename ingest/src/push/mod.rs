@@ -3,6 +3,7 @@
 //! A line or data point that can't be read never costs the others: it goes to [`Batch::refused`].
 
 mod collectd;
+mod csv;
 mod datadog;
 mod events;
 mod graphite;
@@ -20,6 +21,7 @@ mod xml;
 pub mod zabbix;
 
 use self::sink::Sink;
+use crate::canonical::shown;
 use crate::{Batch, DecodeError, DecodeLimits};
 
 /// What a body is written in.
@@ -43,6 +45,8 @@ pub enum Format {
     JsonLines,
     /// Prometheus's text format.
     Text,
+    /// A table, whose columns a parameter names.
+    Csv,
     /// JSON objects of any shape, as Fluentd and Logstash send them.
     Events,
     /// Our XML form.
@@ -68,6 +72,8 @@ pub struct Naming {
     pub escape_names: bool,
     /// The keys of the items that Zabbix's agents are asked for. Newer agents answer with ids.
     pub zabbix_items: Vec<String>,
+    /// The databases that clients of InfluxDB are shown.
+    pub influx_databases: Vec<String>,
 }
 
 /// What a decoder knows beside the body.
@@ -91,6 +97,18 @@ impl<'a> Context<'a> {
             .find(|(given, value)| given == name && !value.is_empty());
         found.map(|(_, value)| value.as_str())
     }
+
+    /// The time of samples that have none, in formats that take the parameter `timestamp`.
+    fn given_time_ms(&self) -> Result<i64, DecodeError> {
+        self.parameter("timestamp").map_or(Ok(self.now_ms), |given| {
+            scan::integer(given.as_bytes()).ok_or_else(|| {
+                let found = shown(given.as_bytes());
+                DecodeError::Unreadable(format!(
+                    "expected timestamp in milliseconds since 1970, found {found}"
+                ))
+            })
+        })
+    }
 }
 
 /// What a body held beside that which is in the batch.
@@ -100,6 +118,8 @@ pub struct Decoded {
     pub skipped: u64,
     /// Data points of OpenTelemetry. One may give many samples.
     pub points: u64,
+    /// The number of the first line or item that can't be read.
+    pub first_unreadable: Option<usize>,
 }
 
 impl Format {
@@ -112,6 +132,7 @@ impl Format {
             Format::OpenTsdb | Format::OpenTsdbJson => "opentsdb",
             Format::JsonLines => "json_lines",
             Format::Text => "text",
+            Format::Csv => "csv",
             Format::Events => "events",
             Format::Xml => "xml",
             Format::Collectd => "collectd",
@@ -149,6 +170,7 @@ impl Format {
             Format::OpenTsdbJson => opentsdb::decode_json(text(body)?, sink),
             Format::JsonLines => import::decode_json_lines(text(body)?, sink),
             Format::Text => import::decode_text(text(body)?, sink),
+            Format::Csv => csv::decode(text(body)?, sink),
             Format::Events => events::decode(text(body)?, sink),
             Format::Xml => xml::decode(text(body)?, sink),
             Format::Collectd => collectd::decode(text(body)?, sink),

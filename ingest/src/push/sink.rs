@@ -226,6 +226,9 @@ impl<'a> Sink<'a> {
                     TOO_MANY_LABELS => InvalidReason::TooManyLabels,
                     _ => InvalidReason::Unreadable,
                 };
+                if reason == InvalidReason::Unreadable {
+                    self.decoded.first_unreadable.get_or_insert(number);
+                }
                 refuse(&mut self.batch.refused, reason, 1, || {
                     format!("{kind} {number}, {}: {what}", shown(text))
                 });

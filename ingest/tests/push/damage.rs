@@ -90,8 +90,10 @@ proptest! {
         for (format, body) in samples() {
             let _checked = decode(format, &damaged(body, &edits), options);
         }
+        csv::table(damaged(csv::SAMPLE, &edits), "");
         let mut gathered = Gathered::new(1 << 20);
         statsd::add(&mut gathered, &damaged(statsd::SAMPLE, &edits));
+        statsd::add(&mut gathered, &damaged(b"a.[k=v]b,l=w;m=x#n:1|ms|@0.5:2|c|#o:p|T5", &edits));
         statsd::flush(&mut gathered, 0);
     }
 }

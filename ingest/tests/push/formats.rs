@@ -32,7 +32,7 @@ broken v=
             "cpu_big{host=a} 18446744073709552000@1700000000123",
             "cpu_on{host=a} 1@1700000000123",
             "cpu_off{host=a} 0@1700000000123",
-            r"d,i sk_fr ee{pa=th=C:\a\b c q=x=y} 1@1700000000000",
+            r"d,i sk_fr ee{pa=th=C:\\a\b c q=x=y} 1@1700000000000",
             "log_quoted{} 2.5@99",
             "indented_v{} 3@1700000000000",
             "alone{} 4@1700000000000",
@@ -271,6 +271,15 @@ fn parameters_and_settings_change_the_series() {
         read(Format::Influx, "a b=1 2\na,db=own b=1 3", "db=d&precision=h"),
         ["a_b{db=d} 1@7200000", "a_b{db=own} 1@10800000"]
     );
+    assert_eq!(
+        read(Format::Influx, "a b=1 2", "precision=second"),
+        ["a_b{} 1@2000"]
+    );
+    assert_eq!(
+        read(Format::Text, "a 1\nb 2 3", "timestamp=5"),
+        ["a{} 1@5", "b{} 2@3"]
+    );
+    assert!(read(Format::Text, "a 1", "timestamp=noon")[0].contains("expected timestamp in milliseconds"));
     assert!(read(Format::Influx, "", "precision=x")[0].contains("expected the precision"));
     assert_eq!(
         read(Format::Graphite, "1.ä:b;c.d=e.f;g=h 1", "extra_label=g=i"),
@@ -303,10 +312,71 @@ fn parameters_and_settings_change_the_series() {
     assert_eq!(read(Format::Zabbix, &by_id, ""), ["a_b{host=h params=c} 1@99"]);
 }
 
+#[test]
+fn backslashes_are_read_as_influxdb_1_reads_them() {
+    for (line, series) in [
+        // InfluxDB 1.6 stores these so.
+        (r"m,t=D:\\ free v=1", r"m_v{t=D:\ free}"),
+        (r"m,t=a\\,b v=1", r"m_v{t=a\,b}"),
+        (r"m,t=\\srv\share v=1", r"m_v{t=\\srv\share}"),
+        (r"m,t=a\\\ b,u=a\\=b v=1", r"m_v{t=a\\ b u=a\=b}"),
+        (r#"m\"x,t\\ x=a\"b v\\x=1"#, r#"m"x_v\\x{t\ x=a\"b}"#),
+        // It refuses these, whose senders double each backslash.
+        (r"m,t=C:\\ v=1", r"m_v{t=C:\}"),
+        (r"m,t=C:\\a\\,u=x v=1", r"m_v{t=C:\a\ u=x}"),
+        (r"m v\\=1", r"m_v\{}"),
+    ] {
+        assert_eq!(read(Format::Influx, line), [format!("{series} 1@99")], "{line}");
+    }
+}
+
+#[test]
+fn a_negative_count_is_refused_and_costs_no_other_point() {
+    let body = r#"{"series":[{"metric":"a","type":"count","points":[[1,5],[2,-2],[3,1]]},
+        {"metric":"b","type":"count","points":[[1,-1]]},{"metric":"c","points":[[1,-1]]}]}"#;
+    let refused = r#"2 refused: point 2, "a": a count is negative; send what can fall as a gauge"#;
+    assert_eq!(
+        read(Format::DatadogJson, body),
+        ["a_total{} += 5@1000 1@3000", "c{} -1@1000", refused]
+    );
+    let of_otlp = |is_monotonic| {
+        let sum = serde_json::json!({"aggregationTemporality": 1, "isMonotonic": is_monotonic, "dataPoints": [{"timeUnixNano": 1, "asInt": -1}]});
+        let request = serde_json::json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": [{"name": "a", "sum": sum}]}]}]});
+        read(Format::OtlpJson, request.to_string()).concat()
+    };
+    assert!(of_otlp(true).starts_with("1 refused") && of_otlp(true).contains("negative"));
+    assert_eq!(of_otlp(false), "a{} += -1@0");
+}
+
+#[test]
+fn a_bare_word_for_a_number_is_named() {
+    for (word, named) in [
+        ("NaN", "NaN"),
+        ("nan", "NaN"),
+        ("Infinity", "Infinity"),
+        ("-Infinity", "Infinity"),
+    ] {
+        for (format, body) in [
+            (Format::Events, format!("{{\"a\":1}}\n{{\"a\": {word}}}")),
+            (Format::Events, format!("{{\n \"a\": {word}\n}}")),
+            (Format::JsonLines, format!("[{{\"values\":[1,{word}]}}]")),
+            (Format::DatadogJson, format!("{{\"series\":{word}}}")),
+            (Format::OtlpJson, format!("{{\"resourceMetrics\":{word}}}")),
+        ] {
+            let found = read(format, &body).concat();
+            assert!(
+                found.contains(&format!("a bare {named} is not JSON")),
+                "{body}: {found}"
+            );
+        }
+    }
+    assert!(read(Format::Events, r#"{"a":"NaN" 1}"#)[0].ends_with("it is not JSON"));
+}
+
 proptest! {
     #[test]
-    fn what_is_written_is_read(name in "[a-z][ -~ä€]{0,150}", tag in "[ -~ä€]{1,150}", value: f64, time in 0..i64::MAX) {
-        let by_backslash = |text: &str| ["\\", ",", " ", "="].iter().fold(text.to_owned(), |text, sign| text.replace(sign, &format!("\\{sign}")));
+    fn what_is_written_is_read(name in r"[a-z][ -\[\]-~ä€]{0,150}", tag in r"[ -~ä€]{0,150}[ -\[\]-~ä€]", value: f64, time in 0..i64::MAX) {
+        let by_backslash = |text: &str| [",", " ", "="].iter().fold(text.to_owned(), |text, sign| text.replace(sign, &format!("\\{sign}")));
         let by_entity = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;").replace('\'', "&apos;");
         let json = serde_json::json!({"metric": {"__name__": format!("{name}_v"), "t": tag}, "values": [value], "timestamps": [time]});
         let sample = format!("<label name='t' value='{}'/><sample value='{value:e}' timestamp='{time}'/>", by_entity(&tag));

@@ -4,6 +4,7 @@
 
 #[path = "../../fuzz/src/checks.rs"]
 mod checks;
+mod csv;
 mod damage;
 mod formats;
 #[path = "../../fuzz/src/memory.rs"]

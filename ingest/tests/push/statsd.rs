@@ -70,3 +70,85 @@ fn without_memory_known_counters_still_count() {
     );
     assert!(add(&mut gathered, b"d:1|c").is_empty());
 }
+
+/// What is refused of these lines, then what a flush gives.
+fn once(lines: &str) -> Vec<String> {
+    let mut gathered = Gathered::new(1 << 20);
+    [add(&mut gathered, lines.as_bytes()), flush(&mut gathered, 0)].concat()
+}
+
+#[test]
+fn tags_of_all_dialects_are_labels() {
+    let lines = "a.b,k=v,l=w:1|c\na.b#l=w,k=v:1|c\na.b;k=v;l=w:1|c\na.[k=v,l=w]b:1|c\na.b[k=v,l=w]:1|c
+a.b.[k=v,l=w]:1|c\na.b:1|c|#k:v,#l:w\na.b,k=v:1|c|#l:w|c:abc|card:low|";
+    assert_eq!(once(lines), ["a.b_total{k=v l=w} += 8@99"]);
+    for (head, series) in [
+        ("Users#show", "Users#show{}"),
+        ("cell[1,2]", "cell[1,2]{}"),
+        ("cell[1,2],k=v", "cell[1,2]{k=v}"),
+        ("Users#show,url=/a?b=[c]#d;e", "Users#show{url=/a?b=[c]#d;e}"),
+        ("a;k=v,w", "a{k=v,w}"),
+        ("a,flag", "a{flag=no_label_value}"),
+    ] {
+        assert_eq!(once(&format!("{head}:1|g")), [format!("{series} 1@99")]);
+    }
+}
+
+#[test]
+fn a_line_may_have_values_with_types_and_rates_of_their_own() {
+    assert_eq!(
+        once("a:1|c:2|c|@0.5:7|g:+1|g|#k:v"),
+        ["a_total{k=v} += 5@99", "a{k=v} 8@99"]
+    );
+    assert!(once("a:10|ms:20|ms|@0.5:30|ms")[0].starts_with("a{} += Float(4.0) sum 80 "));
+}
+
+#[test]
+fn a_wrong_line_is_refused_whole() {
+    for (line, why) in [
+        ("a:-1|c", "negative"),
+        ("a:5|c:-1|c", "negative"),
+        ("a:1|c:2", "expected name:value|type"),
+        (",k=v:1|c", "expected name:value|type"),
+        ("a,host=b:80:1|c", "colon"),
+        ("a:1|c|0.1", "expected @rate"),
+        ("a:1|g|Tnoon", "seconds since 1970"),
+    ] {
+        let found = once(line);
+        assert!(
+            found.len() == 1 && found[0].starts_with("1 refused") && found[0].contains(why),
+            "{found:?}"
+        );
+    }
+}
+
+#[test]
+fn a_value_with_a_time_is_stored_there_and_once() {
+    let mut gathered = Gathered::new(1 << 20);
+    let lines = b"a:1|g\na:-4|g|T7\na:-5|g|T7\nb:1|c|T8\nb:2|c|T8\nb:4|c|T6";
+    let (naming, mut batch) = (Naming::default(), Batch::new());
+    let mut flush_at = |now_ms| {
+        add(&mut gathered, lines);
+        let decoded = fill(
+            &gathered.flush(0),
+            &Context {
+                now_ms,
+                ..context(&naming)
+            },
+            &mut batch,
+        );
+        show(&batch, decoded.unwrap())
+    };
+    assert_eq!(
+        flush_at(10_000),
+        [
+            "b_total{} += 4@6010",
+            "a{} -5@7000",
+            "b_total{} += 3@8010",
+            "a{} 1@10000"
+        ]
+    );
+    // At the same millisecond, it would be taken for a resend.
+    assert_eq!(flush_at(20_000)[0], "b_total{} += 4@6020");
+    assert_eq!(flush(&mut gathered, 0), ["a{} 1@99"]);
+}

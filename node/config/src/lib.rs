@@ -229,6 +229,9 @@ section! {
         /// Writes _ for dots and other characters that PromQL takes only in quotes, in names that come by Graphite, Influx,
         /// StatsD and the like. Remote write and OpenTelemetry are not meant.
         pub escape_names: bool = false,
+        /// Databases that SHOW DATABASES lists, for clients of InfluxDB that write only if they find theirs: a list, or
+        /// separated by commas.
+        pub influx_databases: Names = Names::default(),
     }
 }
 

@@ -164,6 +164,7 @@ impl Config {
             },
             escape_names: self.write.escape_names,
             zabbix_items: self.sockets.zabbix_items.0.clone(),
+            influx_databases: self.write.influx_databases.0.clone(),
         }
     }
 }

@@ -22,6 +22,7 @@ use std::time::Duration;
 
 use quorate_api::{ApiError, Apis, BytesInFlight, Clock};
 use quorate_ingest::push::Naming;
+use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::alerts_server::{Alerts, AlertsServer};
 use quorate_proto::v1::cleaning_server::{Cleaning, CleaningServer};
@@ -44,6 +45,8 @@ pub struct Frontend {
     pub apis: Arc<OnceLock<Apis>>,
     /// The bound on memory that write requests hold.
     pub bytes_in_flight: BytesInFlight,
+    /// Counts the values that are skipped.
+    pub metrics: Arc<Metrics>,
     /// Longest a write may take.
     pub write_timeout: Duration,
     /// How OpenTelemetry's series are named.

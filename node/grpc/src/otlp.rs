@@ -77,6 +77,9 @@ async fn export(frontend: &Frontend, request: Request<Bytes>) -> Result<Response
     };
     let decode = || Format::Otlp.decode(&message, &context, &mut batch);
     let decoded = off_worker(message.len() >= LARGE_MESSAGE_BYTES, decode).map_err(ApiError::from)?;
+    frontend
+        .metrics
+        .count_skipped(Format::Otlp.protocol(), decoded.skipped);
     charge.grow(batch.retained_bytes() as u64)?;
     let outcome = api.store(Format::Otlp.protocol(), &caller, &batch).await;
     match outcome.failure {

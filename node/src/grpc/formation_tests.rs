@@ -93,6 +93,7 @@ impl Former {
                 gate: quorate_grpc::PublicGate::default(),
                 apis: Arc::default(),
                 bytes_in_flight: metrics.bytes_in_flight().clone(),
+                metrics: metrics.clone(),
                 write_timeout: Duration::from_secs(1),
                 naming: Arc::default(),
                 features: config.query_features(),

@@ -104,6 +104,7 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
             gate: PublicGate::default(),
             apis: Arc::new(OnceLock::new()),
             bytes_in_flight: metrics.bytes_in_flight().clone(),
+            metrics: metrics.clone(),
             write_timeout: config.write.request_timeout,
             naming: Arc::new(config.naming()),
             features: config.query_features(),

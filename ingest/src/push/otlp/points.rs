@@ -4,6 +4,7 @@ use super::attributes::{PointLabels, Shared, sorted};
 use super::histograms::{Explicit, Native};
 use crate::DecodeError;
 use crate::message::Message;
+use crate::push::datadog::NEGATIVE_COUNT;
 use crate::push::labels::LabelSet;
 use crate::push::sink::{Flaw, Sink};
 
@@ -131,6 +132,10 @@ struct Point<'a, 's> {
 impl Point<'_, '_> {
     fn number(&mut self, value: Option<f64>) -> Result<(), Flaw> {
         self.check(value)?;
+        if self.metric.is_delta && self.metric.kind == Kind::Counter && value.is_some_and(|delta| delta < 0.0)
+        {
+            return Err(NEGATIVE_COUNT.into());
+        }
         self.sample(
             b"",
             value

@@ -48,6 +48,7 @@ impl Served {
             gate: PublicGate::default(),
             apis: Arc::default(),
             bytes_in_flight: BytesInFlight::new(1_000),
+            metrics: Metrics::new(&Config::default()),
             write_timeout: PATIENCE,
             naming: Arc::default(),
             features: Features::NONE,

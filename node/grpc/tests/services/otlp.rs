@@ -46,3 +46,16 @@ async fn exporters_resend_exactly_what_could_still_be_stored() {
         assert!(resends(export(&served, &[0; 5]).await.0), "{code:?}");
     }
 }
+
+#[tokio::test]
+async fn skipped_values_are_counted() {
+    let served = Served::up().await;
+    // One delta of the sum `a`, with the flag that says "no recorded value".
+    let frame = b"\0\0\0\0\x1a\x0a\x18\x12\x16\x12\x14\x0a\x01a\x3a\x0f\x0a\x0b\x19\x01\0\0\0\0\0\0\0\x40\x01\x10\x01";
+    assert_eq!(export(&served, frame).await.0, Code::Ok);
+    let page = served.frontend.metrics.render().unwrap();
+    assert!(
+        page.contains(r#"quorate_skipped_values_total{protocol="otlp"} 1"#),
+        "{page}"
+    );
+}

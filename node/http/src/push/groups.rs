@@ -56,11 +56,7 @@ async fn receive(app: &App, request: Request) -> Result<WriteReport, ApiError> {
     )
     .await?;
     let bad = |what: String| ApiError::new(ErrorCode::BadData, what);
-    let rest = Path::<String>::from_request_parts(&mut head, &())
-        .await
-        .map_err(|_| bad("the path is not UTF-8".into()))?;
-    let job = head.uri.path().split('/').nth(2).unwrap_or_default();
-    let key = grouping_key(&format!("{job}/{}", rest.0)).map_err(bad)?;
+    let key = key_in_path(&mut head).await?;
     let apis = app.backend.apis()?;
     let caller = Caller {
         tenant: tenant(&head.extensions)?,
@@ -84,6 +80,16 @@ async fn receive(app: &App, request: Request) -> Result<WriteReport, ApiError> {
         ttl_ms: ttl_ms(&head).map_err(bad)?,
     };
     apis.pushgateway.change(&caller, key, Some(push)).await
+}
+
+/// The labels in a path that ends with `/metrics/job/…`.
+pub(super) async fn key_in_path(head: &mut Parts) -> Result<GroupingKey, ApiError> {
+    let bad = |what: String| ApiError::new(ErrorCode::BadData, what);
+    let rest = Path::<String>::from_request_parts(head, &())
+        .await
+        .map_err(|_| bad("the path is not UTF-8".into()))?;
+    let mut parts = head.uri.path().split('/').skip_while(|part| *part != "metrics");
+    grouping_key(&format!("{}/{}", parts.nth(1).unwrap_or_default(), rest.0)).map_err(bad)
 }
 
 /// Of `job/JOB/NAME/VALUE…`.

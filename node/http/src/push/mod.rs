@@ -1,7 +1,8 @@
 //! The routes that agents push to, beside remote write. `docs/PROTOCOLS.md` is their manual.
 
-mod greetings;
+mod datadog;
 mod groups;
+mod influx;
 mod replies;
 
 use axum::extract::{Request, State};
@@ -9,13 +10,14 @@ use axum::middleware::map_request;
 use axum::response::Response;
 use axum::routing::post;
 use http::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
+use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Uri};
 use quorate_api::{ApiError, Charge, Encoding, off_worker};
 use quorate_ingest::push::{Context, Decoded, Format};
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
 
-use self::replies::{Dialect, Reply};
+use self::replies::{Dialect, Reply, WrongLine};
 use super::write::{self, Decoder, LARGE_BODY_BYTES};
 use super::{App, Routes, WRITE};
 
@@ -28,13 +30,26 @@ pub(super) const ROUTES: &[(&str, Format, Dialect)] = &[
     ("/influx/write", Format::Influx, Dialect::Influx1),
     ("/api/v2/write", Format::Influx, Dialect::Influx2),
     ("/influx/api/v2/write", Format::Influx, Dialect::Influx2),
+    ("/api/v3/write_lp", Format::Influx, Dialect::Influx3),
+    ("/influx/api/v3/write_lp", Format::Influx, Dialect::Influx3),
     ("/api/put", Format::OpenTsdbJson, Dialect::OpenTsdb),
     ("/api/v1/import", Format::JsonLines, Dialect::Plain),
     ("/api/v1/import/prometheus", Format::Text, Dialect::Plain),
+    (
+        "/api/v1/import/prometheus/metrics/job/{*key}",
+        Format::Text,
+        Dialect::Plain200,
+    ),
+    (
+        "/api/v1/import/prometheus/metrics/job@base64/{*key}",
+        Format::Text,
+        Dialect::Plain200,
+    ),
+    ("/api/v1/import/csv", Format::Csv, Dialect::Plain),
     ("/api/v1/import/graphite", Format::Graphite, Dialect::Plain),
     ("/api/v1/import/events", Format::Events, Dialect::Plain),
     ("/api/v1/import/xml", Format::Xml, Dialect::Plain),
-    ("/api/v1/import/collectd", Format::Collectd, Dialect::Plain),
+    ("/api/v1/import/collectd", Format::Collectd, Dialect::Plain200),
     ("/datadog/api/v1/series", Format::DatadogJson, Dialect::Datadog),
     ("/datadog/api/v2/series", Format::Datadog, Dialect::Datadog),
     // Version 1 needs the prefix: `/api/v1/series` is Prometheus's.
@@ -48,9 +63,9 @@ pub(super) const ROUTES: &[(&str, Format, Dialect)] = &[
 
 impl App {
     pub(super) fn push_routes(&self) -> Routes {
-        let mut routes = greetings::routes(self);
+        let mut routes = datadog::routes(self).merge(influx::routes(self));
         for &(path, format, dialect) in ROUTES {
-            let handler = move |State(app): State<App>, request| push(app, format, dialect, request);
+            let handler = move |State(app): State<App>, request| push(app, (path, format, dialect), request);
             routes = routes.route(
                 path,
                 self.observed(format.protocol(), WRITE, post(handler).put(handler)),
@@ -86,24 +101,34 @@ fn parameters(uri: &Uri) -> Vec<(String, String)> {
         .collect()
 }
 
-async fn push(app: App, format: Format, dialect: Dialect, request: Request) -> Response {
-    let parameters = parameters(request.uri());
-    let format = by_content_type(format, request.headers());
+async fn push(app: App, (path, format, dialect): (&str, Format, Dialect), request: Request) -> Response {
+    let (mut head, body) = request.into_parts();
+    let mut parameters = parameters(&head.uri);
+    let format = by_content_type(format, &head.headers);
     let is_json = format != Ok(Format::Otlp);
-    let mut decoded = Decoded::default();
-    let push = format.and_then(|format| Ok((format, encoding(request.headers())?)));
-    let push = push.map(|(format, encoding)| Push {
-        app: &app,
-        format,
-        encoding,
-        parameters: &parameters,
-        decoded: &mut decoded,
+    let mut found = Found::default();
+    let labelled = if path.ends_with("{*key}") {
+        add_labels_of_path(&mut head, &mut parameters).await
+    } else {
+        Ok(())
+    };
+    let push = labelled.and(format).and_then(|format| {
+        Ok(Push {
+            app: &app,
+            format,
+            dialect,
+            encoding: encoding(&head.headers)?,
+            is_all_or_nothing: dialect == Dialect::Influx3 && !accepts_partial(&parameters)?,
+            parameters: &parameters,
+            found: &mut found,
+        })
     });
-    let outcome = write::receive(&app, push, request).await;
+    let outcome = write::receive(&app, push, Request::from_parts(head, body)).await;
     let reply = Reply {
         dialect,
         is_json,
-        points: decoded.points,
+        points: found.decoded.points,
+        wrong_line: found.wrong_line,
         wants_counts: parameters
             .iter()
             .any(|(name, _)| name == "summary" || name == "details"),
@@ -112,6 +137,30 @@ async fn push(app: App, format: Format, dialect: Dialect, request: Request) -> R
         Ok(report) => reply.resolved(&report),
         Err(error) => reply.failed(&error),
     }
+}
+
+async fn add_labels_of_path(
+    head: &mut Parts,
+    parameters: &mut Vec<(String, String)>,
+) -> Result<(), ApiError> {
+    for (name, value) in groups::key_in_path(head).await? {
+        if name.contains('=') {
+            let what = format!("expected /NAME/VALUE in the path, found `{name:.100}`");
+            return Err(ApiError::new(ErrorCode::BadData, what));
+        }
+        parameters.push(("extra_label".into(), format!("{name}={value}")));
+    }
+    Ok(())
+}
+
+fn accepts_partial(parameters: &[(String, String)]) -> Result<bool, ApiError> {
+    let given = parameters.iter().find(|(name, _)| name == "accept_partial");
+    given.map_or(Ok(true), |(_, value)| {
+        value.to_ascii_lowercase().parse().map_err(|_| {
+            let what = format!("expected accept_partial=true or false, found `{value:.100}`");
+            ApiError::new(ErrorCode::BadData, what)
+        })
+    })
 }
 
 fn encoding(headers: &HeaderMap) -> Result<Option<Encoding>, ApiError> {
@@ -143,6 +192,10 @@ fn by_content_type(format: Format, headers: &HeaderMap) -> Result<Format, ApiErr
                 format!("expected Content-Type application/x-protobuf or application/json, found `{media}`");
             Err(ApiError::new(ErrorCode::UnsupportedMedia, what))
         }
+        (Format::Text, "application/vnd.google.protobuf") => {
+            let what = "this path takes only the text format; push protobuf to /metrics/job/…";
+            Err(ApiError::new(ErrorCode::UnsupportedMedia, what))
+        }
         (Format::Datadog, _) => Ok(Format::DatadogJson),
         _ => Ok(format),
     }
@@ -152,9 +205,34 @@ fn by_content_type(format: Format, headers: &HeaderMap) -> Result<Format, ApiErr
 struct Push<'a> {
     app: &'a App,
     format: Format,
+    dialect: Dialect,
     encoding: Option<Encoding>,
+    /// Nothing is stored if a line is wrong.
+    is_all_or_nothing: bool,
     parameters: &'a [(String, String)],
-    decoded: &'a mut Decoded,
+    found: &'a mut Found,
+}
+
+/// What the answer needs to know of the body.
+#[derive(Default)]
+struct Found {
+    decoded: Decoded,
+    wrong_line: Option<WrongLine>,
+}
+
+/// Fails for the first line that can't be read, or else the first series with wrong labels.
+fn check_all(batch: &Batch, limits: &DecodeLimits) -> Result<(), ApiError> {
+    let mut canonical = Vec::new();
+    let unreadable = batch.refused().first().map(|refused| refused.first.clone());
+    let wrong = || {
+        batch
+            .iter()
+            .find_map(|series| series.canonicalize(limits, &mut canonical).err())
+    };
+    unreadable.or_else(wrong).map_or(Ok(()), |error| {
+        let what = format!("nothing is stored, since accept_partial=false: {}", error.detail);
+        Err(ApiError::new(ErrorCode::BadData, what))
+    })
 }
 
 impl Decoder for Push<'_> {
@@ -184,12 +262,16 @@ impl Decoder for Push<'_> {
             naming: &self.app.limits.naming,
             parameters: self.parameters,
         };
-        *self.decoded = off_worker(body.len() >= LARGE_BODY_BYTES, || {
-            self.format.decode(body, &context, batch)
-        })?;
-        self.app
-            .metrics
-            .count_skipped(self.protocol(), self.decoded.skipped);
+        let is_large = body.len() >= LARGE_BODY_BYTES;
+        let decoded = off_worker(is_large, || self.format.decode(body, &context, batch))?;
+        self.found.decoded = decoded;
+        if self.dialect == Dialect::Influx3 {
+            self.found.wrong_line = decoded.first_unreadable.map(|number| WrongLine::of(body, number));
+        }
+        if self.is_all_or_nothing {
+            off_worker(is_large, || check_all(batch, limits))?;
+        }
+        self.app.metrics.count_skipped(self.protocol(), decoded.skipped);
         Ok(())
     }
 }

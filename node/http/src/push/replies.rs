@@ -7,7 +7,8 @@ use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use quorate_api::{ApiError, WriteReport};
 use quorate_ingest::push::otlp;
-use serde_json::json;
+use quorate_proto::ErrorCode;
+use serde_json::{Value, json};
 
 use crate::write::{add_retry_after, plain};
 
@@ -19,10 +20,34 @@ pub(crate) enum Dialect {
     Otlp,
     Influx1,
     Influx2,
+    Influx3,
     OpenTsdb,
     Datadog,
     Zabbix,
     Plain,
+    /// The same for senders that take 204 for an error: collectd, and clients of the Pushgateway.
+    Plain200,
+}
+
+/// The first line that can't be read, for clients of InfluxDB 3.
+pub(super) struct WrongLine {
+    number: usize,
+    text: String,
+}
+
+impl WrongLine {
+    const MAX_BYTES: usize = 1 << 10;
+
+    pub(super) fn of(body: &[u8], number: usize) -> WrongLine {
+        let line = body.split(|byte| *byte == b'\n').nth(number.saturating_sub(1));
+        let line = line.unwrap_or_default().trim_ascii();
+        let text = String::from_utf8_lossy(&line[..line.len().min(Self::MAX_BYTES)]).into_owned();
+        WrongLine { number, text }
+    }
+
+    fn described(&self, message: &str) -> Value {
+        json!({"error_message": message, "line_number": self.number, "original_line": self.text})
+    }
 }
 
 pub(super) struct Reply {
@@ -32,6 +57,7 @@ pub(super) struct Reply {
     pub(super) points: u64,
     /// Of OpenTSDB.
     pub(super) wants_counts: bool,
+    pub(super) wrong_line: Option<WrongLine>,
 }
 
 impl Reply {
@@ -61,13 +87,21 @@ impl Reply {
                 let counts = json!({"success": report.stored + report.duplicates, "failed": report.refused_samples(), "errors": errors});
                 (status, Json(counts)).into_response()
             }
-            (Dialect::Influx1 | Dialect::Influx2, None) => {
+            (Dialect::Influx1 | Dialect::Influx2 | Dialect::Influx3, None) => {
                 (StatusCode::NO_CONTENT, [INFLUX_VERSION]).into_response()
             }
             // Telegraf knows by these words that it must not send the batch again.
             (Dialect::Influx1 | Dialect::Influx2, Some(why)) => {
                 self.error(StatusCode::BAD_REQUEST, format!("partial write: {why}"))
             }
+            // Its clients know a partial write by exactly these words.
+            (Dialect::Influx3, Some(why)) => {
+                let line = self.wrong_line.as_ref().map(|line| line.described(&why));
+                let data = [line.unwrap_or_else(|| json!({"error_message": why}))];
+                let body = json!({"error": "partial write of line protocol occurred", "data": data});
+                (StatusCode::BAD_REQUEST, Json(body)).into_response()
+            }
+            (Dialect::Plain200, None) => StatusCode::OK.into_response(),
             (Dialect::Zabbix, None) => Json(json!({"response": "success"})).into_response(),
             (_, None) => StatusCode::NO_CONTENT.into_response(),
             (_, Some(why)) => self.error(StatusCode::BAD_REQUEST, why),
@@ -76,8 +110,13 @@ impl Reply {
 
     pub(super) fn failed(&self, error: &ApiError) -> Response {
         let status = StatusCode::from_u16(error.code.http()).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
-        let mut response = match self.dialect {
-            Dialect::Otlp => self.otlp(
+        let mut response = match (self.dialect, &self.wrong_line) {
+            (Dialect::Influx3, Some(line)) if error.code == ErrorCode::BadData => {
+                let data = line.described(&error.to_string());
+                let body = json!({"error": "parsing failed for write_lp endpoint", "data": data});
+                (status, Json(body)).into_response()
+            }
+            (Dialect::Otlp, _) => self.otlp(
                 status,
                 otlp::status(error.code.grpc() as u64, &error.to_string(), self.is_json),
             ),
@@ -89,8 +128,8 @@ impl Reply {
 
     fn error(&self, status: StatusCode, message: String) -> Response {
         let body = match self.dialect {
-            Dialect::Otlp | Dialect::Plain => return plain(status, message),
-            Dialect::Influx1 | Dialect::Zabbix => json!({"error": message}),
+            Dialect::Otlp | Dialect::Plain | Dialect::Plain200 => return plain(status, message),
+            Dialect::Influx1 | Dialect::Influx3 | Dialect::Zabbix => json!({"error": message}),
             Dialect::Influx2 => {
                 let code = match status {
                     StatusCode::SERVICE_UNAVAILABLE => "unavailable",

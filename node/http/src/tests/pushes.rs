@@ -49,6 +49,15 @@ const SENDERS: &[Sender] = &[
         ..plain("/write", "a b=7")
     },
     Sender {
+        partly: (400, r#""error":"partial write of line protocol occurred""#),
+        ..plain("/write_lp", "a b=7")
+    },
+    Sender {
+        stored: 200,
+        ..plain("/YQ", "a 7")
+    },
+    plain("/csv?format=1:metric:a", "7"),
+    Sender {
         stored: 202,
         partly: (202, r#""errors":["1 of 3"#),
         ..plain("/series", r#"{"series":[{"metric":"a","points":[[1,7]]}]}"#)
@@ -77,6 +86,7 @@ const SENDERS: &[Sender] = &[
 ];
 
 const COLLECTD: Sender = Sender {
+    stored: 200,
     resends_after: &[],
     ..plain(
         "/collectd",
@@ -85,11 +95,15 @@ const COLLECTD: Sender = Sender {
 };
 const JSON: (&str, &str) = ("content-type", "application/json");
 
-fn routes() -> impl Iterator<Item = (&'static str, &'static Sender)> {
-    let sender = |path: &str| SENDERS.iter().find(|sender| path.ends_with(sender.path)).unwrap();
-    crate::push::ROUTES
-        .iter()
-        .map(move |(path, ..)| (*path, sender(path)))
+/// Each route, with what its path needs.
+fn routes() -> impl Iterator<Item = (String, &'static Sender)> {
+    crate::push::ROUTES.iter().map(|(path, ..)| {
+        let path = path
+            .replace("{*key}", "YQ")
+            .replace("/csv", "/csv?format=1:metric:a");
+        let sender = SENDERS.iter().find(|sender| path.ends_with(sender.path));
+        (path, sender.unwrap())
+    })
 }
 
 fn partly_refused() -> WriteReport {
@@ -109,7 +123,7 @@ fn partly_refused() -> WriteReport {
 fn no_sender_drops_what_could_still_be_stored() {
     let server = server();
     for (path, sender) in routes() {
-        let send = || server.post(path, &[JSON], sender.body.as_bytes());
+        let send = || server.post(&path, &[JSON], sender.body.as_bytes());
         *server.fake.write_outcome.lock() = WriteOutcome::default();
         assert_eq!(send().status, sender.stored, "{path}");
         assert_eq!(
@@ -186,7 +200,7 @@ fn collectd_never_resends_so_its_request_is_held() {
             std::thread::yield_now();
         }
         server.fake.write_outcome.lock().failure = None;
-        assert_eq!(reply.join().unwrap().status, 204);
+        assert_eq!(reply.join().unwrap().status, 200);
     });
 }
 
@@ -197,16 +211,21 @@ fn every_route_needs_a_token_and_finds_it_where_its_clients_put_it() {
     let [writer, reader] = ["write@a", "read@a"].map(|scope| access::token(&mut tokens, scope, NOW_MS + 1));
     server.access.set_tokens(tokens);
     for (path, sender) in routes() {
+        let joint = if path.contains('?') { '&' } else { '?' };
         let status = |query: &str, header| {
             server
-                .post(&format!("{path}{query}"), &[JSON, header], sender.body.as_bytes())
+                .post(
+                    &format!("{path}{joint}{query}"),
+                    &[JSON, header],
+                    sender.body.as_bytes(),
+                )
                 .status
         };
         assert_eq!(status("", ("a", "b")), 401, "{path}");
         assert_eq!(status("", ("dd-api-key", &reader)), 403, "{path}");
-        assert_eq!(status("?p=wrong", ("a", "b")), 503, "{path}");
+        assert_eq!(status("p=wrong", ("a", "b")), 503, "{path}");
         assert_eq!(
-            status(&format!("?u=me&p={writer}"), ("a", "b")),
+            status(&format!("u=me&p={writer}"), ("a", "b")),
             sender.stored,
             "{path}"
         );
@@ -325,4 +344,70 @@ fn answers_have_the_form_that_their_clients_read() {
         counts,
         serde_json::json!({"success": 2, "failed": 1, "errors": [{"error": "a"}]})
     );
+}
+
+#[test]
+fn influxdb_3_stores_the_sound_lines_unless_it_is_told_not_to() {
+    let server = server();
+    let send = |query: &str, body: &str| {
+        server.post(&format!("/api/v3/write_lp?db=d&{query}"), &[], body.as_bytes())
+    };
+    let whole = send("accept_partial=false", "a b=7\na b=");
+    let answer: serde_json::Value = whole.text().parse().unwrap();
+    assert_eq!(
+        (whole.status, answer["error"].as_str()),
+        (400, Some("parsing failed for write_lp endpoint"))
+    );
+    assert!(
+        answer["data"]["line_number"] == 2 && answer["data"]["original_line"] == "a b=",
+        "{answer}"
+    );
+    assert_eq!(send("accept_partial=false", "a b=7\na,c=1,c=2 b=7").status, 400);
+    assert_eq!(send("accept_partial=perhaps", "a b=7").status, 400);
+    assert!(server.fake.writes.lock().is_empty());
+    assert_eq!(
+        send("accept_partial=false&precision=second", "a b=7 2").status,
+        204
+    );
+    server.fake.write_outcome.lock().report = partly_refused();
+    let answer: serde_json::Value = send("precision=second", "a b=\na b=7 3").text().parse().unwrap();
+    assert_eq!(answer["data"][0]["line_number"], 1);
+    let stored: Vec<_> = server.fake.writes.lock().iter().map(|write| write.2[0]).collect();
+    assert_eq!(stored, [(2_000, 7.0), (3_000, 7.0)]);
+}
+
+#[test]
+fn clients_of_influxdb_find_what_they_look_for() {
+    let server = server_with(|config| config.write.influx_databases.0 = vec!["logs".into()]);
+    let get = |path| server.get(path).text().parse::<serde_json::Value>().unwrap();
+    assert_eq!(get("/api/v2/orgs?org=a%22b")["orgs"][0]["name"], "a\"b");
+    assert_eq!(get("/api/v2/buckets?name=boat")["buckets"][0]["name"], "boat");
+    assert_eq!(get("/influx/api/v2/buckets")["buckets"][0]["name"], "logs");
+    assert_eq!(
+        get("/query?q=show++databases;&db=own")["results"][0]["series"][0]["values"],
+        serde_json::json!([["_internal"], ["logs"], ["own"]])
+    );
+    let create = |body: &[u8]| server.post("/api/v2/buckets", &[JSON], body).status;
+    assert_eq!([create(br#"{"name":"boat"}"#), create(b"{}")], [201, 400]);
+}
+
+#[test]
+fn an_import_takes_labels_from_its_path() {
+    let server = server();
+    let send = |key: &str, headers| {
+        server
+            .post(
+                &format!("/api/v1/import/prometheus/metrics/{key}"),
+                headers,
+                b"a 7",
+            )
+            .status
+    };
+    assert_eq!(["job/a/b", "job/a/b=c/d"].map(|key| send(key, &[])), [400, 400]);
+    assert_eq!(
+        send("job/a", &[("content-type", "application/vnd.google.protobuf")]),
+        415
+    );
+    assert_eq!(send("job/a/b/c?timestamp=5", &[]), 200);
+    assert_eq!(server.fake.writes.lock().pop().unwrap().2, [(5, 7.0)]);
 }

@@ -1,14 +1,17 @@
 //! StatsD and DogStatsD: `name:1.5|type|@0.1|#tag:value`. Lines are events, which are gathered until a flush.
 
+mod line;
+
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::datadog::{counter, joined, split_tag};
+use self::line::{Kind, Line};
+use super::datadog::counter;
 use super::labels::{LabelSet, put_escaped};
-use super::scan::{number, split_once};
+use super::scan::number;
 use super::sink::{Flaw, Sink};
 use super::{Context, Decoded};
 use crate::{Batch, BucketSpan, DecodeError, HistogramRef, WireCount};
@@ -16,8 +19,6 @@ use crate::{Batch, BucketSpan, DecodeError, HistogramRef, WireCount};
 /// Each bucket of a timer is 9 % wider than the one before.
 const SCHEMA: i32 = 3;
 const ZERO_THRESHOLD: f64 = 1e-128;
-/// Most bytes of a name and its tags.
-const MAX_SERIES_BYTES: usize = 8 << 10;
 /// About what a series takes beside its texts, and a label, a bucket or a member of a set.
 const SERIES_BYTES: usize = 512;
 const CELL_BYTES: usize = 32;
@@ -38,6 +39,8 @@ pub struct Series {
     identity: Arc<(Vec<u8>, LabelSet)>,
     state: State,
     heard_ms: i64,
+    /// The time that its lines name. It is flushed once then.
+    time_ms: Option<i64>,
 }
 
 #[derive(Debug)]
@@ -84,41 +87,26 @@ impl Gathered {
                     sink.decoded.skipped += 1;
                     return Ok(());
                 }
-                Ok(self.line(line, context)?)
+                let line = Line::parse(line)?;
+                let kinds = [Kind::Counter, Kind::Gauge, Kind::Set, Kind::Timer].into_iter();
+                let mut kinds = kinds.filter(|kind| line.parts.iter().any(|part| part.kind == *kind));
+                Ok(kinds.try_for_each(|kind| self.gather(&line, kind, context))?)
             })
         })
     }
 
-    fn line(&mut self, line: &[u8], context: &Context<'_>) -> Result<(), &'static str> {
-        let mut sections = line.split(|byte| *byte == b'|');
-        let head = sections.next().and_then(|head| split_once(head, b':'));
-        let (name, values) = head
-            .filter(|head| !head.0.is_empty())
-            .ok_or("expected name:value|type")?;
-        let (kind, empty) = match sections.next() {
-            Some(b"c") => (b'c', State::Counter(0.0)),
-            Some(b"g") => (b'g', State::Gauge(0.0)),
-            Some(b"s") => (b's', State::Set(HashSet::new())),
-            Some(b"ms" | b"h" | b"d") => (b'h', State::Timer(Timer::default())),
-            _ => return Err("expected the type c, g, s, ms, h or d"),
-        };
-        let (weight, labels) = weight_and_labels(sections)?;
-        if name.len() + labels.bytes().len() > MAX_SERIES_BYTES {
-            return Err("its name and tags have more than 8 KiB");
-        }
-        let values = || values.split(|byte| *byte == b':' && kind != b's');
-        if kind != b's'
-            && !values().all(|value| number(value).is_some_and(|value| (value * weight).is_finite()))
-        {
-            return Err("a value is not a finite number");
-        }
+    /// Takes the values of one kind in.
+    fn gather(&mut self, line: &Line<'_>, kind: Kind, context: &Context<'_>) -> Result<(), &'static str> {
+        let (name, labels) = (&*line.name, &line.labels);
+        let mut key = Vec::with_capacity(16 + name.len() + labels.bytes().len());
+        key.push(kind as u8);
+        key.extend(line.time_ms.unwrap_or(0).to_le_bytes());
         // Names that become the same must be gathered as one: a series takes one delta at a time.
-        let mut key = vec![kind];
         match context.naming.escape_names {
             true => put_escaped(&mut key, name, b""),
             false => key.extend_from_slice(name),
         }
-        if kind == b'c' && !name.ends_with(b"_total") {
+        if kind == Kind::Counter && !name.ends_with(b"_total") {
             key.extend_from_slice(b"_total");
         }
         key.extend_from_slice(labels.bytes());
@@ -129,9 +117,10 @@ impl Gathered {
             Entry::Vacant(_) if self.used_bytes >= self.max_bytes / 2 => return Err(FULL),
             Entry::Vacant(new) => {
                 let series = Series {
-                    identity: Arc::new((name.to_vec(), labels)),
-                    state: empty,
+                    identity: Arc::new((name.to_vec(), labels.clone())),
+                    state: State::new(kind),
                     heard_ms: 0,
+                    time_ms: line.time_ms,
                 };
                 self.used_bytes += series.bytes();
                 new.insert(series)
@@ -142,7 +131,15 @@ impl Gathered {
         }
         series.heard_ms = context.now_ms;
         self.used_bytes -= series.bytes();
-        values().for_each(|value| series.state.observe(value, weight));
+        for part in line.parts.iter().filter(|part| part.kind == kind) {
+            for value in part.values() {
+                // Only DogStatsD has times, and there the sign of a gauge is that of its value.
+                if kind == Kind::Gauge && line.time_ms.is_some() {
+                    series.state = State::new(kind);
+                }
+                series.state.observe(value, part.weight);
+            }
+        }
         self.used_bytes += series.bytes();
         Ok(())
     }
@@ -153,6 +150,7 @@ impl Gathered {
         let taken = self.series.values_mut().map(|series| Series {
             identity: series.identity.clone(),
             heard_ms: series.heard_ms,
+            time_ms: series.time_ms,
             state: match &mut series.state {
                 State::Counter(count) => State::Counter(std::mem::take(count)),
                 State::Gauge(value) => State::Gauge(*value),
@@ -160,35 +158,17 @@ impl Gathered {
                 State::Timer(timer) => State::Timer(std::mem::take(timer)),
             },
         });
-        let taken = taken.collect();
+        let mut taken: Vec<_> = taken.collect();
+        // A sum shows each delta at its own time only if they come in order.
+        taken.sort_unstable_by_key(|series| series.time_ms.unwrap_or(i64::MAX));
         self.series
-            .retain(|_, series| series.heard_ms >= forget_before_ms);
+            .retain(|_, series| series.time_ms.is_none() && series.heard_ms >= forget_before_ms);
         self.used_bytes = self.series.values().map(Series::bytes).sum();
         taken
     }
 }
 
-/// For how many events a line stands, and its tags.
-fn weight_and_labels<'a>(sections: impl Iterator<Item = &'a [u8]>) -> Result<(f64, LabelSet), &'static str> {
-    let (mut weight, mut tags) = (1.0, LabelSet::default());
-    for section in sections {
-        match section {
-            [b'@', rate @ ..] => {
-                let rate = number(rate).filter(|rate| (1e-12..=1.0).contains(rate));
-                weight = 1.0 / rate.ok_or("expected a rate above 0 and up to 1")?;
-            }
-            [b'#', list @ ..] => list
-                .split(|byte| *byte == b',')
-                .map(split_tag)
-                .for_each(|(name, value)| tags.push(name, value)),
-            // DogStatsD adds more: container, time, origin.
-            _ => {}
-        }
-    }
-    Ok((weight, joined(&tags)?))
-}
-
-/// Replaces what `batch` holds by flushed series, at the time of `context`.
+/// Replaces what `batch` holds by flushed series, at their own time or that of `context`.
 ///
 /// # Errors
 /// If they are more than a request may have.
@@ -214,19 +194,36 @@ impl Series {
 
     fn put(&self, sink: &mut Sink<'_>) -> Result<(), Flaw> {
         let ((name, labels), now_ms) = (&*self.identity, sink.context.now_ms);
+        let time_ms = match (self.time_ms, &self.state) {
+            (None, _) => now_ms,
+            // Equal deltas at one time count as a resend. So the millisecond differs by node and by flush.
+            (Some(time_ms), State::Counter(_) | State::Timer(_)) => {
+                time_ms.saturating_add((now_ms % 1_000 + now_ms / 1_000).rem_euclid(1_000))
+            }
+            (Some(time_ms), _) => time_ms,
+        };
         match self.state {
             State::Counter(_) => counter(sink, name, labels)?,
             _ => sink.series(&[name], labels)?,
         }
         match &self.state {
-            State::Counter(value) | State::Gauge(value) => sink.sample(now_ms, *value),
-            State::Set(members) => sink.sample(now_ms, members.len() as f64),
-            State::Timer(timer) => timer.put(sink),
+            State::Counter(value) | State::Gauge(value) => sink.sample(time_ms, *value),
+            State::Set(members) => sink.sample(time_ms, members.len() as f64),
+            State::Timer(timer) => timer.put(time_ms, sink),
         }
     }
 }
 
 impl State {
+    fn new(kind: Kind) -> State {
+        match kind {
+            Kind::Counter => State::Counter(0.0),
+            Kind::Gauge => State::Gauge(0.0),
+            Kind::Set => State::Set(HashSet::new()),
+            Kind::Timer => State::Timer(Timer::default()),
+        }
+    }
+
     fn observe(&mut self, text: &[u8], weight: f64) {
         let value = number(text).unwrap_or_default();
         match self {
@@ -245,7 +242,7 @@ impl State {
 }
 
 impl Timer {
-    fn put(&self, sink: &mut Sink<'_>) -> Result<(), Flaw> {
+    fn put(&self, timestamp_ms: i64, sink: &mut Sink<'_>) -> Result<(), Flaw> {
         let [negative, positive] = self.sides.each_ref().map(|side| {
             let (mut spans, mut end) = (Vec::<BucketSpan>::new(), 0);
             for index in side.keys() {
@@ -262,7 +259,7 @@ impl Timer {
         });
         sink.mark_deltas();
         sink.histogram(&HistogramRef {
-            timestamp_ms: sink.context.now_ms,
+            timestamp_ms,
             count: WireCount::Float(self.zero_count + negative.1.iter().chain(&positive.1).sum::<f64>()),
             sum: self.sum,
             schema: SCHEMA,

@@ -1,0 +1,174 @@
+//! One line of StatsD, in any of its dialects.
+
+use std::borrow::Cow;
+
+use smallvec::SmallVec;
+
+use crate::push::datadog::{NEGATIVE_COUNT, NO_VALUE, joined, split_tag};
+use crate::push::labels::LabelSet;
+use crate::push::scan::{integer, ms_by_size, number, split_once};
+
+/// Most bytes of a name and its tags.
+const MAX_SERIES_BYTES: usize = 8 << 10;
+const MALFORMED: &str = "expected name:value|type";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Counter,
+    Gauge,
+    Set,
+    Timer,
+}
+
+/// A line of which every value is valid.
+pub(super) struct Line<'a> {
+    pub(super) name: Cow<'a, [u8]>,
+    pub(super) labels: LabelSet,
+    /// DogStatsD's `|T`.
+    pub(super) time_ms: Option<i64>,
+    pub(super) parts: SmallVec<[Part<'a>; 1]>,
+}
+
+/// Values with one type and rate. `a:1|c:20:30|ms|@0.5` has two parts.
+pub(super) struct Part<'a> {
+    pub(super) kind: Kind,
+    /// For how many events each value stands.
+    pub(super) weight: f64,
+    values: &'a [u8],
+}
+
+impl<'a> Line<'a> {
+    pub(super) fn parse(line: &'a [u8]) -> Result<Line<'a>, &'static str> {
+        let mut sections = line.split(|byte| *byte == b'|');
+        let head = sections.next().and_then(|head| split_once(head, b':'));
+        let (head, values) = head.ok_or(MALFORMED)?;
+        let mut tags = LabelSet::default();
+        let name = without_tags(head, &mut tags);
+        if name.is_empty() {
+            return Err(MALFORMED);
+        }
+        let has_tags_in_name = name.len() < head.len();
+        let (mut parts, mut time_ms) = (SmallVec::<[Part<'a>; 1]>::new(), None);
+        // Values that wait for their type. A colon behind a type or a rate begins the next ones.
+        let mut waiting = Some(values);
+        for section in sections {
+            let (word, next) = split_once(section, b':').map_or((section, None), |(a, b)| (a, Some(b)));
+            match (waiting, section, parts.last_mut()) {
+                (Some(values), ..) => {
+                    parts.push(Part::new(word, values)?);
+                    waiting = next;
+                }
+                (None, [b'@', ..], Some(part)) => {
+                    let rate = number(&word[1..]).filter(|rate| (1e-12..=1.0).contains(rate));
+                    part.weight = 1.0 / rate.ok_or("expected a rate above 0 and up to 1")?;
+                    waiting = next;
+                }
+                (None, [b'#', list @ ..], _) => list
+                    .split(|byte| *byte == b',')
+                    .map(|tag| split_tag(tag.strip_prefix(b"#").unwrap_or(tag)))
+                    .for_each(|(name, value)| tags.push(name, value)),
+                (None, [b'T', time @ ..], _) => {
+                    let time = integer(time).filter(|time| *time > 0);
+                    time_ms = Some(ms_by_size(
+                        time.ok_or("expected |T with whole seconds since 1970")?,
+                    ));
+                }
+                // DogStatsD's `c:`, `e:` and `card:` tell Datadog's agent where a line comes from.
+                _ if next.is_some() || section.is_empty() => {}
+                _ => return Err("expected @rate, #tags or Ttime behind the type"),
+            }
+        }
+        if waiting.is_some() {
+            return Err(MALFORMED);
+        }
+        // In `a,host=b:80:1|c`, 80 is a port. Only timers come with both such tags and several values.
+        if has_tags_in_name && parts[0].kind != Kind::Timer && parts[0].values.contains(&b':') {
+            return Err("a tag in the name can't have a colon");
+        }
+        parts.iter().try_for_each(Part::check)?;
+        let labels = joined(&tags)?;
+        if name.len() + labels.bytes().len() > MAX_SERIES_BYTES {
+            return Err("its name and tags have more than 8 KiB");
+        }
+        Ok(Line {
+            name,
+            labels,
+            time_ms,
+            parts,
+        })
+    }
+}
+
+impl<'a> Part<'a> {
+    fn new(kind: &[u8], values: &'a [u8]) -> Result<Part<'a>, &'static str> {
+        let kind = match kind {
+            b"c" => Kind::Counter,
+            b"g" => Kind::Gauge,
+            b"s" => Kind::Set,
+            b"ms" | b"h" | b"d" => Kind::Timer,
+            _ => return Err("expected the type c, g, s, ms, h or d"),
+        };
+        Ok(Part {
+            kind,
+            weight: 1.0,
+            values,
+        })
+    }
+
+    /// The member of a set may have colons.
+    pub(super) fn values(&self) -> impl Iterator<Item = &'a [u8]> {
+        self.values.split(|byte| *byte == b':' && self.kind != Kind::Set)
+    }
+
+    fn check(&self) -> Result<(), &'static str> {
+        let finite = |text| number(text).filter(|value| (value * self.weight).is_finite());
+        self.values()
+            .try_for_each(|text| match (self.kind, finite(text)) {
+                (Kind::Set, _) => Ok(()),
+                (_, None) => Err("a value is not a finite number"),
+                (Kind::Counter, Some(count)) if count < 0.0 => Err(NEGATIVE_COUNT),
+                _ => Ok(()),
+            })
+    }
+}
+
+/// Moves the tags out of `a.[k=v,l=w]b` (SignalFx), `a,k=v,l=w` (Telegraf), `a;k=v;l=w` (Graphite) or `a#k=v,l=w`
+/// (Librato). Names such as `Users#show` and `cell[1,2]` have none.
+fn without_tags<'a>(head: &'a [u8], tags: &mut LabelSet) -> Cow<'a, [u8]> {
+    let before_equals = split_once(head, b'=').map_or(&[][..], |(before, _)| before);
+    let in_brackets = memchr::memrchr2(b'[', b']', before_equals)
+        .filter(|at| head[*at] == b'[')
+        .and_then(|at| Some((&head[..at], split_once(&head[at + 1..], b']')?)));
+    let Some((before, (list, behind))) = in_brackets else {
+        return without_last_tags(head, tags).into();
+    };
+    push_tags(list, b',', tags);
+    let before = match behind {
+        [] | [b'.', ..] => before.strip_suffix(b".").unwrap_or(before),
+        _ => before,
+    };
+    [before, without_last_tags(behind, tags)].concat().into()
+}
+
+fn without_last_tags<'a>(head: &'a [u8], tags: &mut LabelSet) -> &'a [u8] {
+    let before_equals = split_once(head, b'=').map_or(&[][..], |(before, _)| before);
+    let from = memchr::memrchr(b']', before_equals).unwrap_or(0);
+    let start = b",;#"
+        .iter()
+        .find_map(|sign| Some(from + memchr::memchr(*sign, &before_equals[from..])?))
+        .or_else(|| memchr::memchr2(b',', b'[', head).filter(|at| head[*at] == b','));
+    let Some(start) = start else { return head };
+    push_tags(
+        &head[start + 1..],
+        if head[start] == b';' { b';' } else { b',' },
+        tags,
+    );
+    &head[..start]
+}
+
+fn push_tags(list: &[u8], separator: u8, tags: &mut LabelSet) {
+    for tag in list.split(|byte| *byte == separator) {
+        let (name, value) = split_once(tag, b'=').unwrap_or((tag, NO_VALUE));
+        tags.push(name, value);
+    }
+}

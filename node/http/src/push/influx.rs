@@ -1,0 +1,152 @@
+//! What clients of InfluxDB ask before they write. A write needs no organization, bucket or database here, so
+//! whichever a client asks for is there, and creating one changes nothing.
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use axum::{Json, Router};
+use http::request::Parts;
+use http::{StatusCode, Uri};
+use quorate_api::{ApiError, Charge, Need};
+use serde_json::{Value, json};
+
+use super::parameters;
+use super::replies::INFLUX_VERSION;
+use crate::{App, Routes, WRITE, body, write};
+
+/// Clients check that an id has 16 hexadecimal digits, not all of them 0.
+const ID: &str = "0000000000000001";
+
+pub(super) fn routes(app: &App) -> Routes {
+    let mut probes = Router::new();
+    let mut of_senders = Router::new();
+    for prefix in ["", "/influx"] {
+        probes = probes
+            .route(
+                &format!("{prefix}/ping"),
+                get((StatusCode::NO_CONTENT, [INFLUX_VERSION])),
+            )
+            .route(&format!("{prefix}/health"), get(health));
+        for (path, answer) in [
+            ("query", get(query).post(query)),
+            ("api/v2/orgs", get(organizations)),
+            ("api/v2/buckets", get(buckets).post(create_bucket)),
+        ] {
+            of_senders = of_senders.route(&format!("{prefix}/{path}"), answer);
+        }
+    }
+    app.observe(probes, "greeting", Need::Nothing)
+        .merge(app.observe(of_senders, "greeting", WRITE))
+}
+
+async fn health(State(app): State<App>) -> Response {
+    let (status, word) = if app.backend.pending().is_empty() {
+        (StatusCode::OK, "pass")
+    } else {
+        (StatusCode::SERVICE_UNAVAILABLE, "fail")
+    };
+    (
+        status,
+        Json(json!({"name": "quorate", "status": word, "checks": []})),
+    )
+        .into_response()
+}
+
+/// Telegraf creates its database first, and others look whether it is there.
+async fn query(State(app): State<App>, request: Request) -> Response {
+    let (head, form, _charge) = match read(&app, request).await {
+        Ok(read) => read,
+        Err(error) => return write::refused(&error),
+    };
+    let field = |wanted: &str| {
+        let places = [head.uri.query().unwrap_or_default().as_bytes(), form.as_ref()];
+        let mut fields = places.into_iter().flat_map(form_urlencoded::parse);
+        let found = fields.find(|(name, value)| name == wanted && !value.is_empty());
+        found.map(|(_, value)| value.into_owned())
+    };
+    let statement = field("q").unwrap_or_default().to_ascii_uppercase();
+    let mut words = statement.split(|sign: char| sign.is_whitespace() || sign == ';');
+    let mut word = || words.find(|word| !word.is_empty());
+    match (word(), word()) {
+        (Some("CREATE"), Some(_)) => answer(StatusCode::OK, json!({"results": [{"statement_id": 0}]})),
+        (Some("SHOW"), Some("DATABASES")) => {
+            let mut names = vec!["_internal".to_owned()];
+            for name in app
+                .limits
+                .naming
+                .influx_databases
+                .iter()
+                .cloned()
+                .chain(field("db"))
+            {
+                if !names.contains(&name) {
+                    names.push(name);
+                }
+            }
+            let rows: Vec<_> = names.chunks(1).collect();
+            let databases = json!({"name": "databases", "columns": ["name"], "values": rows});
+            answer(
+                StatusCode::OK,
+                json!({"results": [{"statement_id": 0, "series": [databases]}]}),
+            )
+        }
+        _ => answer(
+            StatusCode::BAD_REQUEST,
+            json!({"error": "Quorate answers no InfluxQL; ask in PromQL at /api/v1/query"}),
+        ),
+    }
+}
+
+async fn organizations(uri: Uri) -> Response {
+    let name = parameter(&uri, "org").unwrap_or_else(|| "quorate".into());
+    let id = parameter(&uri, "orgID").unwrap_or_else(|| ID.into());
+    answer(
+        StatusCode::OK,
+        json!({"orgs": [{"id": id, "name": name, "status": "active"}]}),
+    )
+}
+
+async fn buckets(State(app): State<App>, uri: Uri) -> Response {
+    let asked = parameter(&uri, "name").map(|name| vec![name]);
+    let names = asked.as_ref().unwrap_or(&app.limits.naming.influx_databases);
+    let buckets: Vec<_> = names.iter().map(|name| bucket(name)).collect();
+    answer(StatusCode::OK, json!({"buckets": buckets}))
+}
+
+async fn create_bucket(State(app): State<App>, request: Request) -> Response {
+    #[derive(serde::Deserialize)]
+    struct Wanted {
+        name: String,
+    }
+    match read(&app, request).await {
+        Ok((_, body, _charge)) => match serde_json::from_slice::<Wanted>(body.as_ref()) {
+            Ok(wanted) => answer(StatusCode::CREATED, bucket(&wanted.name)),
+            Err(_) => answer(
+                StatusCode::BAD_REQUEST,
+                json!({"code": "invalid", "message": "expected a JSON object with the name of the bucket"}),
+            ),
+        },
+        Err(error) => write::refused(&error),
+    }
+}
+
+/// It has no retention of its own: that of the tenant holds.
+fn bucket(name: &str) -> Value {
+    json!({"id": ID, "orgID": ID, "type": "user", "name": name, "retentionRules": []})
+}
+
+fn parameter(uri: &Uri, wanted: &str) -> Option<String> {
+    let mut all = parameters(uri).into_iter();
+    Some(all.find(|(name, value)| name == wanted && !value.is_empty())?.1)
+}
+
+async fn read(app: &App, request: Request) -> Result<(Parts, impl AsRef<[u8]> + use<>, Charge), ApiError> {
+    let (head, unread) = request.into_parts();
+    let budget = app.metrics.read_bytes_in_flight();
+    let (body, charge) = body::read_charged(&head.headers, unread, app.limits.query_body, budget).await?;
+    Ok((head, body, charge))
+}
+
+fn answer(status: StatusCode, body: Value) -> Response {
+    (status, [INFLUX_VERSION], Json(body)).into_response()
+}
