@@ -103,7 +103,8 @@ pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
 fn receivers(args: &AgentArgs) -> anyhow::Result<Receivers> {
     let (file, tenant) = (args.http_config.as_deref(), args.tenant.as_deref());
     let mut config = match file {
-        Some(file) => quorate_outgoing::from_yaml(&quorate_config::read_file(file)?)
+        Some(file) => HttpConfig::from_yaml(&quorate_config::read_file(file)?)
+            .map_err(anyhow::Error::msg)
             .with_context(|| file.display().to_string())?,
         None => HttpConfig::default(),
     };

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use crate::{HttpConfig, OAuth2, ProxyKeys, Secret, TlsConfig};
 
 /// Headers that belong to the connection, or that the sender sets itself.
-pub const RESERVED_HEADERS: [&str; 18] = [
+const RESERVED_HEADERS: [&str; 18] = [
     "accept-encoding",
     "authorization",
     "connection",
@@ -25,7 +25,8 @@ pub const RESERVED_HEADERS: [&str; 18] = [
     "x-prometheus-remote-write-version",
     "x-prometheus-scrape-timeout-seconds",
 ];
-const JWT_BEARER: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
+/// The `grant_type` of a client that signs an assertion.
+pub const JWT_BEARER: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
 
 impl HttpConfig {
     /// Says why no client can be made of this.
@@ -142,7 +143,11 @@ impl OAuth2 {
 }
 
 impl TlsConfig {
-    pub(crate) fn check(&self) -> Result<(), String> {
+    /// Says why no connection can be made with this.
+    ///
+    /// # Errors
+    /// If keys contradict each other, or a value is none of those that its key takes.
+    pub fn check(&self) -> Result<(), String> {
         is_given("tls_config.ca", self.ca.as_deref(), &self.ca_file)?;
         let has_certificate = is_given("tls_config.cert", self.cert.as_deref(), &self.cert_file)?;
         if has_certificate != is_given("tls_config.key", reveal(&self.key), &self.key_file)? {

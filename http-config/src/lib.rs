@@ -7,6 +7,6 @@ mod config;
 mod read;
 mod secret;
 
-pub use check::RESERVED_HEADERS;
+pub use check::JWT_BEARER;
 pub use config::{Authorization, BasicAuth, HeaderValues, HttpConfig, OAuth2, ProxyKeys, TlsConfig};
 pub use secret::{MaskedUrl, Secret};

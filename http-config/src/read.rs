@@ -28,6 +28,24 @@ const FLAGS: [&str; 4] = [
 ];
 
 impl HttpConfig {
+    /// Reads a file that has only these keys.
+    ///
+    /// # Errors
+    /// Name line and column of each mistake, and show no value.
+    pub fn from_yaml(text: &str) -> Result<HttpConfig, String> {
+        // Only serde's way keeps the numbers and lists in `claims`, and only the other way names the wrong key.
+        let read = quorate_yaml::deserialize(text, "the keys of Prometheus's http_config");
+        read.map(Option::unwrap_or_default)
+            .map_err(|error| match Mistakes::gather(text, HttpConfig::read) {
+                Err(mistakes) => mistakes
+                    .iter()
+                    .map(ToString::to_string)
+                    .collect::<Vec<_>>()
+                    .join("; "),
+                Ok(_) => format!("{}:{}: {}", error.line, error.column, error.message),
+            })
+    }
+
     /// Reads and checks a section `http_config`.
     pub fn read(node: &Node, mistakes: &Mistakes) -> HttpConfig {
         let mut fields = Fields::of(node, mistakes);

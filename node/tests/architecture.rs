@@ -24,8 +24,9 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("ingest", &[]),
     ("query", &["series"]),
     ("relabel", &["yaml", "series", "query"]),
+    ("aws", &[]),
     ("http-config", &["yaml"]),
-    ("alerting", &["yaml", "series", "query", "http-config"]),
+    ("alerting", &["yaml", "series", "query", "aws", "http-config"]),
     ("outgoing", &["http-config"]),
     ("notifier", &["series", "alerting", "outgoing"]),
     ("client", &["proto", "ring", "outgoing"]),
@@ -40,7 +41,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("sockets", &["proto", "ingest", "api", "config", "metrics"]),
     (
         "access",
-        &["fault", "proto", "outgoing", "api", "config", "metrics"],
+        &["yaml", "fault", "proto", "outgoing", "api", "config", "metrics"],
     ),
     (
         "scrape",
@@ -269,6 +270,7 @@ const SYNCHRONOUS: &[&str] = &[
     "storage",
     "ingest",
     "query",
+    "aws",
     "http-config",
     "alerting",
 ];

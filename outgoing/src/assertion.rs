@@ -12,7 +12,6 @@ use serde_json::{Value, json};
 
 use crate::{Error, OAuth2};
 
-pub(crate) const JWT_BEARER: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
 /// It is used at once; the time is for clocks that differ.
 const LIFETIME_S: u64 = 300;
 
@@ -24,18 +23,13 @@ pub(crate) struct Assertion {
 }
 
 impl Assertion {
-    pub(crate) fn new(config: &OAuth2) -> Result<Assertion, Error> {
+    pub(crate) fn new(config: &OAuth2) -> Assertion {
         let given = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
         let algorithm = given(&config.signature_algorithm).unwrap_or_else(|| "RS256".into());
         let encoding: &'static dyn RsaEncoding = match algorithm.as_str() {
-            "RS256" => &RSA_PKCS1_SHA256,
             "RS384" => &RSA_PKCS1_SHA384,
             "RS512" => &RSA_PKCS1_SHA512,
-            other => {
-                return Err(Error::Config(format!(
-                    "oauth2.signature_algorithm: expected RS256, RS384 or RS512, found {other:?}"
-                )));
-            }
+            _ => &RSA_PKCS1_SHA256,
         };
         let mut head = json!({"alg": algorithm, "typ": "JWT"});
         if let Some(id) = given(&config.client_certificate_key_id) {
@@ -52,11 +46,11 @@ impl Assertion {
         for (name, value) in config.claims.iter().flatten() {
             claims[name] = value.clone();
         }
-        Ok(Assertion {
+        Assertion {
             encoding,
             head,
             claims,
-        })
+        }
     }
 
     /// A new one, by a key in PEM.

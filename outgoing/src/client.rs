@@ -73,6 +73,7 @@ impl Client {
     /// # Errors
     /// If keys contradict each other, or certificates can't be read.
     pub fn new(config: &HttpConfig, folder: &Path) -> Result<Client, Error> {
+        config.check().map_err(Error::Config)?;
         let speaks_http2 = config.enable_http2;
         let tokens = config
             .oauth2
@@ -88,6 +89,21 @@ impl Client {
                 speaks_http2,
             )?),
             follows_redirects: config.follow_redirects,
+        })
+    }
+
+    /// A client without a login that sends every request to a Unix socket. Its URLs begin with `http://` and any host.
+    ///
+    /// # Errors
+    /// If TLS can't be set up at all.
+    pub fn over_socket(path: &Path) -> Result<Client, Error> {
+        let (config, folder) = (HttpConfig::default(), Path::new(""));
+        let transport = Transport::new(None, config.proxy(), folder, false)?;
+        Ok(Client {
+            transport: Arc::new(transport.over_socket(path.to_owned())),
+            credentials: Arc::new(Credentials::new(&config, folder)?),
+            tokens: None,
+            follows_redirects: false,
         })
     }
 
@@ -233,7 +249,14 @@ impl Client {
             .headers()
             .get(LOCATION)
             .filter(|_| leads && self.follows_redirects)?;
-        Some(String::from_utf8_lossy(location.as_bytes()).into_owned())
+        // Servers leave blanks and other signs in it that a URL has to escape.
+        let escape = |&byte: &u8| {
+            if byte.is_ascii_graphic() && !b"\"<>`".contains(&byte) {
+                return char::from(byte).to_string();
+            }
+            format!("%{byte:02X}")
+        };
+        Some(location.as_bytes().iter().map(escape).collect())
     }
 }
 

@@ -1,6 +1,7 @@
 //! Opens connections: directly or through a proxy, in the clear or encrypted.
 
 use std::io;
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -16,10 +17,11 @@ use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio_rustls::TlsConnector;
+use tokio::net::UnixStream;
 use tower::{Service, ServiceExt as _};
 
 use crate::error::{explain, explain_io};
+use crate::handshake::handshake;
 use crate::proxy::Proxies;
 
 /// Where [`SocksV5`] is meant to be without a port.
@@ -32,6 +34,8 @@ pub(crate) struct Connector {
     pub(crate) tls: Arc<ClientConfig>,
     pub(crate) server_name: Option<ServerName<'static>>,
     pub(crate) proxies: Arc<Proxies>,
+    /// A Unix socket that takes the place of every host.
+    pub(crate) socket: Option<PathBuf>,
 }
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -92,6 +96,9 @@ impl Service<Uri> for ToProxy {
 
 impl Connector {
     pub(crate) async fn open(&self, to: Uri) -> io::Result<Link> {
+        if let Some(path) = &self.socket {
+            return Ok(Link::new(Box::new(UnixStream::connect(path).await?), &to));
+        }
         let is_encrypted = to.scheme_str() == Some("https");
         let proxy = self.proxies.to(&to);
         let is_proxied = proxy.as_ref().is_some_and(|proxy| !is_socks(proxy));
@@ -116,7 +123,7 @@ impl Connector {
             Some(name) => name.clone(),
             None => name_of(&to)?,
         };
-        let stream = TlsConnector::from(self.tls.clone()).connect(name, stream).await?;
+        let stream = handshake(stream, self.tls.clone(), name, to.host().unwrap_or_default()).await?;
         let speaks_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
         Ok(Link {
             speaks_http2,
@@ -168,8 +175,8 @@ impl Connector {
             // Requests for tunnels are HTTP/1.1.
             let mut tls = ClientConfig::clone(&self.tls);
             tls.alpn_protocols = vec![b"http/1.1".to_vec()];
-            let tls = TlsConnector::from(Arc::new(tls));
-            let stream = tls.connect(name_of(&proxy)?, stream).await?;
+            let host = proxy.host().unwrap_or_default();
+            let stream = handshake(stream, Arc::new(tls), name_of(&proxy)?, host).await?;
             Ok(Link::new(Box::new(stream), &proxy))
         }
         .boxed()
@@ -213,9 +220,14 @@ impl hyper::rt::Read for Link {
         into: ReadBufCursor<'_>,
     ) -> Poll<io::Result<()>> {
         let link = self.get_mut();
-        // A server of TLS 1.3 refuses our certificate only here.
-        let read = Pin::new(&mut link.io).poll_read(context, into);
-        read.map_err(|error| explain_io(error, &link.host))
+        Pin::new(&mut link.io)
+            .poll_read(context, into)
+            .map(|read| match read {
+                // Many servers close without TLS's `close_notify`. HTTP itself notices a body that is shorter than announced.
+                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
+                // A server of TLS 1.3 refuses our certificate only here.
+                read => read.map_err(|error| explain_io(error, &link.host)),
+            })
     }
 }
 

@@ -6,7 +6,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue};
-use quorate_http_config::RESERVED_HEADERS;
 
 use crate::secret::Source;
 use crate::{Error, HttpConfig, Secret};
@@ -33,7 +32,7 @@ enum Login {
 impl Credentials {
     pub(crate) fn new(config: &HttpConfig, folder: &Path) -> Result<Credentials, Error> {
         Ok(Credentials {
-            login: login(config, folder)?,
+            login: login(config, folder),
             headers: headers(config, folder)?,
         })
     }
@@ -60,6 +59,11 @@ pub(crate) fn basic(user: &str, password: &str) -> String {
     format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
 }
 
+pub(crate) fn header_name(name: &str) -> Result<HeaderName, Error> {
+    name.parse()
+        .map_err(|_| Error::Config(format!("{name:?} is no name of a header")))
+}
+
 /// A value that nobody prints.
 pub(crate) fn secret_value(text: &str, name: &str) -> Result<HeaderValue, Error> {
     let mut value = HeaderValue::from_str(text).map_err(|_| {
@@ -71,73 +75,36 @@ pub(crate) fn secret_value(text: &str, name: &str) -> Result<HeaderValue, Error>
     Ok(value)
 }
 
-fn login(config: &HttpConfig, folder: &Path) -> Result<Login, Error> {
-    let bearer = config.bearer_token.as_ref().map(Secret::reveal);
-    let bearer = Source::of("bearer_token", bearer, config.bearer_token_file.as_ref(), folder)?;
-    let given = [
-        ("basic_auth", config.basic_auth.is_some()),
-        ("authorization", config.authorization.is_some()),
-        ("oauth2", config.oauth2.is_some()),
-        ("bearer_token", bearer.is_some()),
-    ];
-    let given: Vec<&str> = given
-        .iter()
-        .filter(|(_, is)| *is)
-        .map(|(name, _)| *name)
-        .collect();
-    if given.len() > 1 {
-        return Err(Error::Config(format!(
-            "one login is enough, and {} are given",
-            given.join(" and ")
-        )));
-    }
+fn login(config: &HttpConfig, folder: &Path) -> Login {
+    let secret = |text: &Option<Secret>, file: &Option<_>| {
+        Source::of(text.as_ref().map(Secret::reveal), file.as_ref(), folder)
+    };
     if let Some(basic) = &config.basic_auth {
-        let password = basic.password.as_ref().map(Secret::reveal);
-        let (user, user_file) = (basic.username.as_deref(), basic.username_file.as_ref());
-        return Ok(Login::Basic {
-            user: Source::of("basic_auth.username", user, user_file, folder)?,
-            password: Source::of(
-                "basic_auth.password",
-                password,
-                basic.password_file.as_ref(),
-                folder,
-            )?,
-        });
+        return Login::Basic {
+            user: Source::of(basic.username.as_deref(), basic.username_file.as_ref(), folder),
+            password: secret(&basic.password, &basic.password_file),
+        };
     }
     if let Some(given) = &config.authorization {
         let kind = given.kind.as_deref().unwrap_or_default().trim();
-        if kind.eq_ignore_ascii_case("basic") {
-            return Err(Error::Config(
-                "authorization.type: for user and password there is basic_auth".into(),
-            ));
-        }
-        let credentials = given.credentials.as_ref().map(Secret::reveal);
-        let file = given.credentials_file.as_ref();
-        return Ok(Login::Typed {
+        return Login::Typed {
             kind: if kind.is_empty() { "Bearer" } else { kind }.to_owned(),
-            credentials: Source::of("authorization.credentials", credentials, file, folder)?,
-        });
+            credentials: secret(&given.credentials, &given.credentials_file),
+        };
     }
-    Ok(match bearer {
+    match secret(&config.bearer_token, &config.bearer_token_file) {
         Some(token) => Login::Typed {
             kind: "Bearer".into(),
             credentials: Some(token),
         },
         None => Login::Other,
-    })
+    }
 }
 
 fn headers(config: &HttpConfig, folder: &Path) -> Result<Vec<(HeaderName, Source)>, Error> {
     let mut headers = Vec::new();
     for (name, given) in config.http_headers.iter().flatten() {
-        let header: HeaderName = name
-            .parse()
-            .map_err(|_| Error::Config(format!("http_headers: {name:?} is no name of a header")))?;
-        if RESERVED_HEADERS.contains(&header.as_str()) {
-            return Err(Error::Config(format!(
-                "http_headers: {name} has a meaning of its own and can't be set here"
-            )));
-        }
+        let header = header_name(name)?;
         let texts = given
             .values
             .iter()

@@ -7,11 +7,10 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use crate::TlsConfig;
-use crate::error::explain_io;
+use crate::handshake::{Records, handshake};
 use crate::tls::TlsSources;
 use crate::transport::blocking;
 
@@ -20,7 +19,7 @@ pub fn encrypt<'a>(
     stream: TcpStream,
     host: &'a str,
     config: &'a TlsConfig,
-) -> BoxFuture<'a, io::Result<TlsStream<TcpStream>>> {
+) -> BoxFuture<'a, io::Result<TlsStream<Records<TcpStream>>>> {
     Box::pin(async move {
         let sources = TlsSources::new(config, Path::new(""), false).map_err(io::Error::other)?;
         let name = match &sources.server_name {
@@ -31,7 +30,6 @@ pub fn encrypt<'a>(
             .await
             .map_err(io::Error::other)?;
         Arc::make_mut(&mut ours).alpn_protocols.clear();
-        let connected = TlsConnector::from(ours).connect(name, stream).await;
-        connected.map_err(|error| explain_io(error, host))
+        handshake(stream, ours, name, host).await
     })
 }

@@ -3,7 +3,14 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rustls::{AlertDescription, CertificateError};
+use rustls::{AlertDescription, CertificateError, InvalidMessage, PeerIncompatible};
+
+use crate::trust::Unverifiable;
+
+/// Most headers of an answer in HTTP/1.
+pub(crate) const MAX_HEADERS: usize = 1_000;
+/// Most bytes of all its headers.
+pub(crate) const MAX_HEAD_BYTES: u32 = 400 << 10;
 
 /// A request that got no answer. It names the server, never the path or the credentials.
 #[derive(Debug, thiserror::Error)]
@@ -90,6 +97,10 @@ pub(crate) fn explain(error: &(dyn std::error::Error + 'static), host: &str) -> 
         if let Some(tls) = as_tls(error) {
             return explain_tls(tls, host);
         }
+        if error.downcast_ref().is_some_and(hyper::Error::is_parse_too_large) {
+            let kib = MAX_HEAD_BYTES >> 10;
+            return format!("the answer has more than {MAX_HEADERS} headers, or more than {kib} KiB of them");
+        }
         innermost = error.to_string();
         next = error.source();
     }
@@ -105,7 +116,7 @@ pub(crate) fn explain_io(error: std::io::Error, host: &str) -> std::io::Error {
 }
 
 /// The error of TLS that this one is, or that it was made of: an I/O error doesn't name it as its source.
-fn as_tls<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
+pub(crate) fn as_tls<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
     let wrapped = || {
         let io = error.downcast_ref::<std::io::Error>()?;
         io.get_ref()?.downcast_ref()
@@ -116,23 +127,7 @@ fn as_tls<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls
 fn explain_tls(error: &rustls::Error, host: &str) -> String {
     use rustls::Error::{AlertReceived, InvalidCertificate};
     match error {
-        // The signature is wrong if an authority was replaced by one of the same name.
-        InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => format!(
-            "no trusted authority has signed the certificate of {host}; name the right one in tls_config.ca_file"
-        ),
-        InvalidCertificate(CertificateError::Other(why))
-            if why.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) =>
-        {
-            format!("{host} has signed its certificate itself; to trust it, name it in tls_config.ca_file")
-        }
-        InvalidCertificate(
-            CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-        ) => format!(
-            "the certificate isn't for {host}; use the name that it is for, or give that as tls_config.server_name"
-        ),
-        InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. }) => {
-            format!("the certificate of {host} has expired")
-        }
+        InvalidCertificate(error) => explain_certificate(error, host),
         AlertReceived(
             alert @ (AlertDescription::CertificateRequired
             | AlertDescription::BadCertificate
@@ -143,9 +138,63 @@ fn explain_tls(error: &rustls::Error, host: &str) -> String {
         ) => format!(
             "{host} refused our certificate ({alert:?}); give one that it trusts in tls_config.cert_file and key_file"
         ),
-        AlertReceived(AlertDescription::ProtocolVersion) => {
-            format!("{host} speaks no version of TLS that tls_config allows")
+        AlertReceived(AlertDescription::ProtocolVersion)
+        | rustls::Error::PeerIncompatible(
+            PeerIncompatible::ServerDoesNotSupportTls12Or13
+            | PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig,
+        ) => format!(
+            "{host} speaks no version of TLS that tls_config allows; TLS 1.0 and 1.1 are not supported"
+        ),
+        rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
+            format!("{host} answers without TLS on this port; use another port, or no TLS")
         }
         other => other.to_string(),
     }
+}
+
+fn explain_certificate(error: &CertificateError, host: &str) -> String {
+    const REPLACE: &str = "replace it, or set tls_config.insecure_skip_verify";
+    let what = match error {
+        // The signature is wrong if an authority was replaced by one of the same name.
+        CertificateError::UnknownIssuer | CertificateError::BadSignature => {
+            return format!(
+                "no trusted authority has signed the certificate of {host}; name the right one in tls_config.ca_file"
+            );
+        }
+        CertificateError::NotValidForNameContext { presented, .. } if presented.is_empty() => {
+            format!("names no host in subjectAltName, and its common name doesn't count; {REPLACE}")
+        }
+        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
+            return format!(
+                "the certificate isn't for {host}; use the name that it is for, or give that as tls_config.server_name"
+            );
+        }
+        CertificateError::Expired | CertificateError::ExpiredContext { .. } => "has expired".into(),
+        CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
+            "isn't valid yet; compare the clocks".into()
+        }
+        CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
+            format!("isn't meant for servers: its extendedKeyUsage lacks serverAuth; {REPLACE}")
+        }
+        CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+            format!("is signed by an algorithm that is not supported, such as SHA-1 or MD5; {REPLACE}")
+        }
+        CertificateError::BadEncoding => format!("is malformed; {REPLACE}"),
+        CertificateError::Other(why) => match (why.0.downcast_ref::<Unverifiable>(), why.0.downcast_ref()) {
+            (Some(why), _) => format!("can't be checked: {why}"),
+            (_, Some(webpki::Error::CaUsedAsEndEntity)) => {
+                "is that of an authority (CA:TRUE); to trust it, name this certificate itself in tls_config.ca_file".into()
+            }
+            (_, Some(webpki::Error::UnsupportedCertVersion)) => {
+                format!("or of its authority is of X.509 version 1, which can't say whom it is for; {REPLACE}")
+            }
+            (_, Some(webpki::Error::UnsupportedCriticalExtension)) => {
+                format!("has an unknown extension that is marked as critical; {REPLACE}")
+            }
+            _ => format!("is refused ({}); {REPLACE}", why.0),
+        },
+        other => format!("is refused ({other}); {REPLACE}"),
+    };
+    format!("the certificate of {host} {what}")
 }

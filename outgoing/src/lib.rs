@@ -4,18 +4,21 @@
 //! Read an [`HttpConfig`] from a file, make a [`Client`] of it and keep that: it keeps connections and tokens.
 
 mod assertion;
+mod certificate;
 mod client;
 mod connector;
 mod credentials;
 mod dialer;
 mod encrypt;
 mod error;
+mod handshake;
 mod oauth2;
 mod proxy;
 mod secret;
 mod target;
 mod tls;
 mod transport;
+mod trust;
 
 pub use client::{Client, Request, Response};
 pub use dialer::Dialer;
@@ -25,4 +28,3 @@ use quorate_http_config::ProxyKeys;
 pub use quorate_http_config::{
     Authorization, BasicAuth, HeaderValues, HttpConfig, MaskedUrl, OAuth2, Secret, TlsConfig,
 };
-pub use secret::from_yaml;

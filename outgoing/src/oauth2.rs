@@ -9,11 +9,12 @@ use form_urlencoded::Serializer;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Method};
 use http_body_util::Full;
+use quorate_http_config::JWT_BEARER;
 use serde::Deserialize;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use crate::assertion::{Assertion, JWT_BEARER};
+use crate::assertion::Assertion;
 use crate::credentials::{basic, secret_value};
 use crate::secret::Source;
 use crate::target::Target;
@@ -73,12 +74,8 @@ struct Refused {
 
 impl TokenSource {
     pub(crate) fn new(config: &OAuth2, folder: &Path, speaks_http2: bool) -> Result<TokenSource, Error> {
-        let url = config.token_url.reveal();
-        if config.client_id.is_empty() || url.is_empty() {
-            return Err(Error::Config("oauth2 needs client_id and token_url".into()));
-        }
-        let source = |name, text: &Option<Secret>, file: &Option<_>| {
-            Source::of(name, text.as_ref().map(Secret::reveal), file.as_ref(), folder)
+        let source = |text: &Option<Secret>, file: &Option<_>| {
+            Source::of(text.as_ref().map(Secret::reveal), file.as_ref(), folder)
         };
         let grant = config
             .grant_type
@@ -86,29 +83,14 @@ impl TokenSource {
             .filter(|grant| !grant.is_empty())
             .unwrap_or(CLIENT_CREDENTIALS);
         let (secret, assertion) = match grant {
-            CLIENT_CREDENTIALS => (
+            JWT_BEARER => (
                 source(
-                    "oauth2.client_secret",
-                    &config.client_secret,
-                    &config.client_secret_file,
-                )?,
-                None,
-            ),
-            JWT_BEARER => {
-                let name = "oauth2.client_certificate_key";
-                let key = source(
-                    name,
                     &config.client_certificate_key,
                     &config.client_certificate_key_file,
-                )?;
-                let missing = || Error::Config(format!("this grant_type needs {name} or {name}_file"));
-                (Some(key.ok_or_else(missing)?), Some(Assertion::new(config)?))
-            }
-            other => {
-                return Err(Error::Config(format!(
-                    "oauth2.grant_type: expected {CLIENT_CREDENTIALS} or {JWT_BEARER}, found {other:?}"
-                )));
-            }
+                ),
+                Some(Assertion::new(config)),
+            ),
+            _ => (source(&config.client_secret, &config.client_secret_file), None),
         };
         let mut form = vec![("grant_type".to_owned(), grant.to_owned())];
         if !config.scopes.is_empty() {
@@ -123,7 +105,7 @@ impl TokenSource {
                 folder,
                 speaks_http2,
             )?),
-            from: Target::parse(url)?,
+            from: Target::parse(config.token_url.reveal())?,
             id: config.client_id.clone(),
             secret,
             assertion,

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use http::{HeaderMap, HeaderName, HeaderValue, Uri};
+use http::{HeaderMap, Uri};
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 
 use crate::ProxyKeys;
+use crate::credentials::{header_name, secret_value};
 use crate::{Error, MaskedUrl, Secret};
 
 const SCHEMES: [&str; 4] = ["http", "https", "socks5", "socks5h"];
@@ -23,10 +24,6 @@ pub(crate) struct Proxies {
     pub(crate) connect_header: HeaderMap,
 }
 
-fn wrong(what: impl std::fmt::Display) -> Error {
-    Error::Config(what.to_string())
-}
-
 impl Proxies {
     /// `environment` gives a variable.
     pub(crate) fn new(
@@ -35,21 +32,7 @@ impl Proxies {
     ) -> Result<Proxies, Error> {
         let given = |text: Option<&str>| text.filter(|text| !text.is_empty()).map(str::to_owned);
         let (url, except) = (given(keys.url), given(keys.except));
-        if keys.from_environment && (url.is_some() || except.is_some()) {
-            return Err(wrong(
-                "proxy_from_environment takes proxy and exceptions from there; leave proxy_url and no_proxy out",
-            ));
-        }
-        if url.is_none() && except.is_some() {
-            return Err(wrong("no_proxy needs proxy_url"));
-        }
-        let connect_header = connect_header(keys.connect_header)?;
         if url.is_none() && !keys.from_environment {
-            if !connect_header.is_empty() {
-                return Err(wrong(
-                    "proxy_connect_header needs proxy_url or proxy_from_environment",
-                ));
-            }
             return Ok(Proxies::default());
         }
         let variable = |name: &str| {
@@ -83,7 +66,7 @@ impl Proxies {
             matcher: Some(matcher.build()),
             places,
             spares_loopback,
-            connect_header,
+            connect_header: connect_header(keys.connect_header)?,
         })
     }
 
@@ -121,7 +104,7 @@ fn check(proxy: &str) -> Result<(), Error> {
             .intercept(&anywhere)
             .is_none()
     {
-        return Err(wrong(format!(
+        return Err(Error::Config(format!(
             "the proxy {:?} is no URL with http://, https:// or socks5://",
             MaskedUrl::new(proxy).to_string()
         )));
@@ -144,14 +127,8 @@ fn host_and_port(entry: &str) -> Option<(&str, u16)> {
 fn connect_header(given: Option<&BTreeMap<String, Vec<Secret>>>) -> Result<HeaderMap, Error> {
     let mut headers = HeaderMap::new();
     for (name, values) in given.into_iter().flatten() {
-        let name: HeaderName = name
-            .parse()
-            .map_err(|_| wrong(format!("proxy_connect_header: {name:?} is no name of a header")))?;
         for value in values {
-            let mut value = HeaderValue::from_str(value.reveal())
-                .map_err(|_| wrong(format!("proxy_connect_header: {name} can't have this value")))?;
-            value.set_sensitive(true);
-            headers.append(name.clone(), value);
+            headers.append(header_name(name)?, secret_value(value.reveal(), name)?);
         }
     }
     Ok(headers)
@@ -214,34 +191,5 @@ mod tests {
         assert_eq!(proxy(&proxies, "http://a"), Some("http://one:1/".into()));
         assert_eq!(proxy(&proxies, "https://a"), Some("socks5://two:2/".into()));
         assert_eq!(proxy(&Proxies::new(keys, |_| None).unwrap(), "http://a"), None);
-    }
-
-    #[test]
-    fn keys_that_contradict_each_other_are_refused() {
-        let headers = BTreeMap::from([("x".to_owned(), vec![Secret::new("hush")])]);
-        let url = Some("http://ann:hush@");
-        for keys in [
-            ProxyKeys {
-                from_environment: true,
-                url: Some("http://a"),
-                ..NOTHING
-            },
-            ProxyKeys {
-                except: Some("a"),
-                ..NOTHING
-            },
-            ProxyKeys {
-                connect_header: Some(&headers),
-                ..NOTHING
-            },
-            ProxyKeys { url, ..NOTHING },
-            ProxyKeys {
-                url: Some("socks4://a"),
-                ..NOTHING
-            },
-        ] {
-            let said = Proxies::new(keys, |_| None).unwrap_err().to_string();
-            assert!(said.contains("proxy") && !said.contains("hush"), "{said}");
-        }
     }
 }

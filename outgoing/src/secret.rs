@@ -4,20 +4,10 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use serde::de::DeserializeOwned;
-
 use crate::{Error, Secret};
 
 /// More than any list of authorities has.
 const MAX_FILE_BYTES: u64 = 16 << 20;
-
-/// Reads YAML that holds secrets.
-///
-/// # Errors
-/// Name line and column, but don't show the lines.
-pub fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
-    serde_saphyr::from_str(text).map_err(|error| Error::Config(error.without_snippet().to_string()))
-}
 
 /// A text that stands in the configuration, or in a file that may change at any time.
 #[derive(Debug, Clone)]
@@ -27,23 +17,12 @@ pub(crate) enum Source {
 }
 
 impl Source {
-    /// Of the keys `name` and `name_file`. Both at once are refused; empty ones count as none.
-    pub(crate) fn of(
-        name: &str,
-        text: Option<&str>,
-        file: Option<&PathBuf>,
-        folder: &Path,
-    ) -> Result<Option<Source>, Error> {
+    /// Of a key such as `password` and its `password_file`. Empty ones count as none.
+    pub(crate) fn of(text: Option<&str>, file: Option<&PathBuf>, folder: &Path) -> Option<Source> {
         let text = text.filter(|text| !text.is_empty());
         let file = file.filter(|file| !file.as_os_str().is_empty());
-        match (text, file) {
-            (Some(_), Some(_)) => Err(Error::Config(format!(
-                "{name} and {name}_file are both given; keep one"
-            ))),
-            (Some(text), None) => Ok(Some(Source::Text(Secret::new(text)))),
-            (None, Some(file)) => Ok(Some(Source::File(folder.join(file)))),
-            (None, None) => Ok(None),
-        }
+        text.map(|text| Source::Text(Secret::new(text)))
+            .or_else(|| file.map(|file| Source::File(folder.join(file))))
     }
 
     /// The text as it is now, without space around it: editors end files with a new line.

@@ -1,6 +1,6 @@
 //! Sends one request to one server and takes its answer, with the certificates as they are now.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::ProxyKeys;
 use crate::connector::Connector;
-use crate::error::explain;
+use crate::error::{MAX_HEAD_BYTES, MAX_HEADERS, explain};
 use crate::proxy::Proxies;
 use crate::target::Target;
 use crate::tls::{Material, TlsSources};
@@ -92,6 +92,14 @@ impl Transport {
             proxies,
             current,
         })
+    }
+
+    /// Sends every request to the Unix socket at `path`.
+    pub(crate) fn over_socket(mut self, path: PathBuf) -> Transport {
+        let current = self.current.get_mut();
+        current.connector.socket = Some(path);
+        current.connections = connections(&current.connector);
+        self
     }
 
     /// Looks whether certificates have changed. New ones get new connections; as long as they can't be used, the old
@@ -213,19 +221,31 @@ impl Current {
             tls: tls.build(&material)?,
             server_name: tls.server_name.clone(),
             proxies: proxies.clone(),
+            socket: None,
         };
-        let connections = legacy::Client::builder(TokioExecutor::new())
-            .timer(TokioTimer::new())
-            .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(IDLE_TIMEOUT)
-            .http2_keep_alive_interval(PING_INTERVAL)
-            .http2_keep_alive_timeout(PING_TIMEOUT)
-            .build(connector.clone());
         Ok(Current {
             material,
+            connections: connections(&connector),
             connector,
-            connections,
             complaint: None,
         })
     }
+}
+
+fn connections(connector: &Connector) -> Connections {
+    legacy::Client::builder(TokioExecutor::new())
+        .timer(TokioTimer::new())
+        .pool_timer(TokioTimer::new())
+        .pool_idle_timeout(IDLE_TIMEOUT)
+        // Small devices look for `Authorization:` letter by letter, and write their own headers loosely.
+        .http1_title_case_headers(true)
+        .http1_allow_spaces_after_header_name_in_responses(true)
+        .http1_allow_obsolete_multiline_headers_in_responses(true)
+        .http1_ignore_invalid_headers_in_responses(true)
+        .http1_max_headers(MAX_HEADERS)
+        .http1_max_buf_size(MAX_HEAD_BYTES as usize)
+        .http2_max_header_list_size(MAX_HEAD_BYTES)
+        .http2_keep_alive_interval(PING_INTERVAL)
+        .http2_keep_alive_timeout(PING_TIMEOUT)
+        .build(connector.clone())
 }

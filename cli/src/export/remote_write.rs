@@ -43,7 +43,9 @@ impl Sender {
                 let place = || path.display().to_string();
                 let text =
                     std::fs::read_to_string(path).with_context(|| format!("can't read {}", place()))?;
-                let config = quorate_outgoing::from_yaml(&text).with_context(place)?;
+                let config = HttpConfig::from_yaml(&text)
+                    .map_err(anyhow::Error::msg)
+                    .with_context(place)?;
                 (config, path.parent().unwrap_or(Path::new("")))
             }
         };

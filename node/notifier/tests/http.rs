@@ -81,7 +81,7 @@ async fn read_request(connection: &mut BufReader<TcpStream>) -> (String, Vec<u8>
     }
     let length = head
         .lines()
-        .find_map(|line| line.strip_prefix("content-length: "));
+        .find_map(|line| line.strip_prefix("Content-Length: "));
     let mut body = vec![0; length.unwrap().parse().unwrap()];
     connection.read_exact(&mut body).await.unwrap();
     (head, body)
@@ -93,7 +93,7 @@ async fn a_large_group_arrives_whole_with_its_login() {
     let sent = exchange(keys, 5_000, Duration::MAX, NO_CONTENT).await;
     assert_eq!(sent.verdict, Verdict::Delivered);
     assert!(
-        sent.head.contains("authorization: Basic dToxMmU0\r\n"),
+        sent.head.contains("Authorization: Basic dToxMmU0\r\n"),
         "{}",
         sent.head
     );

@@ -50,7 +50,7 @@ fn kubernetes_and_consul_give_the_labels_that_prometheus_gives() {
     let server = serve(move |path, head| {
         let needed = match path {
             "/api/v1/nodes" => "labelSelector=a%3Db",
-            "/v1/catalog/services" => "x-consul-token: hush",
+            "/v1/catalog/services" => "X-Consul-Token: hush",
             "/v1/health/service/db" => "tag=prod",
             _ => "",
         };

@@ -209,9 +209,45 @@ fn what_makes_no_sense_is_refused() {
         ),
         ("tls_config: {min_version: SSL3}", "SSL3"),
         ("proxy_url: 'ftp://a'", "proxy"),
+        ("proxy_url: 'socks4://a'", "proxy"),
+        ("proxy_url: 'http://ann:hush@'", "is no URL"),
+        (
+            "{proxy_url: 'http://a', proxy_from_environment: true}",
+            "leave proxy_url",
+        ),
+        ("no_proxy: a", "needs proxy_url"),
+        ("proxy_connect_header: {x: [hush]}", "needs proxy_url"),
     ] {
         let read: HttpConfig = serde_saphyr::from_str(config).unwrap();
         let said = Client::new(&read, "/folder".as_ref()).unwrap_err().to_string();
-        assert!(said.contains(expected), "{config}: {said}");
+        assert!(
+            said.contains(expected) && !said.contains("hush"),
+            "{config}: {said}"
+        );
+    }
+}
+
+#[test]
+fn a_file_may_have_many_comments_and_its_mistakes_are_named() {
+    let text = format!("basic_auth:\n{}  username: ann\n---\n", "  # old\n".repeat(100));
+    let login = HttpConfig::from_yaml(&text).unwrap().basic_auth.unwrap();
+    assert_eq!(login.username.unwrap(), "ann");
+    assert_eq!(
+        HttpConfig::from_yaml("# nothing\n").unwrap(),
+        HttpConfig::default()
+    );
+    for (text, expected) in [
+        (
+            "enable_http2: true\nbasic_auth: {password: hush, usr: ann}",
+            "`usr`",
+        ),
+        ("enable_http2: true\nauthorization: hush", "`authorization`"),
+        ("enable_http2: true\nbearer: hush", "unknown key `bearer`"),
+    ] {
+        let said = HttpConfig::from_yaml(text).unwrap_err();
+        assert!(
+            said.starts_with("2:") && said.contains(expected) && !said.contains("hush"),
+            "{said}"
+        );
     }
 }

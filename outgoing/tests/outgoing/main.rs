@@ -2,7 +2,9 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod answers;
 mod certificates;
+mod devices;
 mod logins;
 mod proxies;
 mod server;

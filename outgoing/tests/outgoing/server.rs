@@ -131,7 +131,7 @@ async fn serve(
 
 /// A client for a configuration as it stands in a file.
 pub(crate) fn client(folder: &Path, config: &str) -> Client {
-    let config: HttpConfig = serde_saphyr::from_str(config).unwrap();
+    let config = HttpConfig::from_yaml(config).unwrap();
     Client::new(&config, folder).unwrap()
 }
 

@@ -6,10 +6,10 @@ mod query_api;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_aws::{Call, endpoint};
 use quorate_http_config::HttpConfig;
 
 use self::credentials::SigV4;
-use self::query_api::Call;
 use super::keys::is_http_url;
 use super::{Globals, Keys, Receiver, Sending, Verdict};
 use crate::notify::render::{Limit, Text};
@@ -82,7 +82,7 @@ impl Receiver for Sns {
         let destination = sending.required(&self.destination.1)?;
         let region = self.sigv4.region(&destination)?;
         let url = match sending.render.exactly(&self.api_url) {
-            Ok(url) if url.is_empty() => query_api::endpoint("sns", &region),
+            Ok(url) if url.is_empty() => endpoint("sns", &region),
             Ok(url) if is_http_url(&url) && !url.contains(['?', '#', '@']) => url,
             Ok(_) => {
                 return Err(Verdict::Never(
@@ -99,7 +99,9 @@ impl Receiver for Sns {
             url: &url,
             parameters,
         };
-        call.send(sending, &self.http, &credentials).await.map(drop)
+        query_api::send(&call, sending, &self.http, &credentials)
+            .await
+            .map(drop)
     }
 }
 

@@ -130,7 +130,9 @@ impl Provider {
             Some(path) => {
                 let place = || format!("oidc.http_config_file {}", path.display());
                 let text = std::fs::read_to_string(path).with_context(place)?;
-                let parsed = quorate_outgoing::from_yaml(&text).with_context(place)?;
+                let parsed = HttpConfig::from_yaml(&text)
+                    .map_err(anyhow::Error::msg)
+                    .with_context(place)?;
                 (parsed, path.parent().unwrap_or(Path::new("")))
             }
         };

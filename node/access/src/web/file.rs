@@ -117,6 +117,14 @@ impl TlsSection {
 }
 
 impl File {
+    /// An error shows no value, since any may be a secret.
+    pub(super) fn parse(text: &str) -> anyhow::Result<File> {
+        let expected = "a key of Prometheus's web configuration, with a value of its kind";
+        let file = quorate_yaml::deserialize(text, expected)
+            .map_err(|error| anyhow::anyhow!("{}:{}: {}", error.line, error.column, error.message))?;
+        Ok(file.unwrap_or_default())
+    }
+
     pub(super) fn headers(&self) -> anyhow::Result<Vec<(HeaderName, HeaderValue)>> {
         let headers = self
             .http_server_config

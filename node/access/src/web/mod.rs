@@ -140,8 +140,7 @@ impl Current {
     fn read(path: &Path, before: Option<&Seen>) -> anyhow::Result<Option<Current>> {
         let place = || format!("web_config_file {}", path.display());
         let text = std::fs::read_to_string(path).with_context(place)?;
-        let parsed = quorate_outgoing::from_yaml::<Option<File>>(&text);
-        let file = parsed.with_context(place)?.unwrap_or_default();
+        let file = File::parse(&text).with_context(place)?;
         let folder = path.parent().unwrap_or(Path::new(""));
         let section = file.tls_server_config.as_ref().filter(|section| section.is_on());
         let material = section.map(|section| section.read(folder)).transpose();

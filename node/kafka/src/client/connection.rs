@@ -48,8 +48,12 @@ impl Connection {
             ..TlsConfig::default()
         };
         // Errors name the keys as they are in Prometheus's files.
-        let with_our_keys =
-            |error: io::Error| io::Error::other(error.to_string().replace("tls_config.", "kafka.tls_"));
+        let with_our_keys = |error: io::Error| {
+            let said = error
+                .to_string()
+                .replace(", or set tls_config.insecure_skip_verify", "");
+            io::Error::other(said.replace("tls_config.", "kafka.tls_"))
+        };
         let stream: Box<dyn Stream> = match config.tls {
             true => Box::new(
                 timeout(CONNECT_TIMEOUT, encrypt(plain, &broker.host, &tls))

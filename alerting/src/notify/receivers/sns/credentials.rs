@@ -3,11 +3,10 @@
 //! A node's environment and its instance metadata are never asked, because every tenant could then act as the node.
 //! Credentials of the node come only from `credentials_file`, which takes the same right as every other file.
 
-use std::collections::BTreeMap;
-
+use quorate_aws::{Call, Credentials, endpoint, is_region};
 use quorate_http_config::HttpConfig;
 
-use super::query_api::{Call, Credentials, element, endpoint};
+use super::query_api;
 use crate::notify::receivers::keys::Secret;
 use crate::notify::receivers::{Keys, Sending, Verdict};
 
@@ -92,37 +91,17 @@ impl SigV4 {
         let Some(role_arn) = &self.role_arn else {
             return Ok(own);
         };
-        let parameters = [
-            ("Action", "AssumeRole"),
-            ("Version", "2011-06-15"),
-            ("RoleArn", role_arn),
-            ("RoleSessionName", "quorate"),
-            ("DurationSeconds", "900"),
-        ];
-        let parameters = parameters
-            .into_iter()
-            .chain(self.external_id.as_deref().map(|id| ("ExternalId", id)));
-        let call = Call {
-            service: "sts",
-            region,
-            url: &endpoint("sts", region),
-            parameters: parameters
-                .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                .collect(),
-        };
-        let answer = call
-            .send(sending, http, &own)
+        let url = endpoint("sts", region);
+        let call = Call::assume_role(&url, region, role_arn, self.external_id.as_deref());
+        let answer = query_api::send(&call, sending, http, &own)
             .await
             .map_err(|verdict| match verdict {
                 // Nothing has been published yet.
                 Verdict::Unknown(why) => Verdict::Later(why),
                 other => other,
             })?;
-        let role = gather(
-            |name| element(&answer, name),
-            ["AccessKeyId", "SecretAccessKey", "SessionToken"],
-        );
-        role.ok_or_else(|| Verdict::Later(format!("STS gave no credentials for {role_arn}")))
+        Credentials::of_role(&answer)
+            .ok_or_else(|| Verdict::Later(format!("STS gave no credentials for {role_arn}")))
     }
 
     async fn of_profile(&self, sending: &Sending<'_>) -> Result<Credentials, Verdict> {
@@ -132,44 +111,7 @@ impl SigV4 {
             .ok_or_else(|| Verdict::Never(MISSING.to_owned()))?;
         let profile = self.profile.as_deref().unwrap_or("default");
         let file = sending.transport.read_file(path).await?;
-        let entries = section(&file, profile);
-        let value = |name: &str| entries.get(name).map(|value| (*value).to_owned());
-        let of_profile = gather(
-            value,
-            ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"],
-        );
-        of_profile.ok_or_else(|| Verdict::Later(format!("{path} has no keys for the profile {profile:?}")))
+        Credentials::of_profile(&file, profile)
+            .ok_or_else(|| Verdict::Later(format!("{path} has no keys for the profile {profile:?}")))
     }
-}
-
-fn is_region(text: &str) -> bool {
-    !text.is_empty()
-        && text
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
-}
-
-fn gather(
-    value: impl Fn(&str) -> Option<String>,
-    [access_key, secret_key, token]: [&str; 3],
-) -> Option<Credentials> {
-    Some(Credentials {
-        access_key: value(access_key)?,
-        secret_key: value(secret_key)?,
-        session_token: value(token),
-    })
-}
-
-/// The entries below `[name]` in an INI file.
-fn section<'a>(file: &'a str, name: &str) -> BTreeMap<&'a str, &'a str> {
-    let head = format!("[{name}]");
-    let lines = file
-        .lines()
-        .map(str::trim)
-        .skip_while(|line| *line != head)
-        .skip(1);
-    let entries = lines
-        .take_while(|line| !line.starts_with('['))
-        .filter_map(|line| line.split_once('='));
-    entries.map(|(key, value)| (key.trim(), value.trim())).collect()
 }

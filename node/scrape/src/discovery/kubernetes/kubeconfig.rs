@@ -236,7 +236,7 @@ users: [{name: a, user: {exec: {}}}, {name: u, user: {USER}}]
             ),
         ] {
             let expected = expected.replace('F', dir.path().join("f").to_str().unwrap());
-            let expected: HttpConfig = quorate_outgoing::from_yaml(&expected).unwrap();
+            let expected = HttpConfig::from_yaml(&expected).unwrap();
             assert_eq!(
                 parse(dir.path(), cluster, user),
                 Ok(("https://k.invalid".to_owned(), expected))

@@ -1,0 +1,187 @@
+//! Makes a signed request of a call.
+
+use std::collections::BTreeMap;
+
+use aws_lc_rs::{digest, hmac};
+use jiff::Timestamp;
+
+use crate::credentials::Credentials;
+
+/// An action of a service.
+pub struct Call<'a> {
+    /// As `ec2`.
+    pub service: &'static str,
+    /// As `eu-west-1`.
+    pub region: &'a str,
+    /// It has no query.
+    pub url: &'a str,
+    /// With `Action` and `Version`.
+    pub parameters: BTreeMap<String, String>,
+}
+
+/// What to send by POST.
+pub struct Post {
+    /// As it was signed.
+    pub url: String,
+    /// Without `Host`.
+    pub headers: Vec<(&'static str, String)>,
+    /// The form.
+    pub body: String,
+}
+
+/// Where a service is in a region.
+pub fn endpoint(service: &str, region: &str) -> String {
+    let country = if region.starts_with("cn-") { ".cn" } else { "" };
+    format!("https://{service}.{region}.amazonaws.com{country}/")
+}
+
+/// Whether the text may become a part of a host's name.
+pub fn is_region(text: &str) -> bool {
+    !text.is_empty()
+        && text
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+}
+
+impl<'a> Call<'a> {
+    /// Asks STS at `url` for credentials of a role, which last 15 minutes.
+    pub fn assume_role(url: &'a str, region: &'a str, role_arn: &str, external_id: Option<&str>) -> Call<'a> {
+        let parameters = [
+            ("Action", "AssumeRole"),
+            ("Version", "2011-06-15"),
+            ("RoleArn", role_arn),
+            ("RoleSessionName", "quorate"),
+            ("DurationSeconds", "900"),
+        ];
+        let parameters = parameters
+            .into_iter()
+            .chain(external_id.map(|id| ("ExternalId", id)));
+        Call {
+            service: "sts",
+            region,
+            url,
+            parameters: parameters
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .collect(),
+        }
+    }
+
+    /// The same, for who has a token of an identity provider. This call needs no signature.
+    pub fn assume_role_with_token(url: &'a str, region: &'a str, role_arn: &str, token: &str) -> Call<'a> {
+        let mut call = Call::assume_role(url, region, role_arn, None);
+        call.parameters
+            .insert("Action".into(), "AssumeRoleWithWebIdentity".into());
+        call.parameters.insert("WebIdentityToken".into(), token.into());
+        call
+    }
+
+    /// The request without a signature.
+    pub fn unsigned(&self) -> Post {
+        let (scheme, host, path) = self.place();
+        let mut form = form_urlencoded::Serializer::new(String::new());
+        Post {
+            url: format!("{scheme}://{host}{path}"),
+            headers: vec![("Content-Type", "application/x-www-form-urlencoded".into())],
+            body: form.extend_pairs(&self.parameters).finish(),
+        }
+    }
+
+    /// The request, signed at `now_ms` since the Unix epoch.
+    pub fn signed(&self, credentials: &Credentials, now_ms: i64) -> Post {
+        let (mut post, (_, host, path)) = (self.unsigned(), self.place());
+        let now = Timestamp::from_millisecond(now_ms).unwrap_or_default();
+        let time = now.strftime("%Y%m%dT%H%M%SZ").to_string();
+        post.headers.push(("X-Amz-Date", time.clone()));
+        if let Some(token) = &credentials.session_token {
+            post.headers.push(("X-Amz-Security-Token", token.clone()));
+        }
+        let headers = post
+            .headers
+            .iter()
+            .map(|(name, value)| (name.to_ascii_lowercase(), value.as_str()));
+        let headers: BTreeMap<_, _> = headers.chain([("host".to_owned(), host.as_str())]).collect();
+        let names = headers.keys().map(String::as_str).collect::<Vec<_>>().join(";");
+        let lines: String = headers
+            .iter()
+            .map(|(name, value)| format!("{name}:{value}\n"))
+            .collect();
+        let path: String = path.bytes().map(escape).collect();
+        let hash = |text: &str| hex(digest::digest(&digest::SHA256, text.as_bytes()).as_ref());
+        let canonical = format!("POST\n{path}\n\n{lines}\n{names}\n{}", hash(&post.body));
+
+        let scope = format!(
+            "{}/{}/{}/aws4_request",
+            now.strftime("%Y%m%d"),
+            self.region,
+            self.service
+        );
+        let text = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{}", hash(&canonical));
+        let first_key = format!("AWS4{}", credentials.secret_key).into_bytes();
+        let signature = scope
+            .split('/')
+            .chain([text.as_str()])
+            .fold(first_key, |key, part| {
+                let key = hmac::Key::new(hmac::HMAC_SHA256, &key);
+                hmac::sign(&key, part.as_bytes()).as_ref().to_vec()
+            });
+        let (access_key, signature) = (&credentials.access_key, hex(&signature));
+        let authorization = format!(
+            "AWS4-HMAC-SHA256 Credential={access_key}/{scope}, SignedHeaders={names}, Signature={signature}"
+        );
+        post.headers.push(("Authorization", authorization));
+        post
+    }
+
+    /// Scheme, host and path, as the server sees them.
+    fn place(&self) -> (&str, String, String) {
+        let (scheme, rest) = self.url.split_once("://").unwrap_or_default();
+        let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
+        // The header Host is sent without the scheme's own port.
+        let host = host
+            .strip_suffix(if scheme == "https" { ":443" } else { ":80" })
+            .unwrap_or(host);
+        let segments = path.split('/').filter(|segment| !segment.is_empty());
+        let path = segments.flat_map(|segment| ["/", segment]).chain(["/"]);
+        (scheme, host.to_ascii_lowercase(), path.collect())
+    }
+}
+
+fn escape(byte: u8) -> String {
+    if byte.is_ascii_alphanumeric() || b"/-_.~".contains(&byte) {
+        return char::from(byte).to_string();
+    }
+    format!("%{byte:02X}")
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The case `post-x-www-form-urlencoded` of AWS's suite for Signature Version 4.
+    #[test]
+    fn the_signature_is_that_of_aws() {
+        let call = Call {
+            service: "service",
+            region: "us-east-1",
+            url: "https://Example.amazonaws.com:443",
+            parameters: [("Param1".into(), "value1".into())].into(),
+        };
+        let credentials = Credentials {
+            access_key: "AKIDEXAMPLE".into(),
+            secret_key: "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY".into(),
+            session_token: None,
+        };
+        let post = call.signed(&credentials, 1_440_938_160_000);
+        assert_eq!(post.url, "https://example.amazonaws.com/");
+        assert_eq!(
+            post.headers.last().unwrap().1,
+            "AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE/20150830/us-east-1/service/aws4_request, \
+             SignedHeaders=content-type;host;x-amz-date, \
+             Signature=ff11897932ad3f4e8b18135d722051e5ac45fc38421b1da7b9d196a0fe09473a"
+        );
+    }
+}

@@ -1,0 +1,84 @@
+//! The keys that sign a call.
+
+use std::collections::BTreeMap;
+
+use crate::answer::element;
+
+/// Who calls.
+#[derive(Clone)]
+pub struct Credentials {
+    /// The name of the key.
+    pub access_key: String,
+    /// It is never sent.
+    pub secret_key: String,
+    /// Temporary credentials have one.
+    pub session_token: Option<String>,
+}
+
+impl Credentials {
+    /// From what `value` gives for the names of the three parts. `None` if one of the first two is missing.
+    pub fn gather(
+        value: impl Fn(&str) -> Option<String>,
+        [access_key, secret_key, token]: [&str; 3],
+    ) -> Option<Credentials> {
+        Some(Credentials {
+            access_key: value(access_key)?,
+            secret_key: value(secret_key)?,
+            session_token: value(token),
+        })
+    }
+
+    /// From an answer of STS.
+    pub fn of_role(answer: &str) -> Option<Credentials> {
+        Credentials::gather(
+            |name| element(answer, name),
+            ["AccessKeyId", "SecretAccessKey", "SessionToken"],
+        )
+    }
+
+    /// From the text of a shared credentials file of AWS's tools.
+    pub fn of_profile(file: &str, profile: &str) -> Option<Credentials> {
+        let head = format!("[{profile}]");
+        let lines = file.trim_start_matches('\u{feff}').lines().map(str::trim);
+        let lines = lines.skip_while(|line| !line.starts_with(&head)).skip(1);
+        let entries: BTreeMap<String, &str> = lines
+            .take_while(|line| !line.starts_with('['))
+            .filter_map(|line| line.split_once('='))
+            .map(|(key, value)| (key.trim().to_ascii_lowercase(), value))
+            .collect();
+        // No key has a blank or a quote, so a comment may follow it.
+        let value = |name: &str| {
+            Some(
+                entries
+                    .get(name)?
+                    .split_whitespace()
+                    .next()?
+                    .trim_matches('"')
+                    .to_owned(),
+            )
+        };
+        Credentials::gather(
+            value,
+            ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"],
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_profile_is_read_as_people_write_it() {
+        let file = "\u{feff}[a] # first\r\nAWS_ACCESS_KEY_ID = one ; old\r\n# aws_secret_access_key=no\r\n\
+                    aws_secret_access_key=\"s/1=\"\r\naws_session_token =\r\n[ab]\naws_access_key_id=two\n";
+        let found = Credentials::of_profile(file, "a").unwrap();
+        assert_eq!(
+            (&*found.access_key, &*found.secret_key, found.session_token),
+            ("one", "s/1=", None)
+        );
+        assert!(
+            Credentials::of_profile(file, "ab").is_none() && Credentials::of_profile(file, "b").is_none()
+        );
+    }
+}

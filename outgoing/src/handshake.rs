@@ -1,0 +1,167 @@
+//! Begins TLS on a connection, and follows its records to tell how it has ended.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use rustls::pki_types::ServerName;
+use rustls::{AlertDescription, ClientConfig};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+
+use crate::error::{as_tls, explain_io};
+
+/// A record begins with its type, two bytes of version and two of length.
+const HEAD_BYTES: usize = 5;
+const OFFERED: &str = "TLS 1.2 and 1.3 with ECDHE and AES-GCM or ChaCha20 are supported, but not TLS 1.0 and 1.1, CBC \
+                       ciphers, or key exchange by RSA or DHE";
+
+/// Errors are in words, and call the server `host`.
+pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: S,
+    config: Arc<ClientConfig>,
+    name: ServerName<'static>,
+    host: &str,
+) -> io::Result<TlsStream<Records<S>>> {
+    let records = Records {
+        stream,
+        place: Place::default(),
+    };
+    let connected = TlsConnector::from(config).connect(name, records).into_fallible();
+    connected.await.map_err(|(error, records)| {
+        use AlertDescription::{HandshakeFailure, InsufficientSecurity};
+        let is_refusal = matches!(
+            as_tls(&error),
+            Some(rustls::Error::AlertReceived(HandshakeFailure | InsufficientSecurity))
+        );
+        // TLS 1.2 has one alert for both causes. Ciphers are chosen in the server's first record.
+        let why = match records.place.begun {
+            1 if is_refusal => format!("{host} has no cipher in common with us; {OFFERED}"),
+            _ if is_refusal => format!(
+                "{host} refused the handshake, as servers do that want a client certificate; give one that it trusts in \
+                 tls_config.cert_file and key_file"
+            ),
+            0 if error.kind() == io::ErrorKind::UnexpectedEof => {
+                format!("{host} closed the connection without an answer in TLS; {OFFERED}")
+            }
+            _ => return explain_io(error, host),
+        };
+        io::Error::new(error.kind(), why)
+    })
+}
+
+/// The connection below TLS. An end inside a record is an error of its own, so that an end between two records can
+/// count as the end of an answer.
+#[derive(Debug)]
+pub struct Records<S> {
+    stream: S,
+    place: Place,
+}
+
+/// Where the next byte stands.
+#[derive(Debug, Default)]
+struct Place {
+    /// Records so far.
+    begun: u64,
+    /// Bytes of an unfinished head, and the last two of them.
+    head_bytes: usize,
+    length: u16,
+    /// Bytes that the current record still lacks behind its head.
+    missing_bytes: usize,
+}
+
+impl Place {
+    fn pass(&mut self, mut bytes: &[u8]) {
+        loop {
+            let content = self.missing_bytes.min(bytes.len());
+            self.missing_bytes -= content;
+            let Some((byte, rest)) = bytes[content..].split_first() else {
+                return;
+            };
+            bytes = rest;
+            self.begun += u64::from(self.head_bytes == 0);
+            self.length = (self.length << 8) | u16::from(*byte);
+            self.head_bytes = (self.head_bytes + 1) % HEAD_BYTES;
+            if self.head_bytes == 0 {
+                self.missing_bytes = self.length.into();
+            }
+        }
+    }
+}
+
+impl<S: AsyncRead + Unpin> AsyncRead for Records<S> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        into: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let Records { stream, place } = self.get_mut();
+        let (before, has_room) = (into.filled().len(), into.remaining() > 0);
+        ready!(Pin::new(stream).poll_read(context, into))?;
+        let new = &into.filled()[before..];
+        if new.is_empty() && has_room && place.head_bytes + place.missing_bytes > 0 {
+            let why = "the connection ended in the middle of a TLS record";
+            return Poll::Ready(Err(io::Error::new(io::ErrorKind::ConnectionAborted, why)));
+        }
+        place.pass(new);
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<S: AsyncWrite + Unpin> AsyncWrite for Records<S> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        parts: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(context, parts)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_are_followed_however_their_bytes_arrive() {
+        let bytes = [
+            &[23, 3, 3, 1, 2][..],
+            &[7; 258],
+            &[23, 3, 3, 0, 0],
+            &[21, 3, 3, 0, 1, 9],
+        ]
+        .concat();
+        for size in 1..=bytes.len() {
+            let (mut place, mut passed) = (Place::default(), 0);
+            for part in bytes.chunks(size) {
+                place.pass(part);
+                passed += part.len();
+                let is_between = place.head_bytes + place.missing_bytes == 0;
+                assert_eq!(is_between, [263, 268, 274].contains(&passed), "{size} {passed}");
+            }
+            assert_eq!(place.begun, 3);
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! Decides whether a server is the one that was asked for.
+
+use std::sync::Arc;
+
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::{CertificateError, DigitallySignedStruct, Error, OtherError, RootCertStore, SignatureScheme};
+
+use crate::certificate::{Certificate, MIN_RSA_BITS};
+
+/// Why a certificate can't be checked, where the library has no error or a misleading one.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Unverifiable {
+    #[error(
+        "this system has no list of authorities; install one (ca-certificates), or name one in tls_config.ca_file"
+    )]
+    NoAuthorities,
+    #[error(
+        "{whose} RSA key has {bits} bits, and at least {MIN_RSA_BITS} are needed; replace the key, or set tls_config.insecure_skip_verify"
+    )]
+    ShortKey { whose: &'static str, bits: usize },
+    #[error(
+        "the certificate in tls_config.ca_file that has signed it isn't marked as an authority (CA:TRUE); name the server's own certificate there"
+    )]
+    NoAuthority,
+}
+
+impl From<Unverifiable> for Error {
+    fn from(why: Unverifiable) -> Error {
+        CertificateError::Other(OtherError(Arc::new(why))).into()
+    }
+}
+
+/// Checks the certificates of servers.
+#[derive(Debug)]
+pub(crate) struct Servers {
+    /// `None`: `insecure_skip_verify`.
+    pub(crate) trusted: Option<Trusted>,
+    pub(crate) algorithms: WebPkiSupportedAlgorithms,
+}
+
+#[derive(Debug)]
+pub(crate) struct Trusted {
+    authorities: RootCertStore,
+    /// The certificates in `ca_file`, or else those of the system.
+    listed: Vec<CertificateDer<'static>>,
+}
+
+impl Trusted {
+    /// The list may be empty: servers without encryption can still be reached.
+    pub(crate) fn of_system() -> Trusted {
+        let listed = rustls_native_certs::load_native_certs().certs;
+        let mut authorities = RootCertStore::empty();
+        authorities.add_parsable_certificates(listed.iter().cloned());
+        Trusted { authorities, listed }
+    }
+
+    /// A server's own certificate among these stands for that server alone, and can't vouch for others.
+    pub(crate) fn named(listed: Vec<CertificateDer<'static>>) -> Result<Trusted, Error> {
+        let mut authorities = RootCertStore::empty();
+        for der in &listed {
+            let certificate = Certificate::parse(der).ok_or(CertificateError::BadEncoding)?;
+            if certificate.is_authority() {
+                authorities.add(der.clone())?;
+            }
+        }
+        Ok(Trusted { authorities, listed })
+    }
+
+    /// The library says only that a signature is wrong or its signer unknown. This finds a more exact cause.
+    fn flaw_of_signer(
+        &self,
+        own: &CertificateDer<'_>,
+        between: &[CertificateDer<'_>],
+    ) -> Option<Unverifiable> {
+        let parse = |der: &CertificateDer<'_>| Certificate::parse(der);
+        let shown: Vec<_> = between.iter().chain([own]).filter_map(parse).collect();
+        let listed: Vec<_> = self.listed.iter().filter_map(parse).collect();
+        let has_signed = |signer: &&Certificate| shown.iter().any(|it| it.issuer == signer.subject);
+        let mut signers = shown.iter().chain(&listed).filter(has_signed);
+        if let Some(bits) = signers.find_map(Certificate::short_rsa_bits) {
+            let whose = "its authority's";
+            return Some(Unverifiable::ShortKey { whose, bits });
+        }
+        let mut signers = listed.iter().filter(has_signed).peekable();
+        (signers.peek().is_some() && !signers.any(Certificate::is_authority))
+            .then_some(Unverifiable::NoAuthority)
+    }
+}
+
+/// A certificate that is trusted itself needs no signer, but has to be valid now and be meant for servers.
+fn verify_listed(
+    der: &CertificateDer<'_>,
+    parsed: &ParsedCertificate<'_>,
+    now: UnixTime,
+) -> Result<(), Error> {
+    // The library looks at the time first, then at the mark of an authority, then at the purpose, and then for a signer.
+    match verify_server_cert_signed_by_trust_anchor(parsed, &RootCertStore::empty(), &[], now, &[]) {
+        Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => Ok(()),
+        // What `openssl req -x509` makes is an authority that serves.
+        Err(Error::InvalidCertificate(CertificateError::Other(why)))
+            if why.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) =>
+        {
+            let fit = Certificate::parse(der).filter(Certificate::is_for_servers);
+            fit.map(drop).ok_or(CertificateError::InvalidPurpose.into())
+        }
+        other => other,
+    }
+}
+
+impl Servers {
+    /// Without a check of the certificate, its signature proves nothing: an attacker would sign with a key of their own.
+    /// So keys and certificates that the library can't read do no harm then.
+    fn verify_handshake(
+        &self,
+        certificate: &CertificateDer<'_>,
+        verify: impl FnOnce() -> Result<HandshakeSignatureValid, Error>,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        if self.trusted.is_none() {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
+        verify().map_err(|error| {
+            let bits = Certificate::parse(certificate).and_then(|it| it.short_rsa_bits());
+            bits.map_or(error, |bits| Unverifiable::ShortKey { whose: "its", bits }.into())
+        })
+    }
+}
+
+impl ServerCertVerifier for Servers {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        between: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        let Some(trusted) = &self.trusted else {
+            return Ok(ServerCertVerified::assertion());
+        };
+        if trusted.listed.is_empty() {
+            return Err(Unverifiable::NoAuthorities.into());
+        }
+        let parsed = ParsedCertificate::try_from(certificate)?;
+        if trusted.listed.iter().any(|listed| listed == certificate) {
+            verify_listed(certificate, &parsed, now)?;
+        } else {
+            let (authorities, algorithms) = (&trusted.authorities, self.algorithms.all);
+            verify_server_cert_signed_by_trust_anchor(&parsed, authorities, between, now, algorithms)
+                .map_err(|error| match error {
+                    Error::InvalidCertificate(
+                        CertificateError::UnknownIssuer | CertificateError::BadSignature,
+                    ) => trusted
+                        .flaw_of_signer(certificate, between)
+                        .map_or(error, Error::from),
+                    other => other,
+                })?;
+        }
+        verify_server_name(&parsed, name)?;
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.verify_handshake(certificate, || {
+            verify_tls12_signature(message, certificate, signature, &self.algorithms)
+        })
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.verify_handshake(certificate, || {
+            verify_tls13_signature(message, certificate, signature, &self.algorithms)
+        })
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
