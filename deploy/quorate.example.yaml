@@ -386,6 +386,9 @@ scrape:
   max_targets_per_job: 30000
   # The name server for dns_sd_configs, as IP address and port. Empty: as /etc/resolv.conf says.
   dns_server: ""
+  # Whether ec2_sd_configs may use this node's own credentials for AWS: those in its environment and in ~/.aws, and
+  # the role of its machine. Whoever applies a configuration can then list instances and assume roles with them.
+  allow_aws_credentials: false
 
 # Memory.
 memory:

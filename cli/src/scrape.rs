@@ -115,6 +115,7 @@ pub fn options(config: &Config) -> ScrapeOptions {
         // Half of the open files that the ports leave. The database must never lack one.
         max_connections: usize::try_from(Descriptors::of(config).tables).unwrap_or(1 << 16) / 2,
         dns_server: config.scrape.dns_server.parse().ok(),
+        allow_aws_credentials: config.scrape.allow_aws_credentials,
     }
 }
 

@@ -369,6 +369,9 @@ section! {
         pub max_targets_per_job: u32 = 30_000,
         /// The name server for dns_sd_configs, as IP address and port. Empty: as /etc/resolv.conf says.
         pub dns_server: String = String::new(),
+        /// Whether ec2_sd_configs may use this node's own credentials for AWS: those in its environment and in ~/.aws, and
+        /// the role of its machine. Whoever applies a configuration can then list instances and assume roles with them.
+        pub allow_aws_credentials: bool = false,
     }
 }
 

@@ -22,6 +22,8 @@ pub struct ScrapeOptions {
     pub max_connections: usize,
     /// Whom `dns_sd_configs` asks. `None`: as `/etc/resolv.conf` says.
     pub dns_server: Option<SocketAddr>,
+    /// Whether `ec2_sd_configs` may use the credentials of the environment and the role of the machine.
+    pub allow_aws_credentials: bool,
 }
 
 /// What decides who owns a target.

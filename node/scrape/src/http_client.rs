@@ -16,6 +16,8 @@ use crate::keys::{Reading, rewrite};
 pub(crate) struct HttpClient {
     pub config: HttpConfig,
     folder: PathBuf,
+    /// A Unix socket that takes the place of every host.
+    socket: Option<PathBuf>,
     client: OnceCell<Client>,
 }
 
@@ -47,6 +49,7 @@ impl HttpClient {
         HttpClient {
             config,
             folder: reading.folder.clone(),
+            socket: None,
             client: OnceCell::new(),
         }
     }
@@ -56,7 +59,16 @@ impl HttpClient {
         HttpClient {
             config,
             folder: PathBuf::new(),
+            socket: None,
             client: OnceCell::new(),
+        }
+    }
+
+    /// For a Unix socket whose path is allowed.
+    pub(crate) fn over_socket(path: PathBuf) -> HttpClient {
+        HttpClient {
+            socket: Some(path),
+            ..HttpClient::new(HttpConfig::default())
         }
     }
 
@@ -86,8 +98,12 @@ impl HttpClient {
         max_answer_bytes: usize,
     ) -> Result<Response, String> {
         let client = self.client.get_or_try_init(async || {
-            let (config, folder) = (self.config.clone(), self.folder.clone());
-            blocking(move || Client::new(&config, &folder)).await
+            let (config, folder, socket) = (self.config.clone(), self.folder.clone(), self.socket.clone());
+            let make = move || match socket {
+                Some(path) => Client::over_socket(&path),
+                None => Client::new(&config, &folder),
+            };
+            blocking(make).await
         });
         let client = client.await.map_err(|error| error.to_string())?;
         let mut request = Request {
@@ -102,7 +118,15 @@ impl HttpClient {
             let value = HeaderValue::from_str(value).map_err(|error| format!("{name}: {error}"))?;
             request.headers.insert(*name, value);
         }
-        client.send(request).await.map_err(|error| error.to_string())
+        client
+            .send(request)
+            .await
+            .map_err(|error| match (&self.socket, error) {
+                (Some(path), Error::Connect { why, .. }) => {
+                    format!("can't connect to {}: {why}", path.display())
+                }
+                (_, error) => error.to_string(),
+            })
     }
 }
 

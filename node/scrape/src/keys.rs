@@ -3,7 +3,7 @@
 use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
-use quorate_yaml::{Fields, Mistakes, Node, Value};
+use quorate_yaml::{Fields, MAX_FILE_BYTES, Mistakes, Node, Value};
 
 /// How a configuration is read.
 #[derive(Debug, Clone, Default)]
@@ -41,6 +41,15 @@ impl Reading {
             "is outside of the folders that nodes read for scraping, {allowed:?}; move it, or add its folder to `scrape.folders` on every node"
         ))
     }
+}
+
+/// The text of a small file that a key names. It waits for the disk.
+pub(crate) fn read_file(path: &Path) -> Result<String, String> {
+    let about = path.metadata().map_err(|error| error.to_string())?;
+    if !about.is_file() || about.len() > MAX_FILE_BYTES as u64 {
+        return Err(format!("expected a file of at most {MAX_FILE_BYTES} bytes"));
+    }
+    std::fs::read_to_string(path).map_err(|error| error.to_string())
 }
 
 /// Also as YAML 1.1 spells it, which Prometheus reads.

@@ -285,6 +285,8 @@ fn scrape_jobs(server: &str) -> Vec<Value> {
         "consul_sd_configs": [
             {"server": server, "token": "canary"}, {"server": server, "username": "ann", "password": "canary"},
         ],
+        "ec2_sd_configs": [{"region": "a", "endpoint": url, "access_key": "ann", "secret_key": "canary"}],
+        "docker_sd_configs": [{"host": with_login}, {"host": url, "bearer_token": "canary"}],
         "kubernetes_sd_configs": [
             {"role": "node", "api_server": with_login}, {"role": "node", "api_server": url, "bearer_token": "canary"},
         ],

@@ -11,7 +11,7 @@ use super::*;
 
 type Found = BTreeMap<String, String>;
 
-fn found(node: &Node) -> Vec<Found> {
+pub(super) fn found(node: &Node) -> Vec<Found> {
     let all = data(node.http(), "/api/v1/targets", &[("state", "dropped")]);
     let targets = all["droppedTargets"].as_array().unwrap().iter();
     targets

@@ -6,6 +6,7 @@ mod agent;
 mod alertmanagers;
 mod beside_prometheus;
 mod discovery;
+mod providers;
 #[path = "../support/mod.rs"]
 mod support;
 

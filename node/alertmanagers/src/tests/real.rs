@@ -121,6 +121,7 @@ fn start(max_alerts: usize, file: &str) -> Alertmanagers {
         max_targets_per_job: 0,
         max_connections: 0,
         dns_server: None,
+        allow_aws_credentials: false,
     };
     let all = Alertmanagers::new(Arc::new(SystemClock), options, max_alerts);
     configure(&all, file);

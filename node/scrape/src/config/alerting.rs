@@ -71,6 +71,7 @@ impl AlertingConfig {
                 continue;
             }
             let set = Arc::new(AlertmanagerSet::read(entry, reading));
+            warnings.extend(Source::warnings(&set.sources));
             if !config.sets.contains(&set) {
                 config.sets.push(set);
             }

@@ -15,17 +15,19 @@ pub(crate) use job::Job;
 use job::Settings;
 pub(crate) use protocol::Protocol;
 
+use crate::discovery::Source;
 use crate::keys::{Reading, plain_text, rewrite};
 
 const MASK: &str = "<secret>";
 /// Keys with secrets in or below them, in lower case. The last ones are common in `params`.
-const SECRET_KEYS: [&str; 12] = [
+const SECRET_KEYS: [&str; 13] = [
     "password",
     "credentials",
     "bearer_token",
     "client_secret",
     "client_certificate_key",
     "key",
+    "secret_key",
     "secrets",
     "proxy_connect_header",
     "token",
@@ -198,6 +200,7 @@ impl ScrapeConfig {
             if self.jobs.iter().any(|known| known.name == job.name) {
                 mistakes.at(node, format!("there is a job named {:?} already", job.name));
             }
+            self.warnings.extend(Source::warnings(&job.sources));
             self.jobs.push(Arc::new(job));
         }
         file.finish();

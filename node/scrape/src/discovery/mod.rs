@@ -2,6 +2,9 @@
 
 mod consul;
 mod dns;
+mod docker;
+mod ec2;
+mod inventory;
 mod kubernetes;
 mod lists;
 mod meta;
@@ -11,7 +14,7 @@ use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
 use quorate_series::Labels;
-use quorate_yaml::Fields;
+use quorate_yaml::{Fields, Mistake};
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
@@ -33,6 +36,8 @@ pub(crate) struct Source {
     /// Sources with the same text find the same.
     pub text: String,
     kind: Kind,
+    /// What it says in vain, or lacks.
+    warnings: Vec<Mistake>,
 }
 
 enum Kind {
@@ -42,6 +47,18 @@ enum Kind {
     Dns(dns::Dns),
     Consul(consul::Consul),
     Kubernetes(Box<kubernetes::Kubernetes>),
+    Ec2(Box<ec2::Ec2>),
+    Docker(Box<docker::Docker>),
+}
+
+impl Kind {
+    fn warnings(&self) -> &[String] {
+        match self {
+            Kind::Ec2(ec2) => &ec2.warnings,
+            Kind::Docker(docker) => &docker.warnings,
+            _ => &[],
+        }
+    }
 }
 
 impl Source {
@@ -54,10 +71,17 @@ impl Source {
                 if matches!(node.value, quorate_yaml::Value::Null) {
                     fields.mistake(format!("an entry of `{key}` is empty"));
                 }
+                let kind = kind(&mut fields);
+                let warnings = kind.warnings().iter().map(|what| Mistake {
+                    line: node.line,
+                    column: node.column,
+                    what: format!("`{key}`: {what}"),
+                });
                 sources.push(Arc::new(Source {
                     key,
                     text: format!("{key}\n{}", plain_text(node)),
-                    kind: kind(&mut fields),
+                    warnings: warnings.collect(),
+                    kind,
                 }));
                 fields.finish();
             }
@@ -78,7 +102,18 @@ impl Source {
         read("kubernetes_sd_configs", &|it| {
             Kind::Kubernetes(Box::new(kubernetes::Kubernetes::read(it, reading)))
         });
+        read("ec2_sd_configs", &|it| {
+            Kind::Ec2(Box::new(ec2::Ec2::read(it, reading)))
+        });
+        read("docker_sd_configs", &|it| {
+            Kind::Docker(Box::new(docker::Docker::read(it, reading)))
+        });
         sources
+    }
+
+    /// What these sources say in vain.
+    pub(crate) fn warnings(sources: &[Arc<Source>]) -> impl Iterator<Item = Mistake> {
+        sources.iter().flat_map(|source| source.warnings.clone())
     }
 
     /// Notes the keys that nobody asked for, with advice for other kinds of discovery.
@@ -130,6 +165,8 @@ impl Discovery {
                 Kind::Dns(dns) => Box::pin(dns.follow(&seeker)).await,
                 Kind::Consul(consul) => Box::pin(seeker.poll(consul.every, || consul.find(&seeker))).await,
                 Kind::Kubernetes(kubernetes) => Box::pin(kubernetes.follow(&seeker)).await,
+                Kind::Ec2(ec2) => Box::pin(seeker.poll(ec2.every, || ec2.find(&seeker))).await,
+                Kind::Docker(docker) => Box::pin(seeker.poll(docker.every, || docker.find(&seeker))).await,
             }
         });
         Arc::new(Discovery {

@@ -88,7 +88,7 @@ fn what_has_no_effect_is_a_warning_and_the_rest_applies() {
 fn mistakes_refuse_a_new_file_and_leave_a_stored_one_its_jobs() {
     for (keys, words) in [
         ("api_version: v3", "expected one of v1, v2"),
-        ("ec2_sd_configs: []", "`ec2_sd_configs` is not supported"),
+        ("azure_sd_configs: []", "`azure_sd_configs` is not supported"),
         ("metrics_path: /a", "unknown key `metrics_path`"),
         ("scheme: ftp", "expected one of http, https"),
         ("timeout: soon", "timeout"),

@@ -9,7 +9,7 @@ fn mistakes_say_what_is_wrong() {
         ("scrape_timeout: 2m", "longer than `scrape_interval`"),
         ("}, {job_name: j", "a job named \"j\" already"),
         ("body_size_limit: 10", "a size like 10MB"),
-        ("ec2_sd_configs: [{}]", "http_sd_configs"),
+        ("azure_sd_configs: [{}]", "http_sd_configs"),
         ("convert_classic_histograms_to_nhcb: true", "not supported"),
         ("native_histogram_bucket_limit: -1", "a whole number"),
         ("native_histogram_min_bucket_factor: fine", "a number like"),
@@ -38,6 +38,14 @@ fn mistakes_say_what_is_wrong() {
             "kubernetes_sd_configs: [{role: pod, selectors: [{role: pod, field: 'a!=b,c'}]}]",
             "found \"c\"",
         ),
+        ("ec2_sd_configs: [{filters: [{name: a}]}]", "needs `values`"),
+        ("ec2_sd_configs: [{port: 65536}]", "a port up to"),
+        ("ec2_sd_configs: [{endpoint: 'ftp://a'}]", "expected http://"),
+        (
+            "ec2_sd_configs: [{access_key: a, secret_key: b, credentials_file: c}]",
+            "only one of",
+        ),
+        ("docker_sd_configs: [{}]", "a `host` with unix://"),
         ("dns_sd_configs: [{names: [a], type: A}]", "`port`"),
         ("kubernetes_sd_configs: [{role: vm}]", "one of node, pod"),
         (
@@ -59,6 +67,8 @@ fn files_have_to_be_in_the_folders() {
         "http_headers: {a: {files: [FILE]}}",
         "kubernetes_sd_configs: [{role: pod, kubeconfig_file: FILE}]",
         "file_sd_configs: [{files: [FILE]}]",
+        "ec2_sd_configs: [{credentials_file: FILE}]",
+        "docker_sd_configs: [{host: 'unix://FILE'}]",
         "http_sd_configs: [{url: 'http://t.invalid', authorization: {credentials_file: FILE}}]",
     ] {
         for file in ["a.yml", "/allowed/b/a.yml"] {

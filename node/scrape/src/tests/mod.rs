@@ -20,6 +20,7 @@ const OPTIONS: ScrapeOptions = ScrapeOptions {
     max_targets_per_job: 10,
     max_connections: 0,
     dns_server: None,
+    allow_aws_credentials: false,
 };
 
 /// One job with these keys, or its mistakes.

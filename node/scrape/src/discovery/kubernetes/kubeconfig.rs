@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use quorate_outgoing::{BasicAuth, HttpConfig, MaskedUrl, Secret, TlsConfig};
-use quorate_yaml::{MAX_FILE_BYTES, Node, Value};
+use quorate_yaml::{Node, Value};
 
-use crate::keys::{Reading, parse_flag};
+use crate::keys::{Reading, parse_flag, read_file};
 
 /// Keys of a user. Passing over one would mean another login than the file asks for.
 const UNSUPPORTED: [&str; 3] = ["exec", "auth-provider", "as"];
@@ -138,14 +138,6 @@ impl Kubeconfig {
             false => Err(section.wrong(key, "names no file that can be read here")),
         }
     }
-}
-
-fn read_file(path: &Path) -> Result<String, String> {
-    let about = path.metadata().map_err(|error| error.to_string())?;
-    if !about.is_file() || about.len() > MAX_FILE_BYTES as u64 {
-        return Err(format!("expected a file of at most {MAX_FILE_BYTES} bytes"));
-    }
-    std::fs::read_to_string(path).map_err(|error| error.to_string())
 }
 
 /// A mapping, if there is one. Unknown keys are no mistakes, and empty values count as absent.

@@ -1,0 +1,74 @@
+//! Sends calls to AWS.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use http::{Method, StatusCode};
+use quorate_aws::{Call, Credentials, element};
+use quorate_yaml::Fields;
+
+use crate::discovery::TIMEOUT;
+use crate::http_client::HttpClient;
+
+/// Longer than any of AWS's codes of errors.
+const MAX_CODE_BYTES: usize = 64;
+
+/// A key with the URL of a service. `scheme` is for a host that stands alone.
+pub(super) fn read_url(fields: &mut Fields<'_>, key: &str, scheme: &str) -> Option<String> {
+    let url = fields.read(key, |text| {
+        let (scheme, place) = text.split_once("://").unwrap_or((scheme, text));
+        if !matches!(scheme, "http" | "https") || place.contains(['?', '#', '@']) {
+            return Err("expected http:// or https://, a host and perhaps a path");
+        }
+        Ok((!place.is_empty()).then(|| format!("{scheme}://{}", place.trim_end_matches('/'))))
+    });
+    url.flatten()
+}
+
+/// The answer to a call that has succeeded. An error shows only AWS's code: its message may quote the request.
+pub(super) async fn send(
+    client: &HttpClient,
+    call: &Call<'_>,
+    credentials: Option<&Credentials>,
+    max_bytes: usize,
+) -> Result<String, String> {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let post = match credentials {
+        Some(credentials) => call.signed(credentials, i64::try_from(now.as_millis()).unwrap_or_default()),
+        None => call.unsigned(),
+    };
+    let failed = |why: String| {
+        format!(
+            "{}: {why}",
+            call.parameters.get("Action").map_or("", String::as_str)
+        )
+    };
+    let headers: Vec<_> = post
+        .headers
+        .iter()
+        .map(|(name, value)| (*name, &**value))
+        .collect();
+    let answer = client.send(
+        (Method::POST, post.body.into()),
+        &post.url,
+        &headers,
+        TIMEOUT,
+        max_bytes,
+    );
+    let answer = answer.await.map_err(failed)?;
+    let body = String::from_utf8_lossy(&answer.body);
+    if answer.status == StatusCode::OK {
+        return Ok(body.into_owned());
+    }
+    let is_code = |code: &String| {
+        code.len() <= MAX_CODE_BYTES
+            && code
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'.')
+    };
+    let code = element(&body, "Code").filter(is_code);
+    let code = code.map(|code| format!(" ({code})")).unwrap_or_default();
+    Err(failed(format!(
+        "server returned HTTP status {}{code}",
+        answer.status
+    )))
+}

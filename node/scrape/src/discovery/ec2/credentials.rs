@@ -1,0 +1,277 @@
+//! Whose credentials sign the calls.
+//!
+//! A configuration comes through the API and chooses the server that gets the calls. So it may use what belongs to the
+//! node only if the node allows that, and a file that it names has to be below `scrape.folders`.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{Method, StatusCode};
+use parking_lot::Mutex;
+use quorate_aws::{Call, Credentials, endpoint};
+use quorate_outgoing::HttpConfig;
+use quorate_yaml::Fields;
+use serde_json::Value;
+use tokio::time::Instant;
+
+use super::api;
+use crate::http_client::{HttpClient, blocking, escape_path};
+use crate::keys::{Reading, read_file};
+
+/// Those of a role last 15 minutes, and the metadata service hands out none that end within 5.
+const KEEP_FOR: Duration = Duration::from_secs(240);
+const MAX_ANSWER_BYTES: usize = 64 << 10;
+/// The metadata service is on the machine itself.
+const METADATA_TIMEOUT: Duration = Duration::from_secs(5);
+const OTHER_WAYS: &str = "give `access_key` and `secret_key`, or `credentials_file`";
+
+/// The variables of AWS's tools. `None` if the configuration may not use what belongs to the node.
+pub(super) struct Environment(pub Option<BTreeMap<String, String>>);
+
+impl Environment {
+    pub(super) fn of_process(is_allowed: bool) -> Environment {
+        Environment(is_allowed.then(|| {
+            let all = std::env::vars_os();
+            let all =
+                all.filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
+            all.filter(|(name, _)| name.starts_with("AWS_") || name == "HOME")
+                .collect()
+        }))
+    }
+
+    fn get(&self, name: &str) -> Option<&str> {
+        self.0
+            .as_ref()?
+            .get(name)
+            .map(String::as_str)
+            .filter(|value| !value.is_empty())
+    }
+
+    pub(super) fn region(&self) -> Option<&str> {
+        self.get("AWS_REGION").or(self.get("AWS_DEFAULT_REGION"))
+    }
+
+    fn sts_url(&self, region: &str) -> String {
+        self.get("AWS_ENDPOINT_URL_STS")
+            .map_or_else(|| endpoint("sts", region), str::to_owned)
+    }
+}
+
+/// The keys about credentials.
+pub(super) struct Identity {
+    origin: Origin,
+    profile: Option<String>,
+    role_arn: Option<String>,
+    external_id: Option<String>,
+    sts_endpoint: Option<String>,
+    kept: Mutex<Option<(Instant, Credentials)>>,
+}
+
+enum Origin {
+    Keys(Credentials),
+    File(PathBuf),
+    /// The URL of the instance metadata service.
+    Machine(String),
+    Environment,
+}
+
+impl Identity {
+    pub(super) fn read(fields: &mut Fields<'_>, reading: &Reading, warnings: &mut Vec<String>) -> Identity {
+        let mut given = |key| Some(fields.text(key)).filter(|text| !text.is_empty());
+        let (access_key, secret_key, profile) = (given("access_key"), given("secret_key"), given("profile"));
+        let (role_arn, external_id) = (given("role_arn"), given("external_id"));
+        if access_key.is_some() != secret_key.is_some() {
+            warnings.push("one of `access_key` and `secret_key` is ignored without the other".into());
+        }
+        let keys = access_key
+            .zip(secret_key)
+            .map(|(access_key, secret_key)| Credentials {
+                access_key,
+                secret_key,
+                session_token: None,
+            });
+        let file = fields.scalar("credentials_file");
+        let file = file.and_then(|(node, name)| reading.file(node, name, fields.mistakes()));
+        let machine = api::read_url(fields, "instance_metadata_url", "http");
+        let origins = [
+            keys.map(Origin::Keys),
+            file.map(Origin::File),
+            machine.map(Origin::Machine),
+        ];
+        let mut origins = origins.into_iter().flatten();
+        let origin = origins.next().unwrap_or(Origin::Environment);
+        if origins.next().is_some() {
+            fields.mistake("give only one of `access_key`, `credentials_file` and `instance_metadata_url`");
+        }
+        if profile.is_some() && matches!(origin, Origin::Keys(_) | Origin::Machine(_)) {
+            warnings.push("`profile` is ignored: the credentials come from no file".into());
+        }
+        if matches!(origin, Origin::Environment) {
+            warnings.push("no credentials are given: a node uses those of its environment only with `scrape.allow_aws_credentials`, and the role of its machine also needs `instance_metadata_url` here".into());
+        }
+        let sts_endpoint = api::read_url(fields, "sts_endpoint", "https");
+        if role_arn.is_none() && (external_id.is_some() || sts_endpoint.is_some()) {
+            warnings.push("`external_id` and `sts_endpoint` are ignored without `role_arn`".into());
+        }
+        Identity {
+            origin,
+            profile,
+            role_arn,
+            external_id,
+            sts_endpoint,
+            kept: Mutex::default(),
+        }
+    }
+
+    /// After a failure, since they may have been replaced.
+    pub(super) fn forget(&self) {
+        *self.kept.lock() = None;
+    }
+
+    pub(super) async fn credentials(
+        &self,
+        environment: &Environment,
+        client: &HttpClient,
+        region: &str,
+    ) -> Result<Credentials, String> {
+        if let Some((_, kept)) = self
+            .kept
+            .lock()
+            .as_ref()
+            .filter(|(since, _)| since.elapsed() < KEEP_FOR)
+        {
+            return Ok(kept.clone());
+        }
+        let since = Instant::now();
+        let mut credentials = match &self.origin {
+            Origin::Keys(keys) => keys.clone(),
+            Origin::File(path) => of_profile(path, self.profile.as_deref()).await?,
+            _ if environment.0.is_none() => {
+                return Err(format!(
+                    "this node's own credentials may not be used; set scrape.allow_aws_credentials on every node, or {OTHER_WAYS}"
+                ));
+            }
+            Origin::Machine(url) => of_machine(url)
+                .await
+                .map_err(|why| format!("instance_metadata_url: {why}"))?,
+            Origin::Environment => self.of_environment(environment, region).await?,
+        };
+        if let Some(role_arn) = &self.role_arn {
+            let url = self
+                .sts_endpoint
+                .clone()
+                .unwrap_or_else(|| environment.sts_url(region));
+            let call = Call::assume_role(&url, region, role_arn, self.external_id.as_deref());
+            credentials = of_role(client, &call, Some(&credentials)).await?;
+        }
+        *self.kept.lock() = Some((since, credentials.clone()));
+        Ok(credentials)
+    }
+
+    /// In the order of AWS's libraries, for which a `profile` in the configuration comes first.
+    async fn of_environment(&self, environment: &Environment, region: &str) -> Result<Credentials, String> {
+        if self.profile.is_none() {
+            let names = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
+            if let Some(keys) = Credentials::gather(|name| environment.get(name).map(str::to_owned), names) {
+                return Ok(keys);
+            }
+            if let Some((file, role_arn)) = environment
+                .get("AWS_WEB_IDENTITY_TOKEN_FILE")
+                .zip(environment.get("AWS_ROLE_ARN"))
+            {
+                // The token is a secret that is sent as it is, so no key of the configuration may say where or how.
+                let client = HttpClient::new(HttpConfig {
+                    follow_redirects: false,
+                    proxy_from_environment: Some(true),
+                    ..HttpConfig::default()
+                });
+                let (url, token) = (environment.sts_url(region), read(Path::new(file)).await?);
+                let call = Call::assume_role_with_token(&url, region, role_arn, token.trim());
+                return of_role(&client, &call, None).await;
+            }
+        }
+        let usual = environment
+            .get("HOME")
+            .map(|home| Path::new(home).join(".aws/credentials"));
+        let file = environment
+            .get("AWS_SHARED_CREDENTIALS_FILE")
+            .map(PathBuf::from)
+            .or(usual);
+        let found = match file {
+            Some(file) => of_profile(&file, self.profile.as_deref().or(environment.get("AWS_PROFILE"))).await,
+            None => Err("HOME isn't set".into()),
+        };
+        found.map_err(|why| {
+            format!("the environment has no credentials ({why}); {OTHER_WAYS}, or `instance_metadata_url` for the role of the machine")
+        })
+    }
+}
+
+async fn read(path: &Path) -> Result<String, String> {
+    let path = path.to_owned();
+    blocking(move || read_file(&path).map_err(|why| format!("{}: {why}", path.display()))).await
+}
+
+async fn of_profile(path: &Path, profile: Option<&str>) -> Result<Credentials, String> {
+    let profile = profile.unwrap_or("default");
+    Credentials::of_profile(&read(path).await?, profile).ok_or_else(|| {
+        format!(
+            "{} has no aws_access_key_id and aws_secret_access_key for the profile {profile:?}",
+            path.display()
+        )
+    })
+}
+
+async fn of_role(
+    client: &HttpClient,
+    call: &Call<'_>,
+    own: Option<&Credentials>,
+) -> Result<Credentials, String> {
+    let answer = api::send(client, call, own, MAX_ANSWER_BYTES).await?;
+    Credentials::of_role(&answer).ok_or_else(|| "the answer of STS has no credentials".into())
+}
+
+/// By version 2 of the service, which wants a token first. No proxy stands between.
+async fn of_machine(url: &str) -> Result<Credentials, String> {
+    let client = HttpClient::new(HttpConfig {
+        follow_redirects: false,
+        ..HttpConfig::default()
+    });
+    let ask = async |method, path: &str, header: (&'static str, &str)| {
+        let (url, headers) = (format!("{url}/latest/{path}"), [header]);
+        let answer = client
+            .send(
+                (method, Bytes::new()),
+                &url,
+                &headers,
+                METADATA_TIMEOUT,
+                MAX_ANSWER_BYTES,
+            )
+            .await?;
+        match answer.status {
+            StatusCode::OK => Ok(String::from_utf8_lossy(&answer.body).trim().to_owned()),
+            status => Err(format!("server returned HTTP status {status}")),
+        }
+    };
+    let token = ask(
+        Method::PUT,
+        "api/token",
+        ("x-aws-ec2-metadata-token-ttl-seconds", "60"),
+    )
+    .await?;
+    let (token, roles) = (
+        ("x-aws-ec2-metadata-token", &*token),
+        "meta-data/iam/security-credentials/",
+    );
+    let role = ask(Method::GET, roles, token)
+        .await
+        .map_err(|why| format!("the machine has no role: {why}"))?;
+    let role = escape_path(role.lines().next().unwrap_or_default());
+    let answer = ask(Method::GET, &format!("{roles}{role}"), token).await?;
+    let answer: Value = serde_json::from_str(&answer).unwrap_or_default();
+    let value = |name: &str| answer[name].as_str().map(str::to_owned);
+    Credentials::gather(value, ["AccessKeyId", "SecretAccessKey", "Token"])
+        .ok_or_else(|| "the answer has no credentials".into())
+}

@@ -1,0 +1,60 @@
+//! EC2's XML in the form of JSON, from which labels are made as for the other kinds of discovery.
+
+use quick_xml::Reader;
+use quick_xml::escape::resolve_xml_entity;
+use quick_xml::events::Event;
+use serde_json::Value;
+
+/// Answers have about ten levels.
+const MAX_DEPTH: usize = 32;
+
+/// The content of the document's element `root`. Elements named `item` make a list, others a mapping.
+///
+/// An error quotes nothing: who sees it may not be allowed to ask this server.
+pub(super) fn parse(xml: &str, root: &str) -> Result<Value, String> {
+    let mut reader = Reader::from_str(xml);
+    reader.config_mut().expand_empty_elements = true;
+    content(&mut reader, root).ok_or_else(|| {
+        format!(
+            "byte {} of the answer: expected the XML of a {root}",
+            reader.buffer_position()
+        )
+    })
+}
+
+fn content(reader: &mut Reader<&[u8]>, root: &str) -> Option<Value> {
+    // Each element that is open has a text until its first child ends.
+    let mut open: Vec<Value> = Vec::new();
+    loop {
+        let event = reader.read_event().ok()?;
+        match (event, open.last_mut()) {
+            (Event::Eof, _) => return None,
+            (Event::Start(element), parent) => {
+                let is_other = parent.is_none() && element.local_name().into_inner() != root;
+                if is_other || open.len() == MAX_DEPTH {
+                    return None;
+                }
+                open.push("".into());
+            }
+            (Event::End(element), _) => {
+                let value = open.pop()?;
+                let Some(parent) = open.last_mut() else {
+                    return Some(value);
+                };
+                match (element.local_name().into_inner(), parent) {
+                    ("item", Value::Array(items)) => items.push(value),
+                    ("item", parent) => *parent = vec![value].into(),
+                    (name, Value::Object(entries)) => _ = entries.insert(name.into(), value),
+                    (name, parent) => *parent = [(name, value)].into_iter().collect(),
+                }
+            }
+            (Event::Text(part), Some(Value::String(text))) => text.push_str(&part.xml10_content()),
+            (Event::CData(part), Some(Value::String(text))) => text.push_str(&part.xml10_content()),
+            (Event::GeneralRef(name), Some(Value::String(text))) => match name.resolve_char_ref().ok()? {
+                Some(sign) => text.push(sign),
+                None => text.push_str(resolve_xml_entity(&name)?),
+            },
+            _ => {}
+        }
+    }
+}
