@@ -113,6 +113,10 @@ http_max_header_bytes: 1MiB
 # Prometheus.
 http_cors_origin: .*
 
+# A path such as /quorate below which every route is served too, for a proxy that keeps it. As --web.route-prefix
+# of Prometheus, but the routes without it stay. Empty: the path of `alerting.external_url`. `/`: none.
+http_route_prefix: ""
+
 # The consensus protocol.
 raft:
   # How often a leader tells its followers that it is alive. While all answer, it leaves out up to two
@@ -342,8 +346,8 @@ flush:
 
 # Rules, alerts and notifications.
 alerting:
-  # Where people reach the cluster, such as `https://quorate.example.org`: links in notifications begin with it. Empty:
-  # this node's HTTP address.
+  # Where people reach the cluster, such as `https://quorate.example.org`: links in notifications begin with it, and
+  # a page from there counts as this node's. As --web.external-url of Prometheus. Empty: this node's HTTP address.
   external_url: ""
   # Rule files of Prometheus for a cluster that has never had rules, such as /etc/quorate/rules/*.yml. Later they are
   # changed by commands or over HTTP.

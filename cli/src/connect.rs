@@ -160,11 +160,16 @@ async fn knock(client: &Client, address: &str) -> Option<String> {
         let greeted = greet(address, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await;
         match greeted {
             Err(error) => Some(format!("{address}: {error}")),
-            // Perhaps it speaks HTTP/1 alone, or it is busy.
-            Ok(answer) if answer.is_empty() => greet(address, b"GET /-/healthy HTTP/1.0\r\n\r\n")
-                .await
-                .is_ok_and(|answer| answer.starts_with(b"HTTP/1"))
-                .then(|| format!("{address}: speaks HTTP, not gRPC, for which a node has another port")),
+            // Perhaps it speaks HTTP/1 alone, or it is busy. The HTTP port says so by GOAWAY, after empty settings.
+            Ok(answer)
+                if answer.is_empty()
+                    || matches!(answer[..], [0, 0, 0, 0x4, _, _, _, _, _, _, _, _, 0x7, ..]) =>
+            {
+                greet(address, b"GET /-/healthy HTTP/1.0\r\n\r\n")
+                    .await
+                    .is_ok_and(|answer| answer.starts_with(b"HTTP/1"))
+                    .then(|| format!("{address}: speaks HTTP, not gRPC, for which a node has another port"))
+            }
             // An alert of TLS, which begins with this byte.
             Ok(answer) if answer.starts_with(&[0x15]) => Some(format!("{address}: {ONLY_ENCRYPTED}")),
             Ok(_) => None,

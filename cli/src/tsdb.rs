@@ -45,16 +45,18 @@ fn describe(answer: &CardinalityResponse) -> String {
     );
     if let Some(memory) = &answer.memory {
         out += &memory_table(memory, answer.all_series);
-    }
-    out += &format!(
-        "Unflushed: {} samples in {} chunks. Flushed: {} samples in {} chunks, {} bytes a sample before \
+        out += &format!(
+            "Unflushed: {} samples in {} chunks. Flushed: {} samples in {} chunks, {} bytes a sample before \
          RocksDB's compression.\n\n",
-        answer.head_samples,
-        answer.head_chunks,
-        answer.flushed_samples,
-        answer.flushed_chunks,
-        per(answer.flushed_bytes, answer.flushed_samples),
-    );
+            answer.head_samples,
+            answer.head_chunks,
+            answer.flushed_samples,
+            answer.flushed_chunks,
+            per(answer.flushed_bytes, answer.flushed_samples),
+        );
+    } else {
+        out += "Memory and disk are counted over all tenants, so they need the role read@*.\n\n";
+    }
     if let Some(chunks) = &answer.chunks {
         out += &chunk_tables(chunks);
     }

@@ -221,8 +221,9 @@ impl AccessControl {
         let from = presented.address();
         if need == Need::Nothing || (self.is_open() && presented.web.is_none()) {
             return Ok(Grant {
-                who: "anybody".into(),
+                who: Grant::ANYBODY.into(),
                 is_admin: need != Need::Nothing,
+                reads_all: need != Need::Nothing,
                 from,
                 tenant: wanted.unwrap_or(DEFAULT_TENANT).into(),
             });
@@ -433,6 +434,7 @@ impl Login {
             tenant: tenant.unwrap_or(DEFAULT_TENANT).into(),
             who: self.who.as_str().into(),
             is_admin: self.scopes.contains(&Scope::ADMIN),
+            reads_all: self.scopes.iter().any(|scope| scope.allows(Role::Read, None)),
             from,
         })
     }

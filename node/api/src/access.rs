@@ -117,6 +117,8 @@ pub struct Grant {
     pub who: Arc<str>,
     /// Whether the sender may do everything: `admin@*`.
     pub is_admin: bool,
+    /// Whether the sender may read every tenant: `read@*`.
+    pub reads_all: bool,
     /// Where from.
     pub from: Option<IpAddr>,
     /// The tenant that it is about.
@@ -124,6 +126,9 @@ pub struct Grant {
 }
 
 impl Grant {
+    /// Who sends a request that needs no credential.
+    pub const ANYBODY: &str = "anybody";
+
     /// The record of a change that the sender asks for now.
     pub fn asks(&self, what: String) -> Change {
         Change {

@@ -51,6 +51,28 @@ pub struct Cardinality {
     pub chunks: ChunkStats,
 }
 
+impl Cardinality {
+    /// Sets the figures of all tenants to 0, unless the reader may read them all or there is no other tenant. Returns
+    /// whether they stay.
+    pub fn restrict(&mut self, reads_all: bool) -> bool {
+        if reads_all || self.all_series <= self.registered_series {
+            return true;
+        }
+        let whole = std::mem::take(self);
+        *self = Cardinality {
+            shards: whole.shards,
+            head: HeadStats {
+                chunks: 0,
+                ..whole.head
+            },
+            registered_series: whole.registered_series,
+            churn: whole.churn,
+            ..Cardinality::default()
+        };
+        false
+    }
+}
+
 /// Series that began or ended lately.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Churn {

@@ -26,6 +26,7 @@ pub(super) fn check(config: &Config, origins: &BTreeMap<String, Origin>, bad: &[
     };
     checker.identity(config);
     checker.addresses(config);
+    checker.proxy(config);
     checker.oidc(config);
     checker.placement(config);
     checker.raft(config);
@@ -259,6 +260,24 @@ impl Checker<'_> {
             &config.shutdown_timeout,
             Duration::from_secs(1),
         );
+    }
+
+    fn proxy(&mut self, config: &Config) {
+        let prefix = &config.http_route_prefix;
+        let is_path = !prefix
+            .contains(|sign: char| sign.is_whitespace() || sign.is_control() || "?#".contains(sign))
+            && !prefix.contains("://")
+            && prefix.split('/').all(|segment| segment != "." && segment != "..");
+        self.require(&["http_route_prefix"], is_path, || {
+            "expected a path such as /quorate, without blanks, `?`, `#` or `..`; a whole URL belongs into alerting.external_url".into()
+        });
+        let url = config.alerting.external_url.to_ascii_lowercase();
+        let is_url =
+            (url.starts_with("http://") || url.starts_with("https://")) && !url.contains(['?', '#', ' ']);
+        self.advise(&["alerting.external_url"], url.is_empty() || is_url, || {
+            "links won't work: expected a URL such as https://example.org/quorate, without blanks, `?` or `#`"
+                .into()
+        });
     }
 
     fn oidc(&mut self, config: &Config) {

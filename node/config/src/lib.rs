@@ -113,6 +113,9 @@ section! {
         /// A regular expression on the whole origin: pages from there may read answers. As --web.cors.origin of
         /// Prometheus.
         pub http_cors_origin: OriginPattern = OriginPattern(".*".into()),
+        /// A path such as /quorate below which every route is served too, for a proxy that keeps it. As --web.route-prefix
+        /// of Prometheus, but the routes without it stay. Empty: the path of `alerting.external_url`. `/`: none.
+        pub http_route_prefix: String = String::new(),
         /// The consensus protocol.
         pub raft: RaftConfig = RaftConfig::default(),
         /// The way of samples in.
@@ -322,8 +325,8 @@ section! {
 section! {
     /// Rules, alerts and notifications.
     pub struct AlertingConfig {
-        /// Where people reach the cluster, such as `https://quorate.example.org`: links in notifications begin with it. Empty:
-        /// this node's HTTP address.
+        /// Where people reach the cluster, such as `https://quorate.example.org`: links in notifications begin with it, and
+        /// a page from there counts as this node's. As --web.external-url of Prometheus. Empty: this node's HTTP address.
         pub external_url: String = String::new(),
         /// Rule files of Prometheus for a cluster that has never had rules, such as /etc/quorate/rules/*.yml. Later they are
         /// changed by commands or over HTTP.

@@ -70,6 +70,7 @@ mod tests {
         let mut request = Request::new(());
         request.extensions_mut().insert(Grant {
             is_admin: false,
+            reads_all: false,
             who: "anybody".into(),
             from: None,
             tenant: "default".into(),

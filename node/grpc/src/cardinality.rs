@@ -15,7 +15,8 @@ pub(super) fn limit(asked: u32) -> usize {
     }
 }
 
-pub(super) fn response(node: u64, found: Cardinality) -> v1::CardinalityResponse {
+pub(super) fn response(node: u64, mut found: Cardinality, reads_all: bool) -> v1::CardinalityResponse {
+    let has_totals = found.restrict(reads_all);
     let (head, memory) = (found.head, found.memory);
     v1::CardinalityResponse {
         node,
@@ -29,7 +30,7 @@ pub(super) fn response(node: u64, found: Cardinality) -> v1::CardinalityResponse
         series_by_pair: named(head.series_by_pair),
         churn: Some(churn(found.churn)),
         all_series: found.all_series,
-        memory: Some(v1::SeriesMemory {
+        memory: has_totals.then_some(v1::SeriesMemory {
             series: memory.series,
             labels: memory.labels,
             symbols: memory.symbols,
@@ -41,7 +42,7 @@ pub(super) fn response(node: u64, found: Cardinality) -> v1::CardinalityResponse
         flushed_chunks: found.flushed_chunks,
         flushed_samples: found.flushed_samples,
         flushed_bytes: found.flushed_bytes,
-        chunks: Some(chunk_stats(found.chunks)),
+        chunks: has_totals.then(|| chunk_stats(found.chunks)),
     }
 }
 

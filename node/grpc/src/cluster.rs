@@ -79,9 +79,10 @@ impl Cluster for ClusterService {
     ) -> Result<Response<CardinalityResponse>, Status> {
         let api = &self.0.apis()?.cluster;
         let tenant = caller(&request, CARDINALITY_TIMEOUT)?.tenant;
+        let reads_all = grant(&request)?.reads_all;
         let limit = cardinality::limit(request.into_inner().limit);
         let found = api.cardinality(tenant, limit).await?;
-        Ok(Response::new(cardinality::response(api.node(), found)))
+        Ok(Response::new(cardinality::response(api.node(), found, reads_all)))
     }
 
     async fn transfer_leader(

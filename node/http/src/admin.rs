@@ -3,7 +3,7 @@
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
-use http::header::{CONTENT_ENCODING, RETRY_AFTER};
+use http::header::{ALLOW, CONTENT_ENCODING, CONTENT_LENGTH};
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use quorate_api::{ApiError, Need};
 use quorate_proto::ErrorCode;
@@ -148,7 +148,9 @@ pub(super) async fn nothing_here(State(app): State<App>, mut request: Request) -
     if let Err(error) = admission::admit(&app, Need::Nothing, &mut request).await {
         return admission::refused(Need::Nothing, &error, request).await;
     }
-    (StatusCode::NOT_FOUND, "404 page not found\n").into_response()
+    let text = "404 page not found\nThe page is at /, queries are at /api/v1/query and remote write is at /api/v1/write. \
+                Behind a proxy that keeps a prefix in the path, set http_route_prefix.\n";
+    (StatusCode::NOT_FOUND, text).into_response()
 }
 
 /// The path exists, for another method. Browsers ask for it with `OPTIONS` before they send what they may not.
@@ -159,22 +161,17 @@ pub(super) async fn wrong_method(method: Method) -> Response {
     (StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n").into_response()
 }
 
-/// The request's head was larger than the configuration allows.
-pub(super) async fn head_too_large(State(app): State<App>) -> Response {
-    let text = format!(
-        "the address and the headers of the request have more than the {} bytes that http_max_header_bytes allows; \
-         send parameters as a form, with POST\n",
-        app.limits.max_header_bytes
-    );
-    (StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, text).into_response()
-}
-
-/// The request's head was large, and others took all the memory for that.
-pub(super) async fn no_room_for_head(State(app): State<App>) -> Response {
-    let text = format!(
-        "requests hold the {} bytes that read.max_bytes_in_flight allows; try again\n",
-        app.metrics.read_bytes_in_flight().limit()
-    );
-    let retry = [(RETRY_AFTER, HeaderValue::from_static("1"))];
-    (StatusCode::SERVICE_UNAVAILABLE, retry, text).into_response()
+/// Says in the text of a 405 which methods the path takes. The router adds that header after all handlers and layers.
+pub(super) fn naming_methods(mut response: Response) -> Response {
+    if response.status() == StatusCode::METHOD_NOT_ALLOWED
+        && let Some(Ok(methods)) = response.headers().get(ALLOW).map(HeaderValue::to_str)
+    {
+        let text = format!(
+            "Method Not Allowed\nThis path takes {}.\n",
+            methods.replace(',', ", ")
+        );
+        response.headers_mut().insert(CONTENT_LENGTH, text.len().into());
+        *response.body_mut() = text.into();
+    }
+    response
 }

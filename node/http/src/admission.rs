@@ -12,7 +12,7 @@ use super::{App, body, query, write};
 
 /// The page of this node sends it with every request. Pages of other origins can't: it isn't among the headers that
 /// browsers are told to allow them.
-const PAGE_HEADER: &str = "quorate-page";
+pub(super) const PAGE_HEADER: &str = "quorate-page";
 
 /// Lets a request in if it has what its route needs.
 pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> Result<Grant, ApiError> {
@@ -46,12 +46,18 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
     }
     let grant = access.admit(need, &presented)?;
     let changes = matches!(need, Need::Tenant(role) | Need::Cluster(role) if role != Role::Read);
+    // A proxy may send another `Host` than the browser did.
+    let origin = headers.get(ORIGIN);
+    if origin.is_some_and(|origin| app.limits.proxy.is_own(origin.as_bytes())) {
+        return Ok(grant);
+    }
     // Browsers add certificates and passwords by themselves, whichever page makes them send a request, and reach nodes
     // that nobody else does.
     let why = if changes && is_of_foreign_page(headers) {
         "a page of another site may not change anything here"
     } else if changes && !has_web_users && may_be_rebound(headers) && access.trusts_this_machine() {
-        "without a login, only a page at localhost or at an IP address may change something; open it there, or make a token"
+        "without a login, only a page at localhost, at an IP address or at alerting.external_url may change something; \
+         open it there, or make a token"
     } else {
         return Ok(grant);
     };

@@ -126,7 +126,8 @@ fn too_large(limits: BodyLimits, found: u64) -> ApiError {
     ApiError::new(
         ErrorCode::TooLarge,
         format!(
-            "expected a body of at most {} bytes, found {found} or more",
+            "expected a body of at most {} bytes, found {found} or more; send smaller requests, or raise \
+             write.max_request_bytes (for queries, rules and silences: read.max_request_bytes)",
             limits.max_bytes
         ),
     )

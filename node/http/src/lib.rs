@@ -24,6 +24,7 @@ mod overview;
 mod page;
 mod params;
 mod paths;
+mod proxy;
 mod push;
 mod query;
 mod remote_read;
@@ -56,8 +57,9 @@ pub use server::serve;
 
 use body::BodyLimits;
 use guarded::{Guarded, Routes};
-use heads::HeadLimits;
+use heads::{Flaw, HeadLimits};
 use origins::Origins;
+use proxy::Proxy;
 use quorate_access::{AccessControl, Descriptors, WebConfig};
 use quorate_config::{Config, effective};
 use quorate_metrics::Metrics;
@@ -76,6 +78,7 @@ pub struct HttpLimits {
     lookback_ms: i64,
     features: Features,
     origins: Arc<Origins>,
+    proxy: Arc<Proxy>,
     /// Every key of the configuration and its value.
     settings: Arc<[(String, String)]>,
 }
@@ -102,6 +105,7 @@ impl HttpLimits {
             lookback_ms: i64::try_from(config.read.lookback.as_millis()).unwrap_or(i64::MAX),
             features: config.query_features(),
             origins: Arc::new(Origins::new(&config.http_cors_origin.0)),
+            proxy: Arc::new(Proxy::new(config)),
             settings: effective(config).into(),
         }
     }
@@ -155,8 +159,15 @@ impl App {
 
     /// Every endpoint, for paths as clients write them.
     pub fn router(&self) -> Router {
+        let (proxy, mut routes) = (&self.limits.proxy, self.routes());
+        if !proxy.prefix().is_empty() {
+            // Only where no route has the whole path, so that a prefix such as /metrics hides none.
+            let strip = middleware::map_request_with_state(proxy.clone(), paths::strip_prefix);
+            routes = routes.clone().fallback_service(strip.layer(routes));
+        }
         // Around the routes, since a layer of theirs sees a request only when its route is chosen.
-        Router::new().fallback_service(middleware::map_request(paths::tidy).layer(self.routes()))
+        let tidy = middleware::map_request_with_state(proxy.clone(), paths::tidy);
+        Router::new().fallback_service(tidy.layer(routes))
     }
 
     fn routes(&self) -> Router {
@@ -233,19 +244,24 @@ impl App {
                 "/metrics",
                 self.observed("metrics", Need::Cluster(Role::Read), get(admin::metrics)),
             )
-            .route(
-                heads::TOO_LARGE,
-                self.observed("refused", Need::Nothing, any(admin::head_too_large)),
-            )
-            .route(
-                heads::NO_ROOM,
-                self.observed("refused", Need::Nothing, any(admin::no_room_for_head)),
-            )
+            .merge(self.about_refused_heads())
             .finish()
             .fallback(admin::nothing_here)
             .method_not_allowed_fallback(admin::wrong_method)
             .layer(middleware::from_fn_with_state(self.clone(), origins::allow))
             .with_state(self.clone())
+    }
+
+    /// Where requests go on to whose heads are refused.
+    fn about_refused_heads(&self) -> Routes {
+        let (max_bytes, budget) = (
+            self.limits.max_header_bytes,
+            self.metrics.read_bytes_in_flight().limit(),
+        );
+        Flaw::ALL.into_iter().fold(Routes::new(), |routes, flaw| {
+            let answer = any(async move || flaw.answer(max_bytes, budget));
+            routes.route(flaw.path(), self.observed("refused", Need::Nothing, answer))
+        })
     }
 
     /// Deleting series, and counting them.

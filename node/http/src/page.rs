@@ -38,6 +38,14 @@ pub(super) const VIEWS: [&str; 8] = [
     "/graph",
 ];
 
+/// Pages of Prometheus and Alertmanager, and the views that show the same.
+pub(super) const MOVED: [(&str, &str); 4] = [
+    ("/alertmanager", "/alerts"),
+    ("/rules", "/alerts"),
+    ("/status", "/"),
+    ("/tsdb-status", "/cardinality"),
+];
+
 const HTML: &str = "text/html; charset=utf-8";
 const INDEX: &[u8] = include_bytes!("../../../page/dist/index.html");
 
@@ -149,7 +157,7 @@ pub(super) fn routes(text: &'static str) -> Router<App> {
 }
 
 /// Browsers name it; scripts and probes don't.
-fn wants_html(headers: &HeaderMap) -> bool {
+pub(super) fn wants_html(headers: &HeaderMap) -> bool {
     let offers = headers
         .get_all(ACCEPT)
         .iter()

@@ -1,42 +1,136 @@
 //! Paths as clients write them.
 
-use axum::extract::Request;
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use http::header::LOCATION;
 use http::uri::PathAndQuery;
-use http::{StatusCode, Uri};
+use http::{Extensions, Method, StatusCode, Uri};
+
+use super::page::{MOVED, VIEWS, wants_html};
+use super::proxy::Proxy;
 
 /// What proxies keep away from most people, by its path.
 const GUARDED: &str = "/api/v1/admin/";
 
-/// The path as the client sent it, on a request whose path was tidied.
+/// The path as the client sent it, without the prefix, on a request whose path was tidied.
 #[derive(Clone)]
-pub(super) struct SentPath(pub(super) String);
+struct SentPath(String);
+
+fn sent_path<'a>(extensions: &'a Extensions, uri: &'a Uri) -> &'a str {
+    extensions.get::<SentPath>().map_or(uri.path(), |sent| &sent.0)
+}
+
+/// The address of `path` relative to a request's. It holds behind a proxy that strips a prefix, and can't name another
+/// host.
+pub(super) fn relative(extensions: &Extensions, uri: &Uri, path: &str) -> String {
+    let depth = sent_path(extensions, uri).matches('/').count().saturating_sub(1);
+    let up = if depth == 0 {
+        "./".to_owned()
+    } else {
+        "../".repeat(depth)
+    };
+    up + path.trim_start_matches('/')
+}
 
 /// Leaves out slashes that come twice or at the end. They come from clients that append `/api/v1/…` to
 /// `http://host:port/`. Prometheus redirects such requests; then senders of samples give up, and forms get lost.
 /// Here both paths mean the same.
-///
-/// Only the admin API redirects, so that a proxy that looks at paths sees the one that it knows.
-pub(super) async fn tidy(mut request: Request) -> Result<Request, Response> {
-    let Some(path) = tidied(request.uri().path()) else {
+pub(super) async fn tidy(State(proxy): State<Arc<Proxy>>, mut request: Request) -> Result<Request, Response> {
+    if let Some(mut path) = tidied(request.uri().path()) {
+        let sent = request.uri().path().to_owned();
+        // The page below a prefix, even if the prefix is the path of a route.
+        if path == proxy.prefix() && sent.ends_with('/') && wants_html(request.headers()) {
+            path.push('/');
+        }
+        request.extensions_mut().insert(SentPath(sent));
+        set_path(&mut request, &path);
+    }
+    settle(request)
+}
+
+/// Takes the prefix off a tidied path.
+pub(super) async fn strip_prefix(
+    State(proxy): State<Arc<Proxy>>,
+    mut request: Request,
+) -> Result<Request, Response> {
+    let Some(path) = proxy.below(request.uri().path()).map(str::to_owned) else {
         return Ok(request);
     };
-    let target = match request.uri().query() {
-        Some(query) => format!("{path}?{query}"),
-        None => path,
-    };
-    if target.starts_with(GUARDED) {
-        return Err((StatusCode::PERMANENT_REDIRECT, [(LOCATION, target)]).into_response());
+    // Behind a proxy that strips /q and guards /q/api/v1/admin/, this was sent as /q/q/api/v1/admin/.
+    if path.starts_with(GUARDED) && !proxy.keeps_prefix {
+        let text = "the admin API is below a prefix only if http_route_prefix names it\n";
+        return Err((StatusCode::NOT_FOUND, text).into_response());
     }
-    let sent = SentPath(request.uri().path().to_owned());
+    let mut sent = sent_path(request.extensions(), request.uri());
+    for segment in proxy.prefix().split('/').skip(1) {
+        sent = sent
+            .trim_start_matches('/')
+            .strip_prefix(segment)
+            .unwrap_or_default();
+    }
+    if sent.is_empty() {
+        // The page finds its files only below the prefix.
+        let last = proxy.prefix().rsplit('/').next().unwrap_or_default();
+        return Err(redirect(StatusCode::FOUND, &format!("./{last}/"), request.uri()));
+    }
+    let sent = SentPath(sent.to_owned());
     request.extensions_mut().insert(sent);
+    set_path(&mut request, if path.is_empty() { "/" } else { &path });
+    settle(request)
+}
+
+/// Handles the tidied paths that don't simply lead to their route.
+#[allow(
+    clippy::result_large_err,
+    reason = "axum takes a response in place of the request"
+)]
+fn settle(mut request: Request) -> Result<Request, Response> {
+    let (extensions, uri) = (request.extensions(), request.uri());
+    let (path, sent) = (uri.path(), sent_path(extensions, uri));
+    let to = |status, path| Err(redirect(status, &relative(extensions, uri, path), uri));
+    // A proxy that looks at paths has to see the one that it knows.
+    if path != sent && path.starts_with(GUARDED) {
+        return to(StatusCode::PERMANENT_REDIRECT, path);
+    }
+    if !matches!(*request.method(), Method::GET | Method::HEAD) {
+        return Ok(request);
+    }
+    if let Some((_, view)) = MOVED.iter().find(|(old, _)| *old == path) {
+        return to(StatusCode::FOUND, view);
+    }
+    // Prometheus 3 has its view of queries where Influx's clients ask, with `q`.
+    let has = |wanted: &str| {
+        let mut parameters = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+        parameters.any(|(name, _)| name == wanted)
+    };
+    let is_graph = path == "/query" && !has("q") && (has("g0.expr") || wants_html(request.headers()));
+    // The page looks for its files beside its address.
+    if sent.ends_with('/') && (is_graph || VIEWS.contains(&path)) {
+        return to(StatusCode::FOUND, path);
+    }
+    if is_graph {
+        set_path(&mut request, "/graph");
+    }
+    Ok(request)
+}
+
+fn with_query(path: &str, uri: &Uri) -> String {
+    uri.query()
+        .map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"))
+}
+
+fn redirect(status: StatusCode, path: &str, uri: &Uri) -> Response {
+    (status, [(LOCATION, with_query(path, uri))]).into_response()
+}
+
+fn set_path(request: &mut Request, path: &str) {
     let mut parts = request.uri().clone().into_parts();
-    parts.path_and_query = PathAndQuery::try_from(target).ok();
+    parts.path_and_query = PathAndQuery::try_from(with_query(path, request.uri())).ok();
     if let Ok(uri) = Uri::from_parts(parts) {
         *request.uri_mut() = uri;
     }
-    Ok(request)
 }
 
 /// `None` if nothing is to be left out.

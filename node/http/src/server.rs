@@ -27,12 +27,20 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::heads::{self, HeadLimits};
-use super::{App, body, query, write};
+use super::proxy::Proxy;
+use super::{App, admin, body, query, write};
 
 /// How long a client may take nothing of a response.
 const WRITE_STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a connection that is to be closed may take for that, unless it is busy.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What answers the requests of a connection.
+#[derive(Clone)]
+struct Frontend {
+    routes: TowerToHyperService<Router>,
+    proxy: Arc<Proxy>,
+}
 
 /// Serves `app` on `listener` until `stop`, then lets each connection finish the request it is at.
 /// Returns when the last is closed; drop the future to close them at once.
@@ -43,7 +51,10 @@ pub fn serve(
     stop: CancellationToken,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let router = TowerToHyperService::new(app.router());
+        let router = Frontend {
+            routes: TowerToHyperService::new(app.router()),
+            proxy: app.limits.proxy.clone(),
+        };
         let port = Connections::new(
             "http",
             "http_max_connections",
@@ -79,7 +90,7 @@ async fn connection(
     stream: TcpStream,
     tls: &Tls,
     place: Arc<Connection>,
-    router: TowerToHyperService<Router>,
+    router: Frontend,
     header_timeout: Duration,
     head_limits: HeadLimits,
     stop: CancellationToken,
@@ -98,7 +109,7 @@ async fn connection(
     let io = StallGuard::new(socket, WRITE_STALL_TIMEOUT);
     let unsent = io.unsent.clone();
     let buffer_bytes = head_limits.buffer_bytes();
-    let connection = http1::Builder::new()
+    let mut connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(header_timeout)
         .max_buf_size(buffer_bytes)
@@ -106,13 +117,12 @@ async fn connection(
             TokioIo::new(heads::fit(io, head_limits)),
             service_fn(|request| answer(&place, remote.clone(), &router, request)),
         );
-    tokio::pin!(connection);
     let outcome = tokio::select! {
-        outcome = connection.as_mut() => outcome,
+        outcome = &mut connection => outcome,
         () = async { tokio::select! { () = stop.cancelled() => {}, () = place.closing().cancelled() => {} } } => {
-            connection.as_mut().graceful_shutdown();
+            Pin::new(&mut connection).graceful_shutdown();
             loop {
-                match tokio::time::timeout(CLOSE_TIMEOUT, connection.as_mut()).await {
+                match tokio::time::timeout(CLOSE_TIMEOUT, &mut connection).await {
                     Ok(outcome) => break outcome,
                     // An answer is on its way.
                     Err(_) if place.is_busy() || unsent.load(Ordering::Relaxed) => {}
@@ -122,8 +132,14 @@ async fn connection(
             }
         }
     };
-    if let Err(error) = outcome {
+    if let Err(error) = &outcome {
         tracing::debug!(%error, "an HTTP connection broke off");
+    }
+    let timed_out = outcome.is_err_and(|error| error.is_timeout());
+    let stream = connection.into_parts().io.into_inner();
+    tokio::select! {
+        () = heads::close(stream, timed_out.then_some(header_timeout)) => {}
+        () = place.closing().cancelled() => {}
     }
 }
 
@@ -131,22 +147,27 @@ async fn connection(
 fn answer(
     place: &Arc<Connection>,
     remote: Arc<Remote>,
-    router: &TowerToHyperService<Router>,
+    router: &Frontend,
     mut request: Request<Incoming>,
 ) -> impl Future<Output = Result<Response<Body>, Infallible>> + use<> {
     request.extensions_mut().insert(remote);
-    let asker = match request.uri().path() {
-        "/-/healthy" | "/-/ready" | "/metrics" => Asker::Operator,
-        _ => Asker::Client,
+    let path = request.uri().path();
+    let (below, is_probe) = (router.proxy.below(path), |path| {
+        matches!(path, "/-/healthy" | "/-/ready" | "/metrics")
+    });
+    let asker = if is_probe(path) || below.is_some_and(is_probe) {
+        Asker::Operator
+    } else {
+        Asker::Client
     };
     let admitted = match place.begin(asker) {
-        Ok(busy) => Ok((busy, router.call(request))),
+        Ok(busy) => Ok((busy, router.routes.call(request))),
         Err(error) => Err((error, request)),
     };
     async move {
         match admitted {
             Ok((busy, answering)) => {
-                let response = answering.await?;
+                let response = admin::naming_methods(answering.await?);
                 Ok(response.map(|body| Body::new(Sending::new(body, Some(busy)))))
             }
             Err((error, request)) => Ok(turned_away(&error, request).await),
@@ -158,9 +179,12 @@ fn answer(
 async fn turned_away(error: &ApiError, request: Request<Incoming>) -> Response<Body> {
     let (head, body) = request.into_parts();
     body::refuse(&head.headers, Body::new(body)).await;
-    let mut response = match head.uri.path() {
-        "/api/v1/write" | "/api/v1/push" | "/api/v1/receive" => write::refused(error),
-        _ => query::failure(error),
+    // A prefix may come before them.
+    let writes = ["/api/v1/write", "/api/v1/push", "/api/v1/receive"];
+    let mut response = if writes.iter().any(|path| head.uri.path().ends_with(path)) {
+        write::refused(error)
+    } else {
+        query::failure(error)
     };
     let close = HeaderValue::from_static("close");
     response.headers_mut().insert(CONNECTION, close);

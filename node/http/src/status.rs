@@ -9,7 +9,7 @@ use quorate_proto::ErrorCode;
 use serde_json::{Value, json};
 
 use super::params::Params;
-use super::{App, heads, query, tenant};
+use super::{App, grant, heads, query};
 
 const DEFAULT_LIMIT: usize = 10;
 /// Prometheus's bound.
@@ -26,8 +26,17 @@ pub(super) async fn tsdb(State(app): State<App>, request: Request) -> Response {
 
 async fn counted(app: &App, head: &Parts) -> Result<String, ApiError> {
     let limit = limit(heads::query(head))?;
-    let tenant = tenant(&head.extensions)?;
-    let counted = app.backend.apis()?.cluster.head_stats(tenant, limit).await?;
+    let grant = grant(&head.extensions)?;
+    let mut counted = app
+        .backend
+        .apis()?
+        .cluster
+        .head_stats(grant.tenant.clone(), limit)
+        .await?;
+    if !grant.reads_all {
+        // They are counted over all tenants.
+        counted.chunks = 0;
+    }
     Ok(head_stats(counted).to_string())
 }
 
@@ -36,16 +45,23 @@ pub(super) async fn cardinality(State(app): State<App>, request: Request) -> Res
     let (head, _) = request.into_parts();
     let found = async {
         let limit = limit(heads::query(&head))?;
-        let tenant = tenant(&head.extensions)?;
-        app.backend.apis()?.cluster.cardinality(tenant, limit).await
+        let grant = grant(&head.extensions)?;
+        let mut found = app
+            .backend
+            .apis()?
+            .cluster
+            .cardinality(grant.tenant.clone(), limit)
+            .await?;
+        let has_totals = found.restrict(grant.reads_all);
+        Ok::<_, ApiError>(all_of(found, has_totals))
     };
     match found.await {
-        Ok(found) => query::constant(all_of(found).to_string()),
+        Ok(found) => query::constant(found.to_string()),
         Err(error) => query::failure(&error),
     }
 }
 
-fn all_of(found: Cardinality) -> Value {
+fn all_of(found: Cardinality, has_totals: bool) -> Value {
     let (churn, memory) = (found.churn, found.memory);
     let spans = churn.spans.iter().map(|span| {
         json!({"startTime": span.start_ms, "active": span.active, "began": span.began, "ended": span.ended})
@@ -53,6 +69,7 @@ fn all_of(found: Cardinality) -> Value {
     json!({
         "shards": found.shards,
         "registeredSeries": found.registered_series,
+        "hasTotals": has_totals,
         "allSeries": found.all_series,
         "head": head_stats(found.head),
         "churn": {

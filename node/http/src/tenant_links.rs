@@ -6,13 +6,13 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use http::StatusCode;
 use http::header::LOCATION;
+use http::request::Parts;
 use quorate_api::{ApiError, check_tenant};
 use quorate_proto::ErrorCode;
 use serde::Deserialize;
 
 use super::page::VIEWS;
-use super::paths::SentPath;
-use super::{App, heads, query};
+use super::{App, heads, paths, query};
 
 #[derive(Deserialize)]
 struct Link {
@@ -29,28 +29,25 @@ pub(super) fn routes() -> Router<App> {
 
 async fn redirect(Path(link): Path<Link>, request: Request) -> Response {
     let (head, _) = request.into_parts();
-    let sent = head.extensions.get::<SentPath>();
-    let path = sent.map_or(head.uri.path(), |sent| sent.0.as_str());
-    match location(&link, path, heads::query(&head)) {
+    match location(&link, &head) {
         Ok(location) => (StatusCode::FOUND, [(LOCATION, location)]).into_response(),
         Err(error) => query::failure(&error),
     }
 }
 
-/// The address is relative, so it holds behind a proxy that strips a prefix, and can't name another host. It has no
-/// fragment, so the browser keeps the one of the link.
-fn location(Link { tenant, view }: &Link, sent_path: &str, query: &[u8]) -> Result<String, ApiError> {
+/// The address has no fragment, so the browser keeps the one of the link.
+fn location(Link { tenant, view }: &Link, head: &Parts) -> Result<String, ApiError> {
     check_tenant(tenant)?;
     if !view.is_empty() && !VIEWS.iter().any(|known| known.strip_prefix('/') == Some(view)) {
         let what =
             "only views of the page are below /tenants; APIs take the tenant from the header X-Scope-OrgID";
         return Err(ApiError::new(ErrorCode::NotFound, what));
     }
-    let up = "../".repeat(sent_path.matches('/').count().saturating_sub(1));
-    let others = form_urlencoded::parse(query).filter(|(name, _)| name != "tenant");
+    let view = paths::relative(&head.extensions, &head.uri, view);
+    let others = form_urlencoded::parse(heads::query(head)).filter(|(name, _)| name != "tenant");
     let query = form_urlencoded::Serializer::new(String::new())
         .extend_pairs(others)
         .append_pair("tenant", tenant)
         .finish();
-    Ok(format!("{up}{view}?{query}"))
+    Ok(format!("{view}?{query}"))
 }

@@ -7,8 +7,10 @@ mod endpoints;
 #[path = "../../api/tests/support/fake.rs"]
 mod fake;
 mod page;
+mod prefix;
 mod pushes;
 mod queries;
+mod raw;
 mod writes;
 
 use std::io::{Read, Write};

@@ -139,6 +139,7 @@ impl Tls {
         if protocol == Protocol::Http
             && let Some(config) = self.web.as_ref().and_then(|web| web.tls())
         {
+            require_https(&mut stream).await?;
             let stream = self.handshake(config, stream).await?;
             return Ok(Socket::of_web(stream));
         }
@@ -148,12 +149,8 @@ impl Tls {
         if self.plain && !begins_encrypted(&stream).await? {
             return Ok(stream.into());
         }
-        if protocol == Protocol::Http && !begins_encrypted(&stream).await? {
-            stream.write_all(USE_HTTPS).await?;
-            stream.shutdown().await?;
-            // Unread bytes would reset the connection before the client has the answer.
-            tokio::io::copy(&mut stream, &mut tokio::io::sink()).await?;
-            return Err(io::Error::other("the connection isn't encrypted"));
+        if protocol == Protocol::Http {
+            require_https(&mut stream).await?;
         }
         let current = own.current.load_full();
         let config = match protocol {
@@ -227,6 +224,18 @@ async fn connect(address: &str) -> io::Result<TcpStream> {
     let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
     Ok(stream)
+}
+
+/// Tells a client that speaks plain HTTP what to do, and fails then.
+async fn require_https(stream: &mut TcpStream) -> io::Result<()> {
+    if begins_encrypted(stream).await? {
+        return Ok(());
+    }
+    stream.write_all(USE_HTTPS).await?;
+    stream.shutdown().await?;
+    // Unread bytes would reset the connection before the client has the answer.
+    tokio::io::copy(stream, &mut tokio::io::sink()).await?;
+    Err(io::Error::other("the connection isn't encrypted"))
 }
 
 async fn begins_encrypted(stream: &TcpStream) -> io::Result<bool> {

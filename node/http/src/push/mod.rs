@@ -103,7 +103,9 @@ fn parameters(uri: &Uri) -> Vec<(String, String)> {
 
 async fn push(app: App, (path, format, dialect): (&str, Format, Dialect), request: Request) -> Response {
     let (mut head, body) = request.into_parts();
-    let mut parameters = parameters(&head.uri);
+    let mut parameters: Vec<_> = form_urlencoded::parse(crate::heads::query(&head))
+        .into_owned()
+        .collect();
     let format = by_content_type(format, &head.headers);
     let is_json = format != Ok(Format::Otlp);
     let mut found = Found::default();

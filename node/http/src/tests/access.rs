@@ -161,7 +161,7 @@ fn each_route_lets_in_who_has_its_role_and_nobody_else() {
 }
 
 /// The paths of a router. It tells them only when it is printed.
-fn paths(router: &impl std::fmt::Debug) -> Vec<String> {
+pub(super) fn paths(router: &impl std::fmt::Debug) -> Vec<String> {
     let printed = format!("{router:?}");
     let paths = printed
         .split('"')

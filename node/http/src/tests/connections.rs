@@ -13,7 +13,15 @@ fn slow_headers_and_idle_connections_are_cut_off() {
     for start in ["GET /-/healthy HTTP/1.1\r\nhost", ""] {
         let began = Instant::now();
         let text = read_all(server.raw(start));
-        assert!(!text.contains("200 OK"), "{text}");
+        let says_why = text.starts_with("HTTP/1.1 408") && text.contains("200 ms that http_header_timeout");
+        assert!(
+            if start.is_empty() {
+                text.is_empty()
+            } else {
+                says_why
+            },
+            "{text}"
+        );
         assert!(began.elapsed() >= Duration::from_millis(190));
     }
 }

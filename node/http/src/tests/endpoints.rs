@@ -182,7 +182,10 @@ fn a_remote_read_that_is_none_is_refused() {
     assert!(reply.text().contains("no snappy block"), "{}", reply.text());
     assert!(reply.header("content-type").starts_with("text/plain"));
     let reply = server.get("/api/v1/read");
-    assert_eq!((reply.status, reply.text()), (405, "Method Not Allowed\n"));
+    assert_eq!(
+        (reply.status, reply.text()),
+        (405, "Method Not Allowed\nThis path takes POST.\n")
+    );
     assert!(reply.header("allow").contains("POST"));
     let bomb = [0xff, 0xff, 0xff, 0xff, 0x0f, 0];
     let reply = server.post("/api/v1/read", &[], &bomb);

@@ -141,7 +141,7 @@ fn failed_queries_in_prometheus_form() {
     assert!(reply.text().contains("X-Scope-OrgID"));
     let reply = server.get("/api/v1/nothing");
     assert_eq!(reply.status, 404);
-    assert_eq!(reply.text(), "404 page not found\n");
+    assert!(reply.text().starts_with("404 page not found\nThe page is at /"));
 }
 
 #[test]

@@ -224,7 +224,8 @@ fn large_bodies_are_413_declared_or_not() {
         (reply.status, reply.text()),
         (
             413,
-            "too_large: expected a body of at most 1000 bytes, found 1001 or more\n"
+            "too_large: expected a body of at most 1000 bytes, found 1001 or more; send smaller requests, or raise \
+             write.max_request_bytes (for queries, rules and silences: read.max_request_bytes)\n"
         )
     );
     let head =

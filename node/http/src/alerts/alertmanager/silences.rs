@@ -6,12 +6,13 @@ use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::posted::{PostedSilence, read_silence};
 use quorate_alerting::notify::{Silence, SilenceMatcher, SilenceState, show_time};
-use quorate_api::{ApiError, WatchAnswer, WatchRequest, off_worker};
+use quorate_api::{ApiError, Grant, WatchAnswer, WatchRequest, off_worker};
 use serde::Serialize;
 use serde_json::json;
 
 use super::{LARGE_BODY_BYTES, answer, bad, done};
 use crate::App;
+use crate::admission::PAGE_HEADER;
 use crate::alerts::filters::{includes, matchers};
 use crate::alerts::json::{self, List, Time};
 use crate::alerts::{Asked, not_found, unexpected};
@@ -118,7 +119,11 @@ pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> 
     let put = async {
         let asked = Asked::read(&app, request).await?;
         let posted = off_worker(asked.body.len() > LARGE_BODY_BYTES, || read_silence(&asked.body));
-        let PostedSilence { id, silence } = posted.map_err(|error| bad(error.to_string()))?;
+        let PostedSilence { id, mut silence } = posted.map_err(|error| bad(error.to_string()))?;
+        // The page doesn't know whose credential it sends.
+        if asked.head.headers.contains_key(PAGE_HEADER) && &*asked.grant.who != Grant::ANYBODY {
+            silence.created_by = asked.grant.who.to_string();
+        }
         let what = match &id {
             Some(id) => format!("change silence {id}"),
             None => format!("silence {}", words(&silence)),

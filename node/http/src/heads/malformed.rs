@@ -1,0 +1,216 @@
+//! Requests that hyper would refuse without a word: how to know them, and what to tell their senders.
+
+use std::mem::MaybeUninit;
+
+use axum::response::{IntoResponse, Response};
+use http::header::RETRY_AFTER;
+use http::{HeaderValue, Method, StatusCode, Uri};
+
+/// The longest address, and the longest name of a header, that hyper takes.
+pub(super) const MAX_TARGET_BYTES: usize = u16::MAX as usize - 1;
+/// The most headers that hyper takes without allocating for each request.
+const MAX_HEADERS: usize = 100;
+
+/// Why the head of a request is refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Flaw {
+    TooLarge,
+    NoRoom,
+    Encrypted,
+    NotHttp,
+    Version,
+    Blank,
+    Target,
+    LongPath,
+    Header,
+    ManyHeaders,
+    Length,
+    Coding,
+}
+
+impl Flaw {
+    pub(crate) const ALL: [Flaw; 12] = [
+        Flaw::TooLarge,
+        Flaw::NoRoom,
+        Flaw::Encrypted,
+        Flaw::NotHttp,
+        Flaw::Version,
+        Flaw::Blank,
+        Flaw::Target,
+        Flaw::LongPath,
+        Flaw::Header,
+        Flaw::ManyHeaders,
+        Flaw::Length,
+        Flaw::Coding,
+    ];
+
+    /// The route that answers in place of the request. This way the answer comes after those to earlier requests.
+    pub(crate) fn path(self) -> &'static str {
+        match self {
+            Flaw::TooLarge => "/-/refused/head-too-large",
+            Flaw::NoRoom => "/-/refused/no-room-for-head",
+            Flaw::Encrypted => "/-/refused/encrypted",
+            Flaw::NotHttp => "/-/refused/not-http",
+            Flaw::Version => "/-/refused/version",
+            Flaw::Blank => "/-/refused/blank",
+            Flaw::Target => "/-/refused/target",
+            Flaw::LongPath => "/-/refused/long-path",
+            Flaw::Header => "/-/refused/header",
+            Flaw::ManyHeaders => "/-/refused/many-headers",
+            Flaw::Length => "/-/refused/length",
+            Flaw::Coding => "/-/refused/coding",
+        }
+    }
+
+    /// Says what is wrong and what to do. It repeats nothing of the request, which may hold a credential.
+    pub(crate) fn answer(self, max_head_bytes: usize, budget_bytes: u64) -> Response {
+        let text = match self {
+            Flaw::TooLarge => &format!(
+                "the address and the headers of the request have more than the {max_head_bytes} bytes that \
+                 http_max_header_bytes allows; send parameters as a form, with POST"
+            ),
+            Flaw::NoRoom => &format!(
+                "requests hold the {budget_bytes} bytes that read.max_bytes_in_flight allows; try again"
+            ),
+            Flaw::Encrypted => "this port speaks no TLS; use http://, or give the node certificates",
+            Flaw::NotHttp => "this port speaks HTTP; expected a first line such as `GET /-/ready HTTP/1.1`",
+            Flaw::Version => "this port speaks HTTP/1.1 and HTTP/1.0; use one of them",
+            Flaw::Blank => {
+                "the address has a blank or a control character; write a blank as %20, or let the client encode \
+                 parameters: curl URL --data-urlencode 'query=up == 0'"
+            }
+            Flaw::Target => "the address is neither a path that begins with / nor a URL",
+            Flaw::LongPath => &format!(
+                "the path has more than {MAX_TARGET_BYTES} bytes; send parameters after a ?, or as a form with POST"
+            ),
+            Flaw::Header => {
+                "a header is malformed; expected `Name: value` on one line, without blanks in the name and without \
+                 control characters. Look for a line break in a token"
+            }
+            Flaw::ManyHeaders => &format!("the request has more than {MAX_HEADERS} headers; send fewer"),
+            Flaw::Length => "expected one number of bytes in the header Content-Length",
+            Flaw::Coding => {
+                "the header Transfer-Encoding needs HTTP/1.1 and the value chunked; name a compression in \
+                 Content-Encoding"
+            }
+        };
+        let status = match self {
+            Flaw::TooLarge | Flaw::ManyHeaders => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
+            Flaw::NoRoom => StatusCode::SERVICE_UNAVAILABLE,
+            Flaw::Version => StatusCode::HTTP_VERSION_NOT_SUPPORTED,
+            Flaw::LongPath => StatusCode::URI_TOO_LONG,
+            _ => StatusCode::BAD_REQUEST,
+        };
+        let retry = (self == Flaw::NoRoom).then_some([(RETRY_AFTER, HeaderValue::from_static("1"))]);
+        (status, retry, format!("{text}\n")).into_response()
+    }
+}
+
+/// The first line of a request.
+pub(super) struct Line<'a> {
+    pub(super) method: &'a [u8],
+    pub(super) target: &'a [u8],
+    pub(super) version: &'a [u8],
+}
+
+impl Line<'_> {
+    /// Reads a line without its line feed. The target may have any bytes but blanks and control characters, as in Go.
+    pub(super) fn read(line: &[u8]) -> Result<Line<'_>, Flaw> {
+        let line = line.strip_suffix(b"\r").unwrap_or(line);
+        let blanks = memchr::memchr(b' ', line).zip(memchr::memrchr(b' ', line));
+        let (first, last) = blanks.filter(|(first, last)| first < last).ok_or(Flaw::NotHttp)?;
+        let (method, target, version) = (&line[..first], &line[first + 1..last], &line[last + 1..]);
+        if Method::from_bytes(method).is_err() || !version.starts_with(b"HTTP/") {
+            Err(Flaw::NotHttp)
+        } else if !matches!(version, b"HTTP/1.1" | b"HTTP/1.0") {
+            Err(Flaw::Version)
+        } else if target.iter().any(|byte| *byte == b' ' || byte.is_ascii_control()) {
+            Err(Flaw::Blank)
+        } else {
+            Ok(Line {
+                method,
+                target,
+                version,
+            })
+        }
+    }
+}
+
+/// Whether a byte has to be percent-encoded for hyper. It would cut an address off at `#`, and refuses the others in
+/// the path, in the query, or unless they are UTF-8.
+fn needs_escape(byte: u8) -> bool {
+    matches!(byte, b'"' | b'#' | b'<' | b'>' | b'`' | 0x80..)
+}
+
+/// A part of an address in the form that hyper takes. It decodes to the same bytes.
+pub(crate) fn escaped(raw: &[u8]) -> String {
+    let mut text = String::with_capacity(raw.len());
+    for &byte in raw {
+        if needs_escape(byte) {
+            text.extend(form_urlencoded::byte_serialize(&[byte]));
+        } else {
+            text.push(char::from(byte));
+        }
+    }
+    text
+}
+
+/// How the body after a head is delimited.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Framing {
+    Length(u64),
+    Chunked,
+}
+
+/// The length of the head at the start of `bytes` and the framing of its body, if hyper takes the head as it is.
+/// `None` if it isn't complete. This has hyper's parser and repeats the checks that hyper makes after it.
+pub(super) fn check(bytes: &[u8]) -> Result<Option<(usize, Framing)>, Flaw> {
+    let mut headers = [const { MaybeUninit::uninit() }; MAX_HEADERS];
+    let mut request = httparse::Request::new(&mut []);
+    let end = match request.parse_with_uninit_headers(bytes, &mut headers) {
+        Ok(httparse::Status::Complete(end)) => end,
+        Ok(httparse::Status::Partial) => return Ok(None),
+        Err(httparse::Error::TooManyHeaders) => return Err(Flaw::ManyHeaders),
+        Err(_) if request.version.is_some() => return Err(Flaw::Header),
+        Err(_) => return Err(Flaw::Target),
+    };
+    Method::from_bytes(request.method.unwrap_or_default().as_bytes()).map_err(|_| Flaw::NotHttp)?;
+    let target = request.path.unwrap_or_default();
+    if target.len() > MAX_TARGET_BYTES {
+        return Err(Flaw::LongPath);
+    }
+    if target.bytes().any(needs_escape) || (!target.starts_with('/') && Uri::try_from(target).is_err()) {
+        return Err(Flaw::Target);
+    }
+    Ok(Some((end, framing(&request)?)))
+}
+
+fn framing(request: &httparse::Request<'_, '_>) -> Result<Framing, Flaw> {
+    let (mut length, mut coding) = (None, None);
+    for header in &*request.headers {
+        if header.name.len() > MAX_TARGET_BYTES {
+            return Err(Flaw::Header);
+        } else if header.name.eq_ignore_ascii_case("transfer-encoding") {
+            coding = Some(header.value);
+        } else if header.name.eq_ignore_ascii_case("content-length") && coding.is_none() {
+            let found = number(header.value).filter(|found| length.is_none_or(|before| before == *found));
+            length = Some(found.ok_or(Flaw::Length)?);
+        }
+    }
+    // It counts more than a length.
+    let Some(coding) = coding else {
+        return Ok(Framing::Length(length.unwrap_or(0)));
+    };
+    let last = coding.rsplit(|byte| *byte == b',').next().unwrap_or_default();
+    let is_chunked = coding.is_ascii() && last.trim_ascii().eq_ignore_ascii_case(b"chunked");
+    (is_chunked && request.version == Some(1))
+        .then_some(Framing::Chunked)
+        .ok_or(Flaw::Coding)
+}
+
+/// Digits alone, below 2^63 as in Go.
+fn number(digits: &[u8]) -> Option<u64> {
+    let text = std::str::from_utf8(digits).ok()?;
+    let number: i64 = text.parse().ok().filter(|_| !text.starts_with(['+', '-']))?;
+    number.try_into().ok()
+}
