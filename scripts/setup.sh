@@ -165,6 +165,7 @@ if [[ $need != build ]]; then
     want node nodejs
     want npm npm
     want chromium chromium
+    want /usr/sbin/nginx nginx-light
     # Checks what we sign.
     want openssl openssl
     # Nodes in network namespaces with disks of their own, see jepsen-like-tests/src/bed.

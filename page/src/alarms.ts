@@ -3,6 +3,9 @@
 import type { Counts } from './alerts';
 import { many } from './units';
 
+export const firingText = ({ firing }: Counts) =>
+  firing > 0 ? `${many(firing, 'alert fires', 'alerts fire')}.` : 'No alert fires.';
+
 export const failingText = ({ failingRules }: Counts) => `${many(failingRules, 'rule fails', 'rules fail')}.`;
 
 export const retryingText = ({ retrying }: Counts) => `Notifications of ${many(retrying, 'alert')} fail.`;

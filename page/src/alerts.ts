@@ -131,6 +131,7 @@ export async function silence(matchers: Matcher[], forMs: number, comment = 'Sil
     matchers,
     startsAt: new Date().toISOString(),
     endsAt: new Date(Date.now() + forMs).toISOString(),
+    // The node puts the name of the login here, if there is one.
     createdBy: 'the page',
     comment,
   };

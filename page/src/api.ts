@@ -12,18 +12,18 @@ export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
-    /** As the API names it: `bad_data`, `timeout`. */
+    /** As the API names it: `bad_data`, `timeout`. Or `proxy`, if the answer isn't the node's. */
     readonly kind = '',
   ) {
     super(message);
   }
 
   get wantsLogin(): boolean {
-    return this.status === 401 || this.status === 403;
+    return (this.status === 401 || this.status === 403) && this.kind !== 'proxy';
   }
 }
 
-/** Set while the node wants to know who asks, to what it said. */
+/** Set while the node wants to know who asks, to the reason. */
 export const loginWanted = new Store<string | undefined>(undefined);
 
 /** Everything is asked again when it changes. */
@@ -88,7 +88,20 @@ function headers({ body, tenant }: Ask): Headers {
   return found;
 }
 
-async function refusal(response: Response): Promise<ApiError> {
+/** The API never redirects and never answers with HTML or 502. */
+function byProxy({ type, status, headers }: Response): ApiError | undefined {
+  const isHtml = headers.get('Content-Type')?.startsWith('text/html');
+  if (type !== 'opaqueredirect' && status !== 502 && !isHtml) return undefined;
+  let what = `refuses the request (${status}). Look at its log.`;
+  if (status < 400 || status === 401) what = 'wants a login. Reload the page.';
+  if (status >= 502) what = `gets no answer from the node (${status}). See whether the node runs.`;
+  // A redirect hides its status.
+  return new ApiError(status || 302, `A proxy in front of Quorate ${what}`, 'proxy');
+}
+
+async function refusal(response: Response, credential: string | null): Promise<ApiError> {
+  // The node's own words are about headers, for those who write programs.
+  if (response.status === 401 && !credential) return new ApiError(401, 'This cluster needs a login.');
   const text = await response.text();
   let message = text.trim() || `the node answered ${response.status}`;
   let kind = '';
@@ -99,7 +112,7 @@ async function refusal(response: Response): Promise<ApiError> {
   } catch {
     // It is a text.
   }
-  return new ApiError(response.status, message, kind);
+  return new ApiError(response.status, message.replace(/ by X-Scope-OrgID.*/, ' on the overview'), kind);
 }
 
 /** The answer to a request, whatever is in it. */
@@ -112,13 +125,16 @@ export async function ask(address: string, options: Ask = {}): Promise<Response>
       method,
       headers: headers(options),
       signal: signal ?? null,
+      redirect: 'manual',
       body: form ?? (body === undefined ? null : JSON.stringify(body)),
     }).catch((error) => {
       signal?.throwIfAborted();
       throw new ApiError(0, `this node doesn't answer (${error.message})`);
     });
+    const foreign = byProxy(response);
+    if (foreign) throw foreign;
     if (response.ok) return response;
-    const error = await refusal(response);
+    const error = await refusal(response, credential);
     // Somebody may have logged in meanwhile.
     if (error.status === 401 && credential === sessionStorage.getItem(CREDENTIAL))
       loginWanted.set(error.message);

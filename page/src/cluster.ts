@@ -123,14 +123,18 @@ export function hostOf(address: string): string {
   return address.replace(/:\d+$/, '');
 }
 
+/** Nodes that listen on loopback alone are those of `quorate dev`, as a rule. */
+const restartOf = ({ id, http }: Node) =>
+  http.startsWith('127.') ? `quorate dev restart ${id}` : 'systemctl restart quorate';
+
 function silentNodes(status: Status, isCut: boolean): Trouble[] {
   return status.nodes
     .filter((node) => !answers(node))
     .map((node) => ({
       state: isCut ? 'bad' : 'warn',
       what: `Node ${node.id} (${hostOf(node.http)}) doesn’t answer: ${node.silent ?? 'it is silent'}.`,
-      cure: 'Start it again on its machine. It catches up by itself. If it runs, look at its log and at the network.',
-      command: 'systemctl restart quorate',
+      cure: 'If it runs, look at its log and at the network. If not, start it again, and it catches up by itself. For example:',
+      command: restartOf(node),
     }));
 }
 
@@ -208,27 +212,32 @@ function upgrade(status: Status): Trouble[] {
   ];
 }
 
+export function answeringText({ nodes }: Status): string {
+  const there = nodes.filter(answers).length;
+  return `${there} of ${many(nodes.length, 'node')} ${there === 1 ? 'answers' : 'answer'}`;
+}
+
 /** Of a node that belongs to a cluster. */
 export function judge(status: Status): Verdict {
   const shards = status.groups.filter(({ group }) => group !== 0);
   const cut = shards.filter((group) => leaderOf(group) === undefined);
   const all = status.nodes.length;
-  const there = status.nodes.filter(answers).length;
   const silent = status.nodes.filter((node) => !answers(node)).map((node) => node.id);
   const troubles = [
     ...silentNodes(status, cut.length > 0),
     ...status.nodes.flatMap((node) => troublesOf(node, status)),
     ...upgrade(status),
   ];
-  const answering = `${there} of ${all} nodes ${there === 1 ? 'answers' : 'answer'}`;
+  const answering = answeringText(status);
   if (cut.length > 0) {
     const sentence =
       cut.length === shards.length
         ? `No shard has a leader: only ${answering}. Writes wait, and charts show what this node has.`
-        : `${cut.length} of ${many(shards.length, 'shard')} have no leader: ${answering}. Writes to them wait.`;
+        : `${cut.length} of ${many(shards.length, 'shard')} ${cut.length === 1 ? 'has' : 'have'} no leader: ${answering}. Some writes wait.`;
     return { state: 'bad', sentence, troubles };
   }
-  const led = `all ${many(shards.length, 'shard')} have a leader`;
+  const led =
+    shards.length === 1 ? 'the shard has a leader' : `all ${count(shards.length)} shards have a leader`;
   if (silent.length > 0) {
     const who =
       silent.length === 1 ? `Node ${silent[0]} doesn’t answer` : `Nodes ${names(silent)} don’t answer`;

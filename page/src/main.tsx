@@ -20,10 +20,9 @@ const LATER: Partial<Record<View, keyof More>> = {
   alerts: 'Alerts',
 };
 
-function Content({ view }: { view: View }) {
-  const later = LATER[view];
-  const { data: more, error } = useAnswer(later && 'more', () => import('./more'));
-  const Shown = later ? more?.[later] : view === 'explore' ? Explore : Overview;
+function Later({ name }: { name: keyof More }) {
+  const { data: more, error } = useAnswer('more', () => import('./more'));
+  const Shown = more?.[name];
   if (Shown) return <Shown />;
   return error ? (
     <Problem error={error}>
@@ -32,6 +31,12 @@ function Content({ view }: { view: View }) {
       </button>
     </Problem>
   ) : null;
+}
+
+function Content({ view }: { view: View }) {
+  const later = LATER[view];
+  if (later) return <Later name={later} />;
+  return view === 'explore' ? <Explore /> : <Overview ofTenant={<Later name="OfTenant" />} />;
 }
 
 function Page() {

@@ -6,3 +6,4 @@ export { Changes } from './views/changes';
 export { Hosts } from './views/hosts';
 export { ZoneMap } from './views/map';
 export { MetricsBrowser } from './views/metrics';
+export { OfTenant } from './views/tenant';

@@ -38,6 +38,11 @@ export function Problem({ error, children }: { error: ApiError; children?: Compo
           {error.status === 401 ? 'Log in' : 'Use another login'}
         </button>
       )}
+      {error.kind === 'proxy' && (
+        <button type="button" onClick={() => location.reload()}>
+          Reload
+        </button>
+      )}
       {children}
     </div>
   );

@@ -28,12 +28,12 @@ const COMMON = ['from', 'to', 'refresh', 'tz', 'tenant'];
 function read(): Place {
   const name = location.pathname.slice(location.pathname.lastIndexOf('/') + 1);
   const params = new URLSearchParams(location.search);
-  if (name === 'graph') return fromPrometheus(params);
+  if (name === 'graph' || name === 'query') return fromPrometheus(params);
   if (location.hash.startsWith('#/')) return fromAlertmanager(params);
   return { view: VIEWS.find((view) => view === name) ?? '', params };
 }
 
-/** Links in alerts lead to `/graph?g0.expr=…` with `g0.range_input`, the length, and `g0.end_input`. */
+/** Links in alerts lead to `/graph?g0.expr=…` or `/query?…`, with `g0.range_input`, the length, and `g0.end_input`. */
 function fromPrometheus(old: URLSearchParams): Place {
   const params = new URLSearchParams([...old].filter(([name]) => COMMON.includes(name)));
   for (let panel = 0; old.has(`g${panel}.expr`); panel++) params.append('q', old.get(`g${panel}.expr`) ?? '');

@@ -199,7 +199,7 @@ function LoginForm({ said }: { said: string }) {
     <dialog ref={dialog} aria-labelledby="login-title" onClose={() => loginWanted.set(undefined)}>
       <form onSubmit={submit}>
         <h2 id="login-title">Log in</h2>
-        <p class="faint">{said}</p>
+        <p class="faint sentence">{said}</p>
         <div class="choice">
           <button type="button" aria-pressed={byToken} onClick={() => setByToken(true)}>
             Token
@@ -226,8 +226,8 @@ function LoginForm({ said }: { said: string }) {
           </>
         )}
         <p class="faint">
-          An administrator makes one with <code>quorate access token create NAME --role read@*</code>; to
-          silence alerts, it needs the role <code>rules</code> too. It is kept until this tab is closed.
+          An administrator makes a token with <code>quorate access token create NAME --role 'read@*'</code>.
+          Silences need the role <code>rules</code> too. The login lasts until this tab is closed.
         </p>
         <div class="buttons">
           <button type="button" onClick={() => dialog.current?.close()}>

@@ -20,7 +20,7 @@ function onPath(...names) {
 }
 
 /** The shell is the same engine without a window's tabs and bars, which take longer to open than the page. */
-export function launch() {
+export function launch(flags = []) {
   return chromium.launch({
     executablePath:
       process.env.CHROMIUM ??
@@ -32,6 +32,7 @@ export function launch() {
       '--disable-background-networking',
       '--disable-component-update',
       '--disable-sync',
+      ...flags,
     ],
   });
 }

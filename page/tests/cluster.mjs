@@ -3,6 +3,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
+import { createServer } from 'node:net';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -30,6 +31,15 @@ export async function until(what, look) {
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
   throw new Error(`${what} took more than ${PATIENCE_MS / 1e3} s${last}`);
+}
+
+/** Addresses that stay free if nothing else listens at `host`. */
+export async function freeAddresses(host, count) {
+  const servers = Array.from({ length: count }, () => createServer());
+  for (const server of servers) await new Promise((resolve) => server.listen(0, host, resolve));
+  const addresses = servers.map((server) => `${host}:${server.address().port}`);
+  for (const server of servers) await new Promise((resolve) => server.close(resolve));
+  return addresses;
 }
 
 export class Cluster {

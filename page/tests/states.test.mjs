@@ -3,12 +3,11 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { launch, open, refresh, settled } from './browser.mjs';
-import { Cluster, QUIET, QUORATE, until } from './cluster.mjs';
+import { Cluster, freeAddresses, QUIET, QUORATE, until } from './cluster.mjs';
 import { assertAccessible } from './looks.mjs';
 
 let browser;
@@ -20,18 +19,10 @@ after(() => browser?.close());
 /** Nothing else listens at this address of loopback, so that ports stay free until their nodes start. */
 const HOST = '127.0.0.18';
 
-async function freeAddresses(count) {
-  const servers = Array.from({ length: count }, () => createServer());
-  for (const server of servers) await new Promise((resolve) => server.listen(0, HOST, resolve));
-  const addresses = servers.map((server) => `${HOST}:${server.address().port}`);
-  for (const server of servers) await new Promise((resolve) => server.close(resolve));
-  return addresses;
-}
-
 /** Three nodes in three zones, which are started one by one and end with the test. */
 async function zoned(t) {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-page-'));
-  const addresses = await freeAddresses(6);
+  const addresses = await freeAddresses(HOST, 6);
   const [nodes, ends] = [[], []];
   const start = (at) => {
     const settings = {

@@ -1,7 +1,7 @@
 // What fires, since when, and how its notifications stand; rules that fail; and silences.
 
 import { useEffect, useState } from 'preact/hooks';
-import { failingText, retryingText } from '../alarms';
+import { failingText, firingText, retryingText } from '../alarms';
 import * as api from '../alerts';
 import { ApiError, loginWanted, round } from '../api';
 import { LabelList } from '../names';
@@ -262,7 +262,7 @@ function Verdict({ counts }: { counts: api.Counts }) {
     <section class={`verdict ${state}`} role="status">
       <Sign state={state} />
       <h1>
-        {firing > 0 ? `${many(firing, 'alert fires', 'alerts fire')}.` : 'No alert fires.'}
+        {firingText(counts)}
         {retrying > 0 && ` ${retryingText(counts)}`}
         {failingRules > 0 && ` ${failingText(counts)}`}
       </h1>

@@ -7,7 +7,7 @@ import { useAnswer } from '../query';
 import { firstQuestion } from '../questions';
 import { shortened } from '../series';
 import { clockText, lengthText } from '../time';
-import { count, show } from '../units';
+import { count, many, show } from '../units';
 
 interface Entry {
   name: string;
@@ -28,7 +28,10 @@ interface Answer {
     series: number;
     spans: { startTime: number; active: number; began: number; ended: number }[];
   };
+  /** Whether the figures below, which are of all tenants, are shown to this login. */
+  hasTotals: boolean;
   memoryInBytes: Record<string, number>;
+  headSamples: number;
   flushedSamples: number;
   flushedBytes: number;
 }
@@ -78,14 +81,18 @@ function Bars(props: {
 function Summary({ data }: { data: Answer }) {
   const memory = Object.values(data.memoryInBytes).reduce((sum, bytes) => sum + bytes, 0);
   const perSample =
-    data.flushedSamples > 0 ? `${(data.flushedBytes / data.flushedSamples).toFixed(1)} B each` : '';
+    data.flushedSamples > 0 ? `, ${(data.flushedBytes / data.flushedSamples).toFixed(1)} B each` : '';
   const figures: [string, string, string][] = [
     ['Active series', count(data.head.headStats.numSeries), 'in the last hour'],
     ['All series', count(data.registeredSeries), 'within the retention'],
     ['Came or went', count(data.churn.series), 'in the last day'],
-    ['Memory for series', show(memory, 'bytes'), 'of all tenants'],
-    ['Samples on disk', show(data.flushedSamples), perSample],
   ];
+  if (data.hasTotals) {
+    figures.push(
+      ['Memory for series', show(memory, 'bytes'), 'of all tenants'],
+      ['Stored samples', show(data.headSamples + data.flushedSamples), `of all tenants${perSample}`],
+    );
+  }
   return (
     <dl class="summary">
       {figures.map(([name, value, about]) => (
@@ -151,8 +158,8 @@ export function Cardinality() {
     <>
       <h1>Cardinality</h1>
       <p class="faint">
-        Of {count(data.shards)} shards on this node. Each series costs memory, whether somebody looks at it or
-        not.
+        Of {many(data.shards, 'shard')} on this node. Each series costs memory, whether somebody looks at it
+        or not.
       </p>
       <Summary data={data} />
       {all === 0 && <Empty>No series got a sample in the last hour.</Empty>}

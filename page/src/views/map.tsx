@@ -1,8 +1,8 @@
 // Zones with their nodes, and how far copies are behind between them.
 
-import { answers, type Group, lagOf, leaderOf, type Node, type Status } from '../cluster';
+import { answeringText, type Group, lagOf, leaderOf, type Node, type Status } from '../cluster';
 import { Placeholder, Problem, Sign, type State } from '../parts';
-import { count, many } from '../units';
+import { count } from '../units';
 import { standing } from './nodes';
 import { useStatus } from './overview';
 import { Places } from './places';
@@ -113,6 +113,8 @@ function Drawing({ spots, ways, byZone }: { spots: Spot[]; ways: Way[]; byZone: 
 
 function Zones() {
   const { answer, seen } = useStatus();
+  // Zones are about the cluster, which a tenant's login doesn't see.
+  if (answer.error?.wantsLogin && answer.error.status === 403) return null;
   if (!seen)
     return answer.error ? (
       <Problem error={answer.error} />
@@ -122,14 +124,13 @@ function Zones() {
   const { status } = seen;
   const { spots, byZone } = spotsOf(status);
   const ways = waysOf(status.groups, spots);
-  const there = status.nodes.filter(answers).length;
   return (
     <section class="result" aria-label="Zones">
       <h2>Zones</h2>
       {answer.error && <Problem error={answer.error} />}
       <p class="faint">
-        {there} of {many(status.nodes.length, 'node')} answer. Lines are copies on their way from the leaders
-        of shards; the table says how many log entries they are behind.
+        {answeringText(status)}. Lines are copies on their way from the leaders of shards; the table says how
+        many log entries they are behind.
         {!byZone && (
           <>
             {' '}

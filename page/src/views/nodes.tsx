@@ -1,6 +1,6 @@
 // Nodes as cards, by zone.
 
-import { answers, FEW_ENTRIES, lagOfNode, leaderOf, type Node } from '../cluster';
+import { answers, FEW_ENTRIES, lagOfNode, leaderOf, type Node, type Status } from '../cluster';
 import { Meter, Sign, type State } from '../parts';
 import { count, many, show } from '../units';
 import type { Seen } from './overview';
@@ -79,6 +79,12 @@ function Figures({ seen, node }: { seen: Seen; node: Node }) {
   );
 }
 
+/** Behind a proxy or a tunnel, the addresses of nodes would lead past it, or nowhere. */
+function isDirect({ node, nodes }: Status): boolean {
+  const own = nodes.find(({ id }) => id === node)?.http;
+  return own === location.host.replace(/^localhost:/, '127.0.0.1:');
+}
+
 function Card({ seen, node }: { seen: Seen; node: Node }) {
   const { state, word } = standing(node);
   const isHere = node.id === seen.status.node;
@@ -90,8 +96,8 @@ function Card({ seen, node }: { seen: Seen; node: Node }) {
         <span class="word">{word}</span>
       </header>
       <p class="address">
-        {isHere ? (
-          <>{node.http} · this page</>
+        {isHere || !isDirect(seen.status) ? (
+          node.http + (isHere ? ' · this page' : '')
         ) : (
           // The same page, seen by the other node.
           <a href={`${location.protocol}//${node.http}/`}>{node.http}</a>

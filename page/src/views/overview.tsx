@@ -1,5 +1,6 @@
 // The first look: is all well, and if not, what to do?
 
+import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { alarmsOf } from '../alarms';
 import type { Summary } from '../alerts';
@@ -17,7 +18,7 @@ import {
 import { styleColourOf } from '../colours';
 import { Panel } from '../panel';
 import { Placeholder, Problem, Sign } from '../parts';
-import { addressOf } from '../place';
+import { addressOf, usePlace } from '../place';
 import { LOCAL, useAnswer } from '../query';
 import { useTimeRange } from '../time';
 import { count } from '../units';
@@ -128,7 +129,9 @@ function Ring({ groups, nodes }: { groups: Group[]; nodes: Node[] }) {
     <section class="ring">
       <h2>Shares of the series</h2>
       <p class="faint">
-        {count(shards.length)} shards own {range} each.
+        {shards.length === 1
+          ? 'One shard owns them all.'
+          : `${count(shards.length)} shards own ${range} each.`}
       </p>
       <div class="bar" role="img" aria-label={`Each shard owns ${range}`}>
         {shards.map(({ group, slots, leaderNode }) => (
@@ -213,8 +216,9 @@ function Charts({ nodes }: { nodes: Node[] | undefined }) {
 }
 
 /** Counts of alerts and rules. A node that starts has none. */
-function useCounts(hasStarted: boolean) {
-  return usePolled(ASK_ALERTS_MS, `counts ${hasStarted}`, async () => {
+export function useCounts(hasStarted: boolean) {
+  const tenant = usePlace().params.get('tenant');
+  return usePolled(ASK_ALERTS_MS, `counts ${hasStarted} ${tenant}`, async () => {
     if (!hasStarted) return undefined;
     const signal = AbortSignal.timeout(PATIENCE_MS);
     return (await get<Summary>('alert_summary', { limit_alerts: 0 }, { signal })).counts;
@@ -235,10 +239,12 @@ function withAlerts(verdict: Verdict, { data, error }: ReturnType<typeof useCoun
   return { ...verdict, state: 'bad', sentence: (isGood ? alarms : [cluster, ...alarms]).join(' ') };
 }
 
-export function Overview() {
+/** `ofTenant` is shown to a login that may not read the cluster. */
+export function Overview({ ofTenant }: { ofTenant: VNode }) {
   const { answer, seen } = useStatus();
   const counts = useCounts(seen !== undefined);
   const { data, error } = answer;
+  if (error?.wantsLogin && error.status === 403) return ofTenant;
   if (error && (!seen || error.status !== 0)) return <Problem error={error} />;
   if (data && !data.nodes) return <Waiting starting={data} />;
   const { state, sentence, troubles } = seen

@@ -50,7 +50,8 @@ export function Shards({ status }: { status: Status }) {
       <h2>Replicas</h2>
       <p class="faint">
         <span aria-hidden="true">●</span> leads, <span aria-hidden="true">○</span> follows, a number: so many
-        entries behind, <span aria-hidden="true">✕</span> silent.
+        entries behind, <span aria-hidden="true">✕</span> silent. A shard holds a part of the series; “meta”
+        holds the list of nodes, tokens and limits.
         {all.length > shown.length && ` ${MOST} of ${count(all.length)}, those with a trouble first.`}
       </p>
       <div class="scroll" tabIndex={0} role="region" aria-label="Replicas by node and shard">

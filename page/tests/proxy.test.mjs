@@ -1,0 +1,143 @@
+// The page behind nginx, which keeps the prefix of the path or strips it.
+
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { launch, open, settled } from './browser.mjs';
+import { Cluster, freeAddresses, QUIET, until } from './cluster.mjs';
+
+/** Nothing else listens at this address of loopback. */
+const HOST = '127.0.0.19';
+/** The browser finds it at `HOST`. */
+const NAME = 'monitoring.test';
+
+let browser;
+let cluster;
+let nginx;
+let origin;
+
+/** It keeps `/kept` and strips `/stripped`. A cookie makes it fail, or ask for a login. */
+const configuration = (address, node, nobody) => `
+daemon off; master_process off; pid nginx.pid; events {}
+http {
+  access_log off;
+  client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .; uwsgi_temp_path .; scgi_temp_path .;
+  server {
+    listen ${address};
+    location /kept {
+      if ($cookie_trouble = down) { proxy_pass http://${nobody}; }
+      if ($cookie_trouble = redirect) { return 302 /login; }
+      if ($cookie_trouble = unauthorized) { return 401; }
+      proxy_pass ${node};
+    }
+    location /stripped/ { proxy_pass ${node}/; }
+  }
+}`;
+
+before(async () => {
+  const [address, nobody] = await freeAddresses(HOST, 2);
+  origin = `http://${address.replace(HOST, NAME)}`;
+  [cluster, browser] = await Promise.all([
+    Cluster.start(3, { ...QUIET, QUORATE_ALERTING_EXTERNAL_URL: `${origin}/kept` }),
+    launch([`--host-resolver-rules=MAP ${NAME} ${HOST}`, '--no-proxy-server']),
+  ]);
+  cluster.write(`answer 42 ${Date.now() - 60e3}\n`);
+  writeFileSync(join(cluster.dir, 'nginx.conf'), configuration(address, cluster.url(), nobody));
+  const env = { PATH: `${process.env.PATH}:/usr/sbin` };
+  nginx = spawn('nginx', ['-p', cluster.dir, '-c', 'nginx.conf', '-e', 'nginx.log'], {
+    env,
+    stdio: 'inherit',
+  });
+  await until('nginx', async () => (await fetch(`http://${address}/kept/-/ready`)).ok);
+});
+
+after(async () => {
+  nginx?.kill('SIGKILL');
+  await browser?.close();
+  await cluster?.stop();
+});
+
+const NEW_SILENCE = `#/silences/new?filter=${encodeURIComponent('{a="b"}')}`;
+
+for (const prefix of ['/kept', '/stripped']) {
+  test(`views, links and silences work below ${prefix}`, async () => {
+    const { page, context, troubles } = await open(browser);
+    const outside = [];
+    page.on('request', (request) => request.url().startsWith(origin + prefix) || outside.push(request.url()));
+    await page.goto(origin + prefix);
+    await page.getByRole('heading', { name: /All is well/ }).waitFor();
+    assert.equal(await page.locator('.card').count(), 3);
+    assert.equal(await page.locator('.card a').count(), 0, 'no link leads past the proxy');
+    for (const path of [
+      '/query?g0.expr=answer',
+      '/explore/?q=answer',
+      '/tenants/default/graph?g0.expr=answer',
+    ]) {
+      await page.goto(origin + prefix + path);
+      await settled(page);
+      assert.match(await page.locator('.facts').innerText(), /^1 series/, path);
+    }
+    await page.goto(`${origin}${prefix}/alertmanager/${NEW_SILENCE}`);
+    await page.getByRole('button', { name: '1h' }).click();
+    await page.getByRole('button', { name: 'End' }).click();
+    await page.getByText('Nothing is silenced.').waitFor();
+    assert.deepEqual([outside, troubles], [[], []]);
+    await context.close();
+  });
+}
+
+test('without a proxy, nodes link to each other', async () => {
+  const { page, context } = await open(browser);
+  await page.goto(cluster.url());
+  assert.equal(await page.locator('.card a').first().getAttribute('href'), `${cluster.url(1)}/`);
+  await context.close();
+});
+
+test("the proxy's own answers are put into words", async () => {
+  for (const [value, words] of [
+    ['down', /gets no answer from the node \(502\)/],
+    ['redirect', /wants a login\. Reload/],
+    ['unauthorized', /wants a login\. Reload/],
+  ]) {
+    const { page, context } = await open(browser);
+    await page.goto(`${origin}/kept/`);
+    await page.getByRole('heading', { name: /All is well/ }).waitFor();
+    await context.addCookies([{ name: 'trouble', value, url: origin }]);
+    await page.getByRole('alert').getByText(words).waitFor();
+    assert.equal(await page.getByRole('dialog').count(), 0);
+    await context.close();
+  }
+});
+
+test("a tenant's reader logs in, sees no error and no totals, and silences in its own name", async () => {
+  const admin = cluster.token('admin', 'admin@*');
+  const roles = ['--role', 'read@team-a', '--role', 'rules@team-a'];
+  const said = cluster.run(['access', 'token', 'create', 'alice', ...roles], '', { QUORATE_TOKEN: admin });
+  const token = said.trim().split(/\s+/).at(-1);
+  const headers = { authorization: `Bearer ${token}` };
+  await until('the token', async () => (await fetch(`${cluster.url()}/metrics`, { headers })).status === 403);
+  const { page, context } = await open(browser);
+  await page.goto(`${origin}/kept/`);
+  const dialog = page.getByRole('dialog');
+  assert.doesNotMatch(await dialog.innerText(), /Bearer|`/);
+  await dialog.getByRole('textbox', { name: 'Token' }).fill(token);
+  await dialog.getByRole('button', { name: 'Log in' }).click();
+  await page.getByRole('heading', { name: 'No alert fires.' }).waitFor();
+  assert.equal(await page.getByRole('alert').count(), 0);
+
+  await page.getByRole('link', { name: 'Cardinality' }).click();
+  assert.doesNotMatch(await page.locator('.summary').innerText(), /all tenants/);
+  const { data } = await (await fetch(`${cluster.url()}/api/v1/status/cardinality`, { headers })).json();
+  assert.deepEqual([data.allSeries, data.headSamples, data.head.headStats.chunkCount], [0, 0, 0]);
+  const analyze = (login) =>
+    cluster.run(['tsdb', 'analyze', '--tenant', 'team-a'], '', { QUORATE_TOKEN: login });
+  assert.match(analyze(admin), /postings/);
+  assert.doesNotMatch(analyze(token), /postings|Flushed/);
+
+  await page.goto(`${origin}/kept/tenants/team-a/${NEW_SILENCE}`);
+  await page.getByRole('button', { name: '1h' }).click();
+  assert.match(await page.locator('.silences').innerText(), /· token alice/);
+  await context.close();
+});
