@@ -68,7 +68,7 @@ pub async fn run(args: ScrapeArgs) -> anyhow::Result<()> {
         ScrapeCommand::Apply { file, connect } => {
             let (text, config) = read(&file)?;
             // As it is, if that is all: what a node finds wrong then has the right line.
-            let text = if config.includes.is_empty() {
+            let text = if config.includes.is_empty() && !config.has_variables {
                 text
             } else {
                 config.text()
@@ -172,6 +172,7 @@ fn read_by(
         folder: std::path::absolute(file)?.with_file_name(""),
         allowed: None,
         checks_logins: true,
+        environment: Some(|name| std::env::var(name).ok()),
     };
     let warn = |file: &Path, config: &mut ScrapeConfig| {
         for warning in config.warnings.drain(..) {

@@ -46,7 +46,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     (
         "scrape",
         &[
-            "yaml", "fault", "series", "proto", "ingest", "query", "relabel", "aws", "outgoing",
+            "yaml", "fault", "series", "proto", "ingest", "query", "relabel", "aws", "outgoing", "config",
         ],
     ),
     (

@@ -3,6 +3,7 @@
 use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
+use quorate_config::text_input::read_text;
 use quorate_yaml::{Fields, MAX_FILE_BYTES, Mistakes, Node, Value};
 
 /// How a configuration is read.
@@ -14,6 +15,8 @@ pub struct Reading {
     pub allowed: Option<Vec<PathBuf>>,
     /// Whether logins and certificates are checked now. Else their mistakes show at the targets that need them.
     pub checks_logins: bool,
+    /// The variables that external labels may name. `None`: they may name none.
+    pub environment: Option<fn(&str) -> Option<String>>,
 }
 
 impl Reading {
@@ -45,11 +48,19 @@ impl Reading {
 
 /// The text of a small file that a key names. It waits for the disk.
 pub(crate) fn read_file(path: &Path) -> Result<String, String> {
+    read_file_within(path, MAX_FILE_BYTES, "")
+}
+
+/// The text of a file, in any form that people's programs save it in. `limit` stands before `max_bytes` in the error.
+pub(crate) fn read_file_within(path: &Path, max_bytes: usize, limit: &str) -> Result<String, String> {
+    // To open a pipe would wait for ever.
     let about = path.metadata().map_err(|error| error.to_string())?;
-    if !about.is_file() || about.len() > MAX_FILE_BYTES as u64 {
-        return Err(format!("expected a file of at most {MAX_FILE_BYTES} bytes"));
+    if !about.is_file() || about.len() > max_bytes as u64 {
+        return Err(format!("expected a file of at most {limit}{max_bytes} bytes"));
     }
-    std::fs::read_to_string(path).map_err(|error| error.to_string())
+    std::fs::File::open(path)
+        .and_then(|file| read_text(file, max_bytes as u64))
+        .map_err(|error| error.to_string())
 }
 
 /// Also as YAML 1.1 spells it, which Prometheus reads.

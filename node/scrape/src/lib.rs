@@ -6,6 +6,7 @@
 //! The file's section `alerting` is read here too, since Alertmanagers are found and reached as targets are.
 
 mod alertmanagers;
+mod classic;
 mod config;
 mod discovery;
 mod fetch;
@@ -24,7 +25,7 @@ mod target;
 mod tests;
 
 pub use alertmanagers::{AlertmanagerDiscovery, FoundAlertmanagers};
-pub use config::{AlertingConfig, AlertmanagerSet, ScrapeConfig, hide_secrets};
+pub use config::{AlertingConfig, AlertmanagerSet, ScrapeConfig, hide_secrets, newer_feature};
 pub use ground::{Ground, Place, Refusal, ScrapeOptions, Stored};
 pub use keys::Reading;
 pub use messages::Requests;

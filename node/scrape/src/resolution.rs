@@ -1,7 +1,7 @@
 //! Lowers the resolution of native histograms to what a job allows.
 
 use quorate_ingest::{BucketSpan, HistogramRef, PageValue, WireCount};
-use quorate_series::histogram::{Histogram, MAX_SCHEMA, MIN_SCHEMA, Span};
+use quorate_series::histogram::{CUSTOM_SCHEMA, Histogram, MAX_SCHEMA, MIN_SCHEMA, Span};
 
 /// The finest schema that is reserved for exponential buckets.
 const FINEST_SCHEMA: i32 = 52;
@@ -24,7 +24,15 @@ pub(crate) fn schema_of_factor(factor: f64) -> Option<i32> {
 impl Resolution {
     /// Calls `store` with the value, or with a coarser one. It fails if even the coarsest has too many buckets.
     pub(crate) fn fit(self, value: PageValue<'_>, store: impl FnOnce(PageValue<'_>)) -> Result<(), String> {
+        let limit = self.max_buckets.unwrap_or(usize::MAX);
+        let excess = || format!("more buckets than native_histogram_bucket_limit={limit}");
         let limited = match value {
+            // Custom buckets have no lower resolution.
+            PageValue::Histogram(sent)
+                if sent.schema == CUSTOM_SCHEMA && sent.positive_counts.len() > limit =>
+            {
+                return Err(excess());
+            }
             PageValue::Histogram(sent) if self != Resolution::default() => Some(sent).zip(checked(sent)),
             _ => None,
         };
@@ -35,31 +43,44 @@ impl Resolution {
         };
         histogram.compact();
         histogram.reduce_resolution(self.max_schema.unwrap_or(MAX_SCHEMA));
-        let limit = self.max_buckets.unwrap_or(usize::MAX);
         while histogram.positive_buckets.len() + histogram.negative_buckets.len() > limit {
             if histogram.schema <= MIN_SCHEMA {
-                return Err(format!("more buckets than native_histogram_bucket_limit={limit}"));
+                return Err(format!("{}, even at the lowest resolution", excess()));
             }
             histogram.reduce_resolution(histogram.schema - 1);
         }
-        let span = |&Span { offset, length }: &Span| BucketSpan { offset, length };
-        let negative_spans: Vec<_> = histogram.negative_spans.iter().map(span).collect();
-        let positive_spans: Vec<_> = histogram.positive_spans.iter().map(span).collect();
-        // Nodes store whole counts alike, whether they come as integers or as floats.
-        store(PageValue::Histogram(&HistogramRef {
-            schema: histogram.schema,
-            count: WireCount::Float(histogram.count),
-            zero_count: WireCount::Float(histogram.zero_count),
-            negative_spans: &negative_spans,
-            negative_deltas: &[],
-            negative_counts: &histogram.negative_buckets,
-            positive_spans: &positive_spans,
-            positive_deltas: &[],
-            positive_counts: &histogram.positive_buckets,
-            ..*sent
-        }));
+        histogram.zero_threshold = sent.zero_threshold;
+        with_value(&histogram, sent.reset_hint, store);
         Ok(())
     }
+}
+
+/// Calls `take` with a histogram as the value of a sample. `reset_hint` is that of [`HistogramRef`].
+pub(crate) fn with_value<T>(
+    histogram: &Histogram,
+    reset_hint: i32,
+    take: impl FnOnce(PageValue<'_>) -> T,
+) -> T {
+    let span = |&Span { offset, length }: &Span| BucketSpan { offset, length };
+    let negative_spans: Vec<_> = histogram.negative_spans.iter().map(span).collect();
+    let positive_spans: Vec<_> = histogram.positive_spans.iter().map(span).collect();
+    // Nodes store whole counts alike, whether they come as integers or as floats.
+    take(PageValue::Histogram(&HistogramRef {
+        timestamp_ms: 0,
+        schema: histogram.schema,
+        count: WireCount::Float(histogram.count),
+        sum: histogram.sum,
+        zero_threshold: histogram.zero_threshold,
+        zero_count: WireCount::Float(histogram.zero_count),
+        reset_hint,
+        negative_spans: &negative_spans,
+        negative_deltas: &[],
+        negative_counts: &histogram.negative_buckets,
+        positive_spans: &positive_spans,
+        positive_deltas: &[],
+        positive_counts: &histogram.positive_buckets,
+        custom_values: &histogram.custom_values,
+    }))
 }
 
 /// `None` unless it is valid and has exponential buckets.

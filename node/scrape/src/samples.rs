@@ -1,16 +1,22 @@
 //! From a page to what is stored: labels of the target, relabelling, limits, stale markers, and the report.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use hashbrown::{HashMap, HashSet};
-use quorate_ingest::{PageError, PageReader, PageSample, Says, TextDescription, read_page};
+use quorate_ingest::{
+    PageError, PageFormat, PageReader, PageSample, PageValue, Says, TextDescription, TextError, TextExemplar,
+    read_page,
+};
 use quorate_proto::v1::MetricMetadata;
 use quorate_series::{Labels, LabelsBuilder};
 
+use crate::classic::Collector;
 use crate::config::Job;
 use crate::fetch::Page;
 use crate::ground::ScrapeOptions;
 use crate::messages::Requests;
+use crate::resolution::with_value;
 use crate::target::{NAME, Target};
 
 pub(crate) const UP: &str = "up";
@@ -43,12 +49,26 @@ pub(crate) struct Scrape {
     pub has_foreign_series: bool,
     /// Why the target counts as down.
     pub error: Option<String>,
+    /// What was left out, although the target is up.
+    pub warning: Option<String>,
     pub scraped: usize,
     kept: usize,
     /// Of those kept, the lines that repeat an earlier one. `sample_limit` doesn't count them.
     repeated: usize,
     added: usize,
     body_bytes: usize,
+}
+
+/// Names and values, as the page has them.
+type PageLabels<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
+
+/// A sample of the page, or a histogram that was made of some.
+struct Sample<'a> {
+    /// The same for the same series on each page.
+    series: &'a str,
+    value: PageValue<'a>,
+    timestamp_ms: Option<i64>,
+    exemplars: &'a [TextExemplar<'a>],
 }
 
 /// A series as the page spells it.
@@ -110,6 +130,8 @@ impl Sampler {
             scrape: Scrape::default(),
             family: None,
             spelled_bytes: 0,
+            collector: None,
+            keeps_classic: false,
         };
         let error = page.and_then(|page| reader.read(&page)).err();
         let mut scrape = reader.scrape;
@@ -173,10 +195,10 @@ impl Sampler {
     }
 
     /// `None`: the series is dropped.
-    fn labels_of(&self, sample: &PageSample<'_>) -> Result<Option<Labels>, PageError> {
+    fn labels_of(&self, of_page: &PageLabels<'_>) -> Result<Option<Labels>, PageError> {
         let mut labels = LabelsBuilder::new();
-        for (name, value) in sample.labels()? {
-            labels.set(&name, &value);
+        for (name, value) in of_page {
+            labels.set(name, value);
         }
         let mut displaced = Vec::new();
         for (name, value) in &self.target.labels {
@@ -196,7 +218,7 @@ impl Sampler {
         }
         if self.job.honor_labels {
             // By `instance=""`, a Pushgateway or a federation says that a series has none.
-            for (name, _) in sample.labels()?.iter().filter(|(_, value)| value.is_empty()) {
+            for (name, _) in of_page.iter().filter(|(_, value)| value.is_empty()) {
                 labels.del(name);
             }
         }
@@ -266,6 +288,10 @@ struct Reader<'a> {
     /// What was said of the current family. It is stored with the first sample that is kept.
     family: Option<MetricMetadata>,
     spelled_bytes: usize,
+    /// `None`: classic histograms aren't converted.
+    collector: Option<Collector>,
+    /// Whether the series of a converted histogram are stored too.
+    keeps_classic: bool,
 }
 
 impl Reader<'_> {
@@ -277,7 +303,10 @@ impl Reader<'_> {
         }
         self.scrape.body_bytes = body.len();
         self.scrape.live.reserve(self.before.len());
-        read_page(&body, page.format, self).map_err(|error| error.to_string())?;
+        let format = self.choose_histograms(page.format);
+        read_page(&body, format, self)
+            .and_then(|()| self.store_collected())
+            .map_err(|error| error.to_string())?;
         let count = self.scrape.kept - self.scrape.repeated;
         match self.sampler.job.settings.sample_limit {
             Some(limit) if count > limit => Err(format!("sample_limit exceeded: {count} > {limit}")),
@@ -285,15 +314,33 @@ impl Reader<'_> {
         }
     }
 
-    fn count(&mut self, sample: &PageSample<'_>) -> Result<(), String> {
+    /// Settles which forms of histograms are stored. The target's labels count before the job's keys.
+    fn choose_histograms(&mut self, format: PageFormat) -> PageFormat {
+        let (own, settings) = (self.sampler.target.histograms, &self.sampler.job.settings);
+        self.keeps_classic = own
+            .classic_too
+            .unwrap_or(settings.always_scrape_classic_histograms);
+        let converts = own.convert.unwrap_or(settings.convert_classic_histograms_to_nhcb);
+        self.collector = converts.then(|| Collector::new(format));
+        match format {
+            PageFormat::Protobuf {
+                native_histograms, ..
+            } => PageFormat::Protobuf {
+                native_histograms: own.native.unwrap_or(native_histograms),
+                classic_too: self.keeps_classic,
+            },
+            text => text,
+        }
+    }
+
+    fn check_size(&self) -> Result<(), String> {
         let ScrapeOptions {
             max_samples,
             max_body_bytes,
             ..
         } = *self.options;
-        self.scrape.scraped += 1;
-        self.spelled_bytes += sample.series.len();
-        if self.scrape.scraped > max_samples {
+        let waiting = self.collector.as_ref().map_or(0, Collector::waiting);
+        if self.scrape.scraped + waiting > max_samples {
             return Err(format!(
                 "the page has more samples than scrape.max_samples={max_samples}"
             ));
@@ -305,16 +352,50 @@ impl Reader<'_> {
         }
         Ok(())
     }
-}
 
-impl PageReader for Reader<'_> {
-    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError> {
-        self.count(sample).map_err(PageError::Refused)?;
+    /// Converts the histograms of the family that has ended.
+    fn store_collected(&mut self) -> Result<(), PageError> {
+        for mut classic in self.collector.as_mut().map(Collector::take).unwrap_or_default() {
+            let histogram = match classic.convert() {
+                Ok(histogram) => histogram,
+                Err(why) => {
+                    let name = classic.name();
+                    self.scrape.warning =
+                        Some(format!("the histogram {name:.200} can't be converted: {why}"));
+                    continue;
+                }
+            };
+            let pairs = classic
+                .labels
+                .iter()
+                .map(|(name, value)| (name.into(), value.into()));
+            with_value(&histogram, classic.reset_hint, |value| {
+                let sample = Sample {
+                    // No page spells a series like this.
+                    series: &format!("{:?}", classic.labels),
+                    value,
+                    timestamp_ms: classic.timestamp_ms,
+                    exemplars: &classic.exemplars,
+                };
+                self.store(&sample, || Ok(pairs.collect()))
+            })?;
+        }
+        Ok(())
+    }
+
+    /// `labels` is asked only for a series that is new.
+    fn store<'a>(
+        &mut self,
+        sample: &Sample<'_>,
+        labels: impl FnOnce() -> Result<PageLabels<'a>, TextError>,
+    ) -> Result<(), PageError> {
+        self.scrape.scraped += 1;
+        self.check_size().map_err(PageError::Refused)?;
         let (sampler, scrape) = (&mut *self.sampler, &mut self.scrape);
         let known = match sampler.known.get_mut(sample.series) {
             Some(known) => known,
             None => {
-                let labels = sampler.labels_of(sample)?;
+                let labels = sampler.labels_of(&labels()?)?;
                 let is_foreign = labels
                     .as_ref()
                     .is_some_and(|labels| !sampler.target.is_origin_of(labels));
@@ -348,9 +429,7 @@ impl PageReader for Reader<'_> {
             // The reading goes on, so that the report counts the whole page.
             if let Err(excess) = fitted {
                 let metric = labels.get(NAME).unwrap_or_default();
-                scrape.error = Some(format!(
-                    "{metric:.200} has {excess}, even at the lowest resolution"
-                ));
+                scrape.error = Some(format!("{metric:.200} has {excess}"));
             }
         }
         if let Some(family) = self.family.take() {
@@ -358,8 +437,33 @@ impl PageReader for Reader<'_> {
         }
         Ok(())
     }
+}
+
+impl PageReader for Reader<'_> {
+    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError> {
+        self.spelled_bytes += sample.series.len();
+        if let Some(collector) = &mut self.collector
+            && collector.collect(sample)?
+            && !self.keeps_classic
+        {
+            return self.check_size().map_err(PageError::Refused);
+        }
+        let own = Sample {
+            series: sample.series,
+            value: sample.value,
+            timestamp_ms: sample.timestamp_ms,
+            exemplars: sample.exemplars,
+        };
+        self.store(&own, || sample.labels())
+    }
 
     fn description(&mut self, said: TextDescription<'_>) {
+        if let Err(error) = self.store_collected() {
+            self.scrape.error.get_or_insert_with(|| error.to_string());
+        }
+        if let (Some(collector), Says::Type(kind)) = (&mut self.collector, &said.says) {
+            collector.begin(&said.family, *kind);
+        }
         if !self.sampler.describes_next {
             return;
         }

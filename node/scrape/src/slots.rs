@@ -244,6 +244,7 @@ impl Slots {
         outcome.error = scrape
             .error
             .or(refusal.map(|refusal| refusal.why))
+            .or(scrape.warning)
             .unwrap_or_default();
         // It goes to other shards, which must not hold this target up.
         let described = timeout(self.grace(), self.store(&scrape.metadata, term)).await;

@@ -27,6 +27,33 @@ pub(crate) struct Target {
     external_labels: Labels,
     pub interval_ms: i64,
     pub timeout_ms: i64,
+    pub histograms: HistogramLabels,
+}
+
+/// What labels of a target say in place of its job's keys. Each label is the key between `__`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct HistogramLabels {
+    pub native: Option<bool>,
+    pub classic_too: Option<bool>,
+    pub convert: Option<bool>,
+}
+
+impl HistogramLabels {
+    fn read(labels: &Labels) -> Result<HistogramLabels, String> {
+        let flag = |name| {
+            let parse = |text: &str| match text.to_ascii_lowercase().as_str() {
+                "true" | "t" | "1" => Ok(true),
+                "false" | "f" | "0" => Ok(false),
+                _ => Err(format!("{name} is {text:?}; expected true or false")),
+            };
+            labels.get(name).map(parse).transpose()
+        };
+        Ok(HistogramLabels {
+            native: flag("__scrape_native_histograms__")?,
+            classic_too: flag("__always_scrape_classic_histograms__")?,
+            convert: flag("__convert_classic_histograms_to_nhcb__")?,
+        })
+    }
 }
 
 /// What discovery found, and what the job says where that is silent.
@@ -116,6 +143,7 @@ impl Target {
             external_labels: job.settings.external_labels.clone(),
             interval_ms,
             timeout_ms,
+            histograms: HistogramLabels::read(&labels).map_err(|what| format!("{address}: {what}"))?,
         }))
     }
 

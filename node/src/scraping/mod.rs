@@ -23,7 +23,7 @@ use quorate_config::Config;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{ScrapedRequest, ScrapedResponse};
 use quorate_proto::v1::ListTargetsResponse;
-use quorate_scrape::{Mistake, Reading, ScrapeConfig, Scraper, add_scrapes, hide_secrets};
+use quorate_scrape::{Mistake, Reading, ScrapeConfig, Scraper, add_scrapes, hide_secrets, newer_feature};
 use tonic::Status;
 
 use crate::cluster_api::Audit;
@@ -79,6 +79,7 @@ impl Scraping {
                 folder: folders.first().cloned().unwrap_or_default(),
                 allowed: Some(folders),
                 checks_logins: false,
+                environment: None,
             },
             known: Mutex::default(),
             runtime: tokio::runtime::Handle::current(),
@@ -251,7 +252,8 @@ impl ScrapeApi for Scraping {
         record: Change,
     ) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
         async move {
-            if self.ground.view.known()?.level < level::SCRAPES {
+            let formats = self.ground.view.known()?.level;
+            if formats < level::SCRAPES {
                 let what = "scraping needs the newest formats; run `quorate cluster finalize` first";
                 return Err(ApiError::new(ErrorCode::Disabled, what));
             }
@@ -264,6 +266,12 @@ impl ScrapeApi for Scraping {
             let text = ScrapeText(config.text().into());
             // With its anchors written out, it may have become too long.
             self.read(&text.0, false)?;
+            if formats < level::NEWER_SCRAPE_KEYS
+                && let Some(feature) = off_worker(true, || newer_feature(&text.0))
+            {
+                let what = format!("{feature} needs the newest formats; run `quorate cluster finalize` first");
+                return Err(ApiError::new(ErrorCode::Disabled, what));
+            }
             let command = Command::SetScraping {
                 tenant: tenant.clone(),
                 text: text.clone(),

@@ -19,7 +19,7 @@ pub(super) fn found(node: &Node) -> Vec<Found> {
         .collect()
 }
 
-fn await_addresses(node: &Node, wanted: &[&str]) {
+pub(super) fn await_addresses(node: &Node, wanted: &[&str]) {
     wait_for(&format!("{wanted:?}"), || {
         found(node)
             .iter()
@@ -29,7 +29,7 @@ fn await_addresses(node: &Node, wanted: &[&str]) {
     });
 }
 
-fn start(source: &str, settings: &[(&str, &str)]) -> Node {
+pub(super) fn start(source: &str, settings: &[(&str, &str)]) -> Node {
     let node = Node::start(settings);
     node.apply(&format!(
         "scrape_configs: [{{job_name: j, relabel_configs: [{{action: drop}}], {source}}}]"
@@ -122,6 +122,38 @@ fn kubernetes_is_listed_in_pages_watched_and_listed_again() {
     }
     node.await_words("scrape targets", "/api/v1/pods: server returned HTTP status 403");
     assert_eq!(found(&node).len(), 1);
+}
+
+#[test]
+fn what_kubernetes_refuses_costs_no_other_targets() {
+    let server = serve(|path, head| {
+        let namespace = path.split('/').nth(4).unwrap_or_default();
+        let subsets =
+            json!([{"addresses": [{"ip": format!("{namespace}.invalid")}], "ports": [{"port": 80}]}]);
+        let endpoints = json!({"metadata": {"namespace": namespace, "name": "e"}, "subsets": subsets});
+        let (status, items) = match (namespace, path.rsplit('/').next().unwrap()) {
+            ("closed", _) | ("podless", "pods") | (_, "nodes") => (403, json!([])),
+            // These pods may still come, and change the labels.
+            ("broken", "pods") => (500, json!([])),
+            (_, "endpoints") => (200, json!([endpoints])),
+            _ => (200, json!([])),
+        };
+        let list = (!head.contains("watch=true")).then(|| json!({"items": items}).to_string());
+        (status, "application/json", list.unwrap_or_default())
+    });
+    let keys = "namespaces: {names: [broken, closed, open, podless]}, attach_metadata: {node: true}";
+    let node = start(
+        &format!("kubernetes_sd_configs: [{{role: endpoints, api_server: '{server}', {keys}}}]"),
+        &[],
+    );
+    await_addresses(&node, &["open.invalid:80", "podless.invalid:80"]);
+    for words in [
+        "/api/v1/nodes, /api/v1/namespaces/closed/pods",
+        "/podless/pods: server returned HTTP status 403",
+        "/broken/pods: server returned HTTP status 500",
+    ] {
+        node.await_words("scrape targets", words);
+    }
 }
 
 #[test]

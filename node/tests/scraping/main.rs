@@ -6,6 +6,7 @@ mod agent;
 mod alertmanagers;
 mod beside_prometheus;
 mod discovery;
+mod kubernetes;
 mod providers;
 #[path = "../support/mod.rs"]
 mod support;
@@ -156,4 +157,29 @@ fn a_configuration_is_applied_shown_kept_and_deleted() {
     node.await_words("query --tenant a answer", "locked_out");
     node.run("scrape delete --tenant a").unwrap();
     node.await_words("query --tenant a absent(up{job='let_in'})", "let_in");
+}
+
+#[test]
+fn classic_histograms_are_stored_as_native_ones_and_end() {
+    const PAGE: &str = "# TYPE h histogram\nh_bucket{le=\"1\"} 0\nh_bucket{le=\"3\"} 4\nh_sum 8\nh_count 4\n\
+                        # TYPE odd histogram\nodd_bucket{le=\"1\"} 2\nodd_count 1\n";
+    let target = serve(|_, _| (200, "text/plain", PAGE.into()));
+    let node = Node::start(&[]);
+    node.apply(&format!(
+        "global: {{scrape_interval: 1s, convert_classic_histograms_to_nhcb: true, external_labels: {{a: $CARGO_PKG_NAME}}}}\n\
+         scrape_configs: [{{job_name: j, static_configs: [{{targets: ['{target}']}}]}}]"
+    ));
+    node.await_words("scrape targets", "the histogram odd can't be converted");
+    let median = wait_for("the histogram", || {
+        query(node.http(), "histogram_quantile(0.5, h) and up == 1").pop()
+    });
+    assert_eq!(
+        (&median["value"][1], &median["metric"]["a"]),
+        (&json!("2"), &json!("quorate-node"))
+    );
+    assert!(query(node.http(), "h_count or h_bucket or odd").is_empty());
+    node.run("scrape delete").unwrap();
+    wait_for("its stale marker", || {
+        query(node.http(), "h").is_empty().then_some(())
+    });
 }

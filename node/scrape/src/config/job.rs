@@ -13,6 +13,8 @@ use crate::http_client::HttpClient;
 use crate::keys::{Keys as _, Reading, parse_bytes, parse_unless_off, plain_text};
 use crate::resolution::{Resolution, schema_of_factor};
 
+pub(super) const CONVERT: &str = "convert_classic_histograms_to_nhcb";
+
 /// The keys that a job takes from `global` unless it has its own. Fields have their names.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Settings {
@@ -32,6 +34,7 @@ pub(crate) struct Settings {
     pub keep_dropped_targets: Option<usize>,
     pub scrape_native_histograms: bool,
     pub always_scrape_classic_histograms: bool,
+    pub convert_classic_histograms_to_nhcb: bool,
     pub extra_scrape_metrics: bool,
     /// From `native_histogram_bucket_limit` and `native_histogram_min_bucket_factor`.
     pub resolution: Resolution,
@@ -93,6 +96,7 @@ impl Settings {
                 "always_scrape_classic_histograms",
                 &mut new.always_scrape_classic_histograms,
             ),
+            (CONVERT, &mut new.convert_classic_histograms_to_nhcb),
             ("extra_scrape_metrics", &mut new.extra_scrape_metrics),
         ] {
             *is_on = fields.switch(key).unwrap_or(*is_on);
@@ -109,10 +113,6 @@ impl Settings {
                 .flatten()
                 .map_or(self.resolution.max_schema, schema_of_factor),
         };
-        fields.unsupported(
-            "convert_classic_histograms_to_nhcb",
-            "without it, histograms are stored as the target shows them",
-        );
         new
     }
 

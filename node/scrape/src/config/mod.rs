@@ -2,7 +2,9 @@
 
 mod alerting;
 mod job;
+mod newer;
 mod protocol;
+mod variables;
 
 use std::sync::Arc;
 
@@ -13,6 +15,7 @@ use quorate_yaml::{Fields, Mistake, Mistakes, Node, Value};
 pub use alerting::{AlertingConfig, AlertmanagerSet};
 pub(crate) use job::Job;
 use job::Settings;
+pub use newer::newer_feature;
 pub(crate) use protocol::Protocol;
 
 use crate::discovery::Source;
@@ -68,6 +71,8 @@ pub struct ScrapeConfig {
     pub warnings: Vec<Mistake>,
     /// The patterns in `scrape_config_files`. Who has the files passes them to [`ScrapeConfig::include`].
     pub includes: Vec<String>,
+    /// Whether external labels name variables. Nodes then need [`ScrapeConfig::text`], which has their values.
+    pub has_variables: bool,
     global: Settings,
     global_text: String,
 }
@@ -119,7 +124,7 @@ impl ScrapeConfig {
             let mut config = ScrapeConfig::default();
             let mut fields = Fields::of(root, mistakes);
             if let Some(node) = fields.take("global") {
-                config.read_global(Fields::of(node, mistakes));
+                config.read_global(Fields::of(node, mistakes), reading);
             }
             read_alerting(&mut config, &mut fields);
             for (key, why) in OTHER_SECTIONS {
@@ -168,19 +173,26 @@ impl ScrapeConfig {
         out
     }
 
-    fn read_global(&mut self, mut fields: Fields<'_>) {
-        self.global_text = plain_text(fields.node);
+    fn read_global(&mut self, mut fields: Fields<'_>, reading: &Reading) {
         self.global = Settings::default().read(&mut fields);
         let mut external = LabelsBuilder::new();
         for (name, value) in fields.map("external_labels") {
-            // The first two say which target a series is from. Each node has another environment.
-            if ["job", "instance", "__name__", ""].contains(&&*name) || value.contains('$') {
+            // The first two say which target a series is from.
+            if ["job", "instance", "__name__", ""].contains(&&*name) {
                 fields.mistake(format!(
-                    "`external_labels`: {name:?} can't be job, instance or __name__, and no $ is expanded"
+                    "`external_labels`: {name:?} can't be job, instance or __name__"
                 ));
             }
-            external.set(&name, &value);
+            external.set(&name, &self.expand(&name, &value, &fields, reading));
         }
+        let mut stored = fields.node.clone();
+        rewrite(&mut stored, &mut Vec::new(), &mut |keys, _, text| match keys {
+            [key, name] if key == "external_labels" => {
+                variables::escape(external.get(name).unwrap_or_default())
+            }
+            _ => text.to_owned(),
+        });
+        self.global_text = plain_text(&stored);
         self.global.external_labels = external.build();
         self.alerting.external_labels = self.global.external_labels.clone();
         self.ignore_failure_log(&mut fields);
@@ -188,6 +200,35 @@ impl ScrapeConfig {
             self.ignore(&mut fields, key, why);
         }
         fields.finish();
+    }
+
+    /// The value of an external label, without variables.
+    fn expand(&mut self, label: &str, value: &str, global: &Fields<'_>, reading: &Reading) -> String {
+        let about = |what: &str| format!("`external_labels`: {label:?}: {what}");
+        let expanded = variables::expand(value, |name| {
+            self.has_variables = true;
+            let Some(environment) = reading.environment else {
+                global.mistake(about(
+                    "nodes replace no variables; `quorate scrape apply FILE` does, and $$ stands for $",
+                ));
+                return String::new();
+            };
+            environment(name)
+                .filter(|value| !value.is_empty())
+                .unwrap_or_else(|| {
+                    self.warnings.push(Mistake {
+                        line: global.node.line,
+                        column: global.node.column,
+                        what: about(&format!(
+                            "the variable {name} isn't set here, and counts as empty"
+                        )),
+                    });
+                    String::new()
+                })
+        });
+        expanded
+            .map_err(|what| global.mistake(about(what)))
+            .unwrap_or_default()
     }
 
     fn read_jobs(&mut self, mut file: Fields<'_>, reading: &Reading) {

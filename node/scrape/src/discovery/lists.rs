@@ -1,6 +1,7 @@
 //! Lists of targets that somebody has written down: in the configuration, in files, or behind a URL.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,22 +10,66 @@ use glob::Pattern;
 use quorate_outgoing::MaskedUrl;
 use quorate_series::{Labels, LabelsBuilder};
 use quorate_yaml::Fields;
-use serde::Deserialize;
+use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{ADDRESS, Seeker, check_address, unexpected_json};
+use super::{ADDRESS, Seeker, TIMEOUT, check_address, unexpected_json};
 use crate::http_client::{HttpClient, blocking};
-use crate::keys::{Keys as _, Reading};
+use crate::keys::{Keys as _, Reading, read_file_within};
 
 /// Files are read at least this often, since people expect a change to count at once.
 const FILE_INTERVAL: Duration = Duration::from_secs(5);
 
+/// What a file or an answer has to hold.
+const GROUPS: &str =
+    "a list of groups that have only `targets`, a list of texts, and `labels`, a mapping to texts";
+
 /// Targets with the same labels.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[derive(Default)]
 struct Group {
     targets: Option<Vec<String>>,
     labels: Option<BTreeMap<String, Option<String>>>,
+}
+
+impl<'de> Deserialize<'de> for Group {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Group, D::Error> {
+        deserializer.deserialize_map(Group::default())
+    }
+}
+
+/// Keys count in any case, as in Go. Programs in Go and PowerShell write `Targets`.
+impl<'de> Visitor<'de> for Group {
+    type Value = Group;
+
+    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(GROUPS)
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut entries: A) -> Result<Group, A::Error> {
+        while let Some(key) = entries.next_key::<String>()? {
+            match key.to_ascii_lowercase().as_str() {
+                "targets" if self.targets.is_none() => self.targets = entries.next_value()?,
+                "labels" if self.labels.is_none() => self.labels = entries.next_value()?,
+                _ => return Err(A::Error::custom(GROUPS)),
+            }
+        }
+        Ok(self)
+    }
+}
+
+fn from_json(bytes: &[u8]) -> Result<Option<Vec<Group>>, String> {
+    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
+    serde_json::from_slice(bytes).map_err(|error| {
+        if error.is_data() {
+            format!(
+                "line {}, column {}: expected {GROUPS}",
+                error.line(),
+                error.column()
+            )
+        } else {
+            unexpected_json(&error)
+        }
+    })
 }
 
 /// `origin` is one more label.
@@ -97,8 +142,20 @@ impl Http {
 
     pub(super) async fn find(&self, seeker: &Seeker) -> Result<Vec<Labels>, String> {
         let seconds = self.every.as_secs_f64().to_string();
-        let headers = [("x-prometheus-refresh-interval-seconds", &*seconds)];
-        let groups: Option<Vec<Group>> = seeker.json(&self.client, self.url.reveal(), &headers).await?;
+        let headers = [
+            ("x-prometheus-refresh-interval-seconds", &*seconds),
+            ("accept", "application/json"),
+        ];
+        let answer = self
+            .client
+            .get(
+                self.url.reveal(),
+                &headers,
+                TIMEOUT,
+                seeker.options.max_body_bytes,
+            )
+            .await?;
+        let groups = blocking(move || from_json(&answer.body)).await?;
         Ok(targets_of(
             &groups.unwrap_or_default(),
             Some(("__meta_url", &self.url.to_string())),
@@ -201,21 +258,16 @@ fn ends_in(path: &Path, extension: &str) -> bool {
 }
 
 fn read_file(path: &Path, content: &mut (u64, Vec<Labels>), max_bytes: usize) -> Result<(), String> {
-    let about = path.metadata().map_err(|error| error.to_string())?;
-    if !about.is_file() || about.len() > max_bytes as u64 {
-        return Err(format!(
-            "expected a file of at most scrape.max_body_bytes={max_bytes}"
-        ));
-    }
-    let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
-    let (hash, text) = (xxh3_64(text.as_bytes()), text.trim_start_matches('\u{feff}'));
+    let text = read_file_within(path, max_bytes, "scrape.max_body_bytes=")?;
+    let hash = xxh3_64(text.as_bytes());
     if hash == content.0 {
         return Ok(());
     }
-    let groups: Option<Vec<Group>> = match ends_in(path, "json") {
-        true => serde_json::from_str(text).map_err(|error| unexpected_json(&error))?,
-        false => quorate_yaml::deserialize(text, "a list of `targets` and `labels` in YAML")
-            .map_err(|error| format!("line {}: {}", error.line, error.message))?,
+    let groups = if ends_in(path, "json") {
+        from_json(text.as_bytes())?
+    } else {
+        quorate_yaml::deserialize(&text, GROUPS)
+            .map_err(|error| format!("line {}: {}", error.line, error.message))?
     };
     *content = (
         hash,
@@ -225,4 +277,59 @@ fn read_file(path: &Path, content: &mut (u64, Vec<Labels>), max_bytes: usize) ->
         ),
     );
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(name: &str, bytes: &[u8]) -> Result<Vec<String>, String> {
+        let (folder, mut content) = (tempfile::tempdir().unwrap(), Default::default());
+        let path = folder.path().join(name);
+        std::fs::write(&path, bytes).unwrap();
+        read_file(&path, &mut content, 1_000)?;
+        let shown = |target: &Labels| {
+            format!(
+                "{} {}",
+                target.get(ADDRESS).unwrap(),
+                target.get("Floor").unwrap()
+            )
+        };
+        Ok(content.1.iter().map(shown).collect())
+    }
+
+    #[test]
+    fn lists_are_read_as_go_and_windows_write_them() {
+        let text = "\u{feff}[{\"Targets\": [\"a:1\"],\r\n\t\"LABELS\": {\"Floor\": \"é\"}}]";
+        let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for name in ["a.json", "a.yml"] {
+            for bytes in [text.as_bytes(), &utf16] {
+                assert_eq!(read(name, bytes).unwrap(), ["a:1 é"]);
+            }
+        }
+        assert_eq!(
+            read("a.yml", b"- {targets: [a], labels: {Floor: 1.10}}").unwrap(),
+            ["a 1.10"]
+        );
+    }
+
+    #[test]
+    fn a_refusal_names_its_cause() {
+        for (name, bytes, words) in [
+            ("a.json", &br#"[{"target": []}]"#[..], "only `targets`"),
+            ("a.json", br#"[{"targets": [], "Targets": []}]"#, "only `targets`"),
+            ("a.json", br#"[{"labels": {"port": 80}}]"#, "a mapping to texts"),
+            ("a.yml", b"targets: [a]", "a list of groups"),
+            (
+                "a.yml",
+                b"- targets:\n\t- a",
+                "line 2: YAML can't be indented with tabs",
+            ),
+            ("a.yml", b"# \xfc", "save the text as UTF-8"),
+            ("a.yml", &[b' '; 1_001], "scrape.max_body_bytes=1000"),
+        ] {
+            let error = read(name, bytes).unwrap_err();
+            assert!(error.contains(words), "{error}");
+        }
+    }
 }

@@ -54,6 +54,7 @@ enum Kind {
 impl Kind {
     fn warnings(&self) -> &[String] {
         match self {
+            Kind::Kubernetes(kubernetes) => &kubernetes.warnings,
             Kind::Ec2(ec2) => &ec2.warnings,
             Kind::Docker(docker) => &docker.warnings,
             _ => &[],

@@ -8,6 +8,7 @@ fn reading() -> Reading {
         folder: "/allowed".into(),
         allowed: Some(vec!["/allowed".into()]),
         checks_logins: true,
+        environment: None,
     }
 }
 

@@ -1,5 +1,5 @@
 use super::*;
-use crate::hide_secrets;
+use crate::{hide_secrets, newer_feature};
 
 #[test]
 fn mistakes_say_what_is_wrong() {
@@ -10,7 +10,10 @@ fn mistakes_say_what_is_wrong() {
         ("}, {job_name: j", "a job named \"j\" already"),
         ("body_size_limit: 10", "a size like 10MB"),
         ("azure_sd_configs: [{}]", "http_sd_configs"),
-        ("convert_classic_histograms_to_nhcb: true", "not supported"),
+        (
+            "kubernetes_sd_configs: [{role: service, api_server: a, selectors: [{role: node}]}]",
+            "one of these roles: service",
+        ),
         ("native_histogram_bucket_limit: -1", "a whole number"),
         ("native_histogram_min_bucket_factor: fine", "a number like"),
         ("static_configs: [{targets: ['http://a']}]", "no host:port"),
@@ -140,4 +143,55 @@ fn slots_stay_where_they_are() {
         [-1, 0, 59_999].map(|ms| target.slot_ms(slot_ms + ms) - slot_ms),
         [-60_000, 0, 0]
     );
+}
+
+#[test]
+fn variables_in_external_labels_are_replaced_once_for_all_nodes() {
+    let command = Reading {
+        environment: Some(|name| (name == "SITE").then(|| "a$b".to_owned())),
+        ..Reading::default()
+    };
+    let file = |value| format!("global: {{external_labels: {{version: 1.10, site: '{value}'}}}}");
+    for (written, meant, warnings) in [
+        ("${SITE}", Some("a$b"), 0),
+        ("é$SITE-1", Some("éa$b-1"), 0),
+        ("$${SITE} $ 5$", Some("${SITE} $ 5$"), 0),
+        ("x$1y$UNSET", Some("xy"), 2),
+        ("$UNSET", None, 1),
+    ] {
+        let applied = ScrapeConfig::read(&file(written), &command).unwrap();
+        let stored = ScrapeConfig::read(&applied.text(), &Reading::default()).unwrap();
+        let labels = &stored.alerting.external_labels;
+        assert_eq!(*labels, applied.alerting.external_labels);
+        assert_eq!(
+            (labels.get("site"), labels.get("version"), applied.warnings.len()),
+            (meant, Some("1.10"), warnings)
+        );
+    }
+    ScrapeConfig::read(&file("${SITE"), &command).unwrap_err();
+    let refused = ScrapeConfig::read(&file("$SITE"), &Reading::default()).unwrap_err();
+    assert!(refused[0].what.contains("nodes replace no variables"));
+}
+
+#[test]
+fn what_the_last_release_refuses_is_known() {
+    let pods = "kubernetes_sd_configs: [{role: pod, api_server: a, selectors: [{role: node}]";
+    for (keys, newer, warnings) in [
+        ("convert_classic_histograms_to_nhcb: yes", true, 0),
+        ("convert_classic_histograms_to_nhcb: false", false, 0),
+        ("dns_sd_configs: [{names: [a]}]", false, 0),
+        (&format!("{pods}}}]"), true, 1),
+        (&format!("{pods}, attach_metadata: {{node: true}}}}]"), false, 0),
+    ] {
+        let config = read(keys).unwrap();
+        let found = (newer_feature(&config.text()).is_some(), config.warnings.len());
+        assert_eq!(found, (newer, warnings), "{keys}");
+    }
+    for text in [
+        "global: {convert_classic_histograms_to_nhcb: true}",
+        "global: {external_labels: {a: $$}}",
+        "scrape_configs: [{docker_sd_configs: []}]",
+    ] {
+        assert!(newer_feature(text).is_some(), "{text}");
+    }
 }

@@ -1,6 +1,7 @@
 //! What needs no servers. `node/tests/scraping` has the rest.
 
 mod alerting;
+mod classic;
 mod config;
 mod samples;
 mod slots;
@@ -29,6 +30,7 @@ fn read(keys: &str) -> Result<ScrapeConfig, String> {
         folder: "/allowed".into(),
         allowed: Some(vec!["/allowed".into()]),
         checks_logins: true,
+        environment: None,
     };
     let config = ScrapeConfig::read(&format!("scrape_configs: [{{job_name: j, {keys}}}]"), &reading);
     config.map_err(|mistakes| mistakes.iter().map(ToString::to_string).collect())

@@ -8,7 +8,7 @@ use crate::fetch::Page;
 use crate::samples::{Sampler, Scrape};
 
 /// The scrape of the last of these pages.
-fn last_scrape(keys: &str, format: PageFormat, pages: &[impl AsRef<[u8]>]) -> (Sampler, Scrape) {
+pub(super) fn last_scrape(keys: &str, format: PageFormat, pages: &[impl AsRef<[u8]>]) -> (Sampler, Scrape) {
     let job = read(keys).unwrap().jobs.remove(0);
     let (mut sampler, mut scrape) = (Sampler::new(job.clone(), target(&job)), Scrape::default());
     for page in pages {
@@ -20,7 +20,7 @@ fn last_scrape(keys: &str, format: PageFormat, pages: &[impl AsRef<[u8]>]) -> (S
             body: body.into(),
             is_gzip: true,
             format,
-            max_bytes: 100,
+            max_bytes: 500,
         };
         scrape = sampler.read(Ok(page), 9, &scrape.live, &OPTIONS);
     }
@@ -65,6 +65,7 @@ fn external_labels_fill_in_what_a_series_lacks() {
         folder: "/".into(),
         allowed: None,
         checks_logins: false,
+        environment: None,
     };
     let read = |labels| {
         ScrapeConfig::read(
@@ -107,7 +108,7 @@ fn a_page_over_a_limit_counts_as_empty() {
         ),
         ("metric_name_validation_scheme: legacy", "{\"a.b\"} 1", "legacy"),
         ("", &"a 1\n".repeat(11), "scrape.max_samples"),
-        ("", &"\n".repeat(101), "longer than 100 bytes"),
+        ("", &"\n".repeat(501), "longer than 500 bytes"),
         ("", "a 1\nb x", "line 2"),
     ] {
         let (stored, error) = scrape(keys, &["a 1", page]);

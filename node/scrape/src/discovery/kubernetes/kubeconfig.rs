@@ -38,8 +38,7 @@ impl Kubeconfig {
     }
 
     fn parse(&self, text: &str) -> Result<(String, HttpConfig), String> {
-        let root = Node::parse(text.trim_start_matches('\u{feff}'))
-            .map_err(|error| format!("line {}: no valid YAML", error.line))?;
+        let root = Node::parse(text).map_err(|error| format!("line {}: {}", error.line, error.message))?;
         let root = Section(Some(&root));
         let context = root.entry("context", root, "current-context")?;
         let cluster = root.entry("cluster", context, "cluster")?;
@@ -249,7 +248,7 @@ users: [{name: a, user: {exec: {}}}, {name: u, user: {USER}}]
             ("client-key: f", "need each other"),
             ("token: hush, password: hush", "keep one"),
             ("token: [hush]", "single value"),
-            ("token: *hush ", "no valid YAML"),
+            ("token: *hush ", "begins with * needs quotes"),
         ] {
             let error = parse(dir.path(), "", user).unwrap_err();
             assert!(error.contains(said) && !error.contains("hush"), "{error}");

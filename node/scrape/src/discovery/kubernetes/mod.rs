@@ -1,45 +1,30 @@
-//! `kubernetes_sd_configs`: lists the objects of a role, and then watches them.
-//!
-//! A watch is asked to end after a few seconds, and the next one goes on where it ended. So each is a plain request
-//! with a bounded answer. Prometheus collects changes for as long.
+//! `kubernetes_sd_configs`: follows the objects of a role, and those that its targets take labels from.
 
 mod kubeconfig;
+mod mirror;
+mod objects;
 mod targets;
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_outgoing::{HttpConfig, TlsConfig};
 use quorate_yaml::Fields;
-use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
 use self::kubeconfig::Kubeconfig;
-use super::meta::{host_port, text};
-use super::{RETRY, Seeker, TIMEOUT, unexpected_json};
-use crate::http_client::{HttpClient, blocking, escape_path, with_query};
+use self::mirror::{Api, Mirror, Selector};
+use self::objects::Resource;
+use super::meta::host_port;
+use super::{RETRY, Seeker};
+use crate::http_client::{HttpClient, blocking};
 use crate::keys::{Keys as _, Reading, named};
 
 /// Where a pod finds its login.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
-const VERSION: &str = "/metadata/resourceVersion";
-const WATCH_SECONDS: &str = "5";
-const OBJECTS_PER_PAGE: &str = "500";
 /// Shortest time between two watches, if the server ends them at once.
 const PAUSE: Duration = Duration::from_secs(1);
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Resource {
-    Node,
-    Pod,
-    Service,
-    Endpoints,
-    EndpointSlice,
-    Ingress,
-    Namespace,
-}
 
 const ROLES: [(&str, Resource); 6] = [
     ("node", Resource::Node),
@@ -49,28 +34,6 @@ const ROLES: [(&str, Resource); 6] = [
     ("endpointslice", Resource::EndpointSlice),
     ("ingress", Resource::Ingress),
 ];
-
-impl Resource {
-    /// In a namespace, or in all if it is empty.
-    fn path(self, namespace: &str) -> String {
-        let (group, plural) = match self {
-            Resource::Node => return "/api/v1/nodes".into(),
-            Resource::Namespace => return "/api/v1/namespaces".into(),
-            Resource::Pod => ("api", "pods"),
-            Resource::Service => ("api", "services"),
-            Resource::Endpoints => ("api", "endpoints"),
-            Resource::EndpointSlice => ("apis/discovery.k8s.io", "endpointslices"),
-            Resource::Ingress => ("apis/networking.k8s.io", "ingresses"),
-        };
-        match namespace {
-            "" => format!("/{group}/v1/{plural}"),
-            _ => format!("/{group}/v1/namespaces/{}/{plural}", escape_path(namespace)),
-        }
-    }
-}
-
-/// By resource, namespace and name.
-type Objects = BTreeMap<(Resource, String, String), Arc<Value>>;
 
 pub(super) struct Kubernetes {
     /// Without it and a `kubeconfig`: the cluster that this runs in.
@@ -82,23 +45,9 @@ pub(super) struct Kubernetes {
     resources: Vec<Resource>,
     namespaces: Vec<String>,
     own_namespace: bool,
-    selectors: BTreeMap<Resource, [(&'static str, String); 2]>,
-}
-
-/// The server that is asked.
-struct Api {
-    url: String,
-    client: HttpClient,
-}
-
-/// A copy of the objects behind one path.
-struct Mirror {
-    resource: Resource,
-    path: String,
-    /// `None` until they were listed.
-    objects: Option<Objects>,
-    /// Where a watch goes on. `None`: they have to be listed.
-    version: Option<String>,
+    selectors: BTreeMap<Resource, Selector>,
+    /// What it says in vain.
+    pub warnings: Vec<String>,
 }
 
 fn read_role(fields: &mut Fields<'_>) -> Resource {
@@ -124,6 +73,7 @@ impl Kubernetes {
             namespaces: Vec::new(),
             own_namespace: false,
             selectors: BTreeMap::new(),
+            warnings: Vec::new(),
         };
         if matches!(role, Resource::Endpoints | Resource::EndpointSlice) {
             new.resources.extend([Resource::Pod, Resource::Service]);
@@ -148,27 +98,7 @@ impl Kubernetes {
             namespaces.finish();
         }
         for node in fields.list("selectors") {
-            let mut selector = Fields::of(node, mistakes);
-            let of = read_role(&mut selector);
-            let parameters = [
-                ("labelSelector", selector.text("label")),
-                ("fieldSelector", selector.text("field")),
-            ];
-            let terms = parameters[1].1.replace("\\,", "");
-            if let Some(term) = terms
-                .split(',')
-                .find(|term| !term.is_empty() && !term.contains('='))
-            {
-                selector.mistake(format!(
-                    "`field`: expected name=value or name!=value, found {term:?}"
-                ));
-            }
-            if new.selectors.insert(of, parameters).is_some() || !new.resources.contains(&of) {
-                selector.mistake(
-                    format!("expected at most one selector for each of {:?}", new.resources).to_lowercase(),
-                );
-            }
-            selector.finish();
+            new.read_selector(Fields::of(node, mistakes));
         }
         if kubeconfig_file.is_some() {
             if !new.api_server.is_empty() || new.own_namespace || new.client.config != HttpConfig::default() {
@@ -180,6 +110,39 @@ impl Kubernetes {
             fields.mistake("`own_namespace` and `api_server` are both given; keep one");
         }
         new
+    }
+
+    fn read_selector(&mut self, mut fields: Fields<'_>) {
+        let (of, label, field) = (read_role(&mut fields), fields.text("label"), fields.text("field"));
+        let terms = field.replace("\\,", "");
+        if let Some(term) = terms
+            .split(',')
+            .find(|term| !term.is_empty() && !term.contains('='))
+        {
+            fields.mistake(format!(
+                "`field`: expected name=value or name!=value, found {term:?}"
+            ));
+        }
+        let selector = vec![("labelSelector", label), ("fieldSelector", field)];
+        if self.selectors.insert(of, selector).is_some() {
+            fields.mistake("there is a selector for this role already");
+        }
+        match (self.role, of) {
+            _ if self.resources.contains(&of) => {}
+            (Resource::Pod, Resource::Node) => {
+                let what = "the selector for nodes is ignored: it needs `attach_metadata: {node: true}`";
+                self.warnings.push(what.to_owned());
+            }
+            _ => {
+                let roles = ROLES.iter().filter(|(_, role)| self.resources.contains(role));
+                let names: Vec<&str> = roles.map(|(name, _)| *name).collect();
+                fields.mistake(format!(
+                    "expected a selector for one of these roles: {}",
+                    names.join(", ")
+                ));
+            }
+        }
+        fields.finish();
     }
 
     fn use_service_account(&mut self, fields: &Fields<'_>, reading: &Reading) {
@@ -209,21 +172,15 @@ impl Kubernetes {
                 seeker.tell_and_pause(Vec::new(), renewed.err(), RETRY).await;
                 continue;
             };
-            let outcomes = join_all(mirrors.iter_mut().map(|mirror| self.refresh(api, mirror, seeker))).await;
-            // Without their pods and services, endpoints would get other labels than on other nodes.
-            let is_missing = |mirror: &Mirror| mirror.objects.is_none() && mirror.resource != self.role;
-            if outcomes.contains(&Ok(true)) && !mirrors.iter().any(is_missing) {
-                let objects = mirrors
-                    .iter()
-                    .filter_map(|mirror| mirror.objects.clone())
-                    .flatten()
-                    .collect();
-                let role = self.role;
-                found = blocking(move || targets::of(role, &objects)).await;
+            let max_bytes = seeker.options.max_body_bytes;
+            let changes = join_all(mirrors.iter_mut().map(|mirror| mirror.refresh(api, max_bytes))).await;
+            if changes.contains(&true) {
+                let (role, objects) = (self.role, mirror::usable(&mirrors, self.role));
+                let selects_nodes =
+                    self.resources.contains(&Resource::Node) && self.selectors.contains_key(&Resource::Node);
+                found = blocking(move || targets::of(role, &objects, selects_nodes)).await;
             }
-            let problem = renewed
-                .err()
-                .or_else(|| outcomes.into_iter().find_map(Result::err));
+            let problem = renewed.err().or_else(|| mirror::problems(&mirrors));
             let pause = if problem.is_some() { RETRY } else { PAUSE };
             seeker.tell(found.clone(), problem);
             sleep_until(began + pause).await;
@@ -284,144 +241,17 @@ impl Kubernetes {
         if namespaces.is_empty() {
             namespaces.push(String::new());
         }
-        let mut paths = BTreeMap::new();
+        let mut places = BTreeSet::new();
         for &resource in &self.resources {
-            paths.extend(
-                namespaces
-                    .iter()
-                    .map(|namespace| (resource.path(namespace), resource)),
-            );
-        }
-        Ok(paths
-            .into_iter()
-            .map(|(path, resource)| Mirror {
-                resource,
-                path,
-                objects: None,
-                version: None,
-            })
-            .collect())
-    }
-
-    /// Whether the objects have changed.
-    async fn refresh(&self, api: &Api, mirror: &mut Mirror, seeker: &Seeker) -> Result<bool, String> {
-        // Whatever is wrong with a watch, a list repairs it or says why not.
-        if let Some(version) = mirror.version.take()
-            && let Ok(has_changed) = self.watch(api, mirror, version, seeker).await
-        {
-            return Ok(has_changed);
-        }
-        let listed = self.list(api, mirror, seeker).await;
-        listed
-            .map(|()| true)
-            .map_err(|why| format!("{}: {why}", mirror.resource.path("")))
-    }
-
-    async fn list(&self, api: &Api, mirror: &mut Mirror, seeker: &Seeker) -> Result<(), String> {
-        let (mut objects, mut next) = (Objects::new(), String::new());
-        loop {
-            let url = self.url(api, mirror, &[("limit", OBJECTS_PER_PAGE), ("continue", &next)]);
-            let mut page: Value = seeker.json(&api.client, &url, &[]).await?;
-            let items = page.get_mut("items").ok_or("the answer is no list of objects")?;
-            objects.extend(
-                items
-                    .as_array_mut()
-                    .into_iter()
-                    .flatten()
-                    .map(|item| entry(mirror.resource, item.take())),
-            );
-            next = text(&page, "/metadata/continue").into();
-            if next.is_empty() {
-                (mirror.objects, mirror.version) = (Some(objects), Some(text(&page, VERSION).into()));
-                return Ok(());
+            match resource {
+                Resource::Node | Resource::Namespace => _ = places.insert(("", resource)),
+                _ => places.extend(namespaces.iter().map(|namespace| (namespace.as_str(), resource))),
             }
         }
-    }
-
-    async fn watch(
-        &self,
-        api: &Api,
-        mirror: &mut Mirror,
-        mut version: String,
-        seeker: &Seeker,
-    ) -> Result<bool, String> {
-        let parameters = [
-            ("watch", "true"),
-            ("allowWatchBookmarks", "true"),
-            ("timeoutSeconds", WATCH_SECONDS),
-            ("resourceVersion", &version),
-        ];
-        let url = self.url(api, mirror, &parameters);
-        let answer = api
-            .client
-            .get(&url, &[], TIMEOUT, seeker.options.max_body_bytes)
-            .await?;
-        let events = blocking(move || {
-            serde_json::Deserializer::from_slice(&answer.body)
-                .into_iter()
-                .collect::<Result<Vec<Value>, _>>()
+        let mirrors = places.into_iter().map(|(namespace, resource)| {
+            let selector = self.selectors.get(&resource).cloned().unwrap_or_default();
+            Mirror::new(resource, namespace, selector)
         });
-        let (objects, mut has_changed) = (mirror.objects.get_or_insert_default(), false);
-        for mut event in events.await.map_err(|error| unexpected_json(&error))? {
-            let (key, object) = entry(
-                mirror.resource,
-                event.get_mut("object").map(Value::take).unwrap_or_default(),
-            );
-            version = text(&object, VERSION).into();
-            match event["type"].as_str() {
-                Some("BOOKMARK") => continue,
-                Some("ADDED" | "MODIFIED") => objects.insert(key, object),
-                Some("DELETED") => objects.remove(&key),
-                _ => return Err("the watch has expired".into()),
-            };
-            has_changed = true;
-        }
-        mirror.version = Some(version);
-        Ok(has_changed)
+        Ok(mirrors.collect())
     }
-
-    fn url(&self, api: &Api, mirror: &Mirror, parameters: &[(&str, &str)]) -> String {
-        let selectors = self.selectors.get(&mirror.resource).into_iter().flatten();
-        let all = selectors
-            .map(|(name, value)| (*name, &**value))
-            .chain(parameters.iter().copied());
-        with_query(
-            &format!("{}{}", api.url, mirror.path),
-            all.filter(|(_, value)| !value.is_empty()),
-        )
-    }
-}
-
-/// An object with its key, and without its largest parts, which no label is made of.
-fn entry(resource: Resource, mut object: Value) -> ((Resource, String, String), Arc<Value>) {
-    for unused in [
-        "/metadata/managedFields",
-        "/spec/volumes",
-        "/spec/affinity",
-        "/spec/tolerations",
-        "/status/images",
-    ] {
-        object.pointer_mut(unused).map(Value::take);
-    }
-    for list in [
-        "/spec/containers",
-        "/spec/initContainers",
-        "/status/containerStatuses",
-        "/status/initContainerStatuses",
-    ] {
-        let containers = object
-            .pointer_mut(list)
-            .and_then(Value::as_array_mut)
-            .into_iter()
-            .flatten();
-        for container in containers.filter_map(Value::as_object_mut) {
-            container.retain(|key, _| ["name", "image", "ports", "containerID"].contains(&key.as_str()));
-        }
-    }
-    let key = (
-        resource,
-        text(&object, "/metadata/namespace").into(),
-        text(&object, "/metadata/name").into(),
-    );
-    (key, Arc::new(object))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_series::Labels;
 use serde_json::Value;
 
-use super::{Objects, Resource};
+use super::objects::{Objects, Resource};
 use crate::discovery::meta::{Meta, items, text};
 
 /// Kinds of a node's addresses, the best first.
@@ -18,7 +18,8 @@ const NODE_ADDRESSES: [&str; 6] = [
     "Hostname",
 ];
 
-pub(super) fn of(role: Resource, objects: &Objects) -> Vec<Labels> {
+/// `selects_nodes`: a selector has chosen the nodes, and pods on other nodes are no targets.
+pub(super) fn of(role: Resource, objects: &Objects, selects_nodes: bool) -> Vec<Labels> {
     let mut targets = Vec::new();
     for ((_, namespace, _), object) in objects.iter().filter(|(key, _)| key.0 == role) {
         let mut meta = Meta::new("__meta_kubernetes_");
@@ -34,6 +35,11 @@ pub(super) fn of(role: Resource, objects: &Objects) -> Vec<Labels> {
         }
         match role {
             Resource::Node => maker.node(meta, object),
+            Resource::Pod
+                if selects_nodes
+                    && maker
+                        .find(Resource::Node, "", &text(object, "/spec/nodeName"))
+                        .is_none() => {}
             Resource::Pod => maker.pod(meta, object),
             Resource::Service => maker.service(meta, object),
             Resource::Endpoints => maker.endpoints(meta, object),

@@ -1,0 +1,208 @@
+//! Turns classic histograms into native ones with custom buckets: `convert_classic_histograms_to_nhcb`.
+//!
+//! The series of a family are collected until the family ends, so their order on the page doesn't matter.
+
+use std::borrow::Cow;
+
+use hashbrown::HashMap;
+use quorate_ingest::{METRIC_TYPES, PageError, PageFormat, PageSample, PageValue, TextExemplar};
+use quorate_series::histogram::{CUSTOM_SCHEMA, Histogram, Span};
+
+use crate::target::NAME;
+
+/// See [`quorate_ingest::HistogramRef::reset_hint`].
+const GAUGE_HINT: i32 = 3;
+
+/// Names and values, sorted.
+type Pairs = Vec<(String, String)>;
+
+/// The series of one histogram.
+#[derive(Default)]
+pub(crate) struct Classic {
+    /// Without `le`, and with the name of the family.
+    pub labels: Pairs,
+    pub timestamp_ms: Option<i64>,
+    pub reset_hint: i32,
+    /// They share a series, so only those with a time of their own are kept.
+    pub exemplars: Vec<TextExemplar<'static>>,
+    /// Upper bounds, with the observations up to each.
+    buckets: Vec<(f64, f64)>,
+    count: Option<f64>,
+    sum: Option<f64>,
+}
+
+/// What a series says of its histogram.
+enum Part {
+    Bucket(f64),
+    Count,
+    Sum,
+}
+
+/// Collects the histograms of a page.
+pub(crate) struct Collector {
+    format: PageFormat,
+    /// The name of the current family, if it has histograms.
+    family: Option<String>,
+    is_gauge: bool,
+    /// The last native histogram. Classic series that follow with its labels are the same histogram again.
+    native: Pairs,
+    collected: Vec<Classic>,
+    positions: HashMap<Pairs, usize>,
+}
+
+impl Collector {
+    pub(crate) fn new(format: PageFormat) -> Collector {
+        Collector {
+            format,
+            family: None,
+            is_gauge: false,
+            native: Pairs::new(),
+            collected: Vec::new(),
+            positions: HashMap::new(),
+        }
+    }
+
+    /// A family begins. `kind` is a position in [`METRIC_TYPES`].
+    pub(crate) fn begin(&mut self, family: &str, kind: i32) {
+        let kind = usize::try_from(kind).ok().and_then(|kind| METRIC_TYPES.get(kind));
+        // In text, the series of a gauge histogram have other names, and Prometheus leaves them alone.
+        self.is_gauge = kind == Some(&"gaugehistogram") && matches!(self.format, PageFormat::Protobuf { .. });
+        self.family = (self.is_gauge || kind == Some(&"histogram")).then(|| family.to_owned());
+    }
+
+    /// Whether the sample is part of a classic histogram, and was collected.
+    pub(crate) fn collect(&mut self, sample: &PageSample<'_>) -> Result<bool, PageError> {
+        let Some(family) = &self.family else {
+            return Ok(false);
+        };
+        let (mut labels, mut suffix, mut bound) = (Pairs::new(), None, None);
+        for (name, value) in sample.labels()? {
+            match &*name {
+                NAME => suffix = value.strip_prefix(family).map(str::to_owned),
+                "le" => bound = value.parse().ok().filter(|bound: &f64| !bound.is_nan()),
+                _ => labels.push((name.into_owned(), value.into_owned())),
+            }
+        }
+        let Some(suffix) = suffix else { return Ok(false) };
+        labels.push((NAME.to_owned(), family.clone()));
+        labels.sort();
+        let PageValue::Float(value) = sample.value else {
+            self.native = labels;
+            return Ok(false);
+        };
+        let part = match (suffix.as_str(), bound) {
+            _ if labels == self.native => return Ok(false),
+            ("_bucket", Some(bound)) => Part::Bucket(bound),
+            ("_count", _) => Part::Count,
+            ("_sum", _) => Part::Sum,
+            _ => return Ok(false),
+        };
+        self.histogram(labels, sample.timestamp_ms)
+            .add(&part, value, sample.exemplars);
+        Ok(true)
+    }
+
+    fn histogram(&mut self, labels: Pairs, timestamp_ms: Option<i64>) -> &mut Classic {
+        // A page may show the same histogram at several times.
+        let known = self.positions.get(&labels).copied().filter(|position| {
+            let known = &self.collected[*position];
+            known.timestamp_ms == timestamp_ms || !known.is_complete()
+        });
+        let position = known.unwrap_or_else(|| {
+            self.positions.insert(labels.clone(), self.collected.len());
+            self.collected.push(Classic {
+                labels,
+                timestamp_ms,
+                reset_hint: if self.is_gauge { GAUGE_HINT } else { 0 },
+                ..Classic::default()
+            });
+            self.collected.len() - 1
+        });
+        &mut self.collected[position]
+    }
+
+    /// How many histograms wait for the end of their family.
+    pub(crate) fn waiting(&self) -> usize {
+        self.collected.len()
+    }
+
+    /// Gives what was collected, in the order of the page.
+    pub(crate) fn take(&mut self) -> Vec<Classic> {
+        // To clear it would cost as much as its largest family, for each small one.
+        self.positions = HashMap::new();
+        std::mem::take(&mut self.collected)
+    }
+}
+
+impl Classic {
+    /// Of a series that is repeated, the first value counts.
+    fn add(&mut self, part: &Part, value: f64, exemplars: &[TextExemplar<'_>]) {
+        match *part {
+            // The sum turns -0 into 0, which is the same bound.
+            Part::Bucket(bound) => self.buckets.push((bound + 0.0, value)),
+            Part::Count => self.count = self.count.or(Some(value)),
+            Part::Sum => self.sum = self.sum.or(Some(value)),
+        }
+        let owned = |text: &str| Cow::Owned(text.to_owned());
+        for exemplar in exemplars.iter().filter(|it| it.timestamp_ms.is_some()) {
+            let labels = exemplar.labels.iter();
+            self.exemplars.push(TextExemplar {
+                labels: labels.map(|(name, value)| (owned(name), owned(value))).collect(),
+                value: exemplar.value,
+                timestamp_ms: exemplar.timestamp_ms,
+            });
+        }
+    }
+
+    fn is_complete(&self) -> bool {
+        let has_last = self.buckets.last().is_some_and(|last| last.0 == f64::INFINITY);
+        has_last && self.count.is_some() && self.sum.is_some()
+    }
+
+    /// The name of its family.
+    pub(crate) fn name(&self) -> &str {
+        let name = self.labels.iter().find(|(name, _)| name == NAME);
+        name.map_or("", |(_, value)| value)
+    }
+
+    /// The native histogram, or why its series make none. It puts the exemplars in the order of their times.
+    pub(crate) fn convert(&mut self) -> Result<Histogram, &'static str> {
+        self.exemplars.sort_by_key(|exemplar| exemplar.timestamp_ms);
+        self.buckets.sort_by(|one, other| one.0.total_cmp(&other.0));
+        self.buckets.dedup_by_key(|(bound, _)| *bound);
+        let last = self.buckets.last().copied();
+        let count = self.count.or(last.map(|(_, count)| count)).unwrap_or(0.0);
+        if last.is_none_or(|(bound, _)| bound != f64::INFINITY) {
+            self.buckets.push((f64::INFINITY, count));
+        }
+        let (mut below, mut counts, mut bounds) = (0.0, Vec::new(), Vec::new());
+        for &(bound, up_to) in &self.buckets {
+            if !up_to.is_finite() || up_to < below {
+                return Err("its buckets aren't cumulative counts");
+            }
+            counts.push(up_to - below);
+            bounds.extend((bound != f64::INFINITY).then_some(bound));
+            below = up_to;
+        }
+        if below != count {
+            return Err("its _count differs from its bucket le=\"+Inf\"");
+        }
+        let mut histogram = Histogram {
+            schema: CUSTOM_SCHEMA,
+            count,
+            sum: self.sum.unwrap_or(0.0),
+            positive_spans: vec![Span {
+                offset: 0,
+                length: u32::try_from(counts.len()).unwrap_or(u32::MAX),
+            }],
+            positive_buckets: counts,
+            custom_values: bounds,
+            ..Histogram::default()
+        };
+        histogram
+            .check_layout()
+            .map_err(|_| "its `le` labels are no upper bounds")?;
+        histogram.compact();
+        Ok(histogram)
+    }
+}

@@ -1,0 +1,37 @@
+//! `$NAME` and `${NAME}` in external labels.
+//!
+//! Nodes have different environments, and have to agree on every label. So the command that reads the file replaces
+//! variables once, and nodes know only `$$`, which stands for `$`.
+
+/// Go takes each of these signs for a whole name, and so does Prometheus.
+const SHORT_NAMES: &str = "*#$@!?-0123456789";
+
+/// The text with the value of each variable in its place.
+pub(super) fn expand(text: &str, mut value_of: impl FnMut(&str) -> String) -> Result<String, &'static str> {
+    let (mut out, mut rest) = (String::new(), text);
+    while let Some((before, after)) = rest.split_once('$') {
+        let name;
+        (name, rest) = match after.strip_prefix('{') {
+            Some(braced) => braced
+                .split_once('}')
+                .filter(|(name, _)| !name.is_empty())
+                .ok_or("expected a name and } behind ${; $$ stands for $")?,
+            None if after.starts_with(|sign| SHORT_NAMES.contains(sign)) => after.split_at(1),
+            None => {
+                let end = after.find(|sign: char| !sign.is_ascii_alphanumeric() && sign != '_');
+                after.split_at(end.unwrap_or(after.len()))
+            }
+        };
+        out.push_str(before);
+        match name {
+            "" | "$" => out.push('$'),
+            _ => out.push_str(&value_of(name)),
+        }
+    }
+    Ok(out + rest)
+}
+
+/// A text that expands to this one.
+pub(super) fn escape(text: &str) -> String {
+    text.replace('$', "$$")
+}
