@@ -6,6 +6,8 @@ use serde_saphyr::{Error, ExternalMessageSource};
 use crate::error::SyntaxError;
 use crate::{budget, repair};
 
+/// It looks like a space, but is part of the text.
+pub(crate) const NO_BREAK_SPACE: char = '\u{a0}';
 const NO_YAML: &str = "this is no valid YAML";
 const INDENT: &str =
     "this line doesn't fit the lines above; indent it as far as the keys or dashes beside it";
@@ -30,8 +32,10 @@ pub(crate) fn explain(error: &Error, text: &str, otherwise: &str) -> SyntaxError
     };
     let before = usize::try_from(explained.line.saturating_sub(2)).unwrap_or(usize::MAX);
     let near: Vec<&str> = text.lines().skip(before).take(2).collect();
-    if near.iter().any(|line| line.contains('\u{a0}')) {
-        explained.message += "; perhaps for a no-break space, as in text copied from a web page";
+    if near.last().is_some_and(|line| line.starts_with("```")) {
+        "this line is Markdown, and no YAML; remove the lines with ```".clone_into(&mut explained.message);
+    } else if near.iter().any(|line| line.contains(NO_BREAK_SPACE)) {
+        explained.message += "; the cause may be a no-break space, as in text copied from a web page";
     } else if near.last().is_some_and(|line| has_placeholder(line)) {
         explained.message += "; if this is a template, fill in its placeholders first";
     }
@@ -181,6 +185,8 @@ mod tests {
             ("  b: [${hush}:1]", 3, "fill in its placeholders"),
             ("  b: [[::1]:80]", 3, "needs quotes"),
             ("  b: &b [*b]", 3, "within its own anchor"),
+            ("```", 3, "Markdown"),
+            ("  b:\u{a0}hush\n  c: 1", 3, "no-break space"),
             ("  <<: hush", 3, "takes a mapping"),
             ("  ~: hush", 3, "found nothing"),
         ] {

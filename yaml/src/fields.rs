@@ -279,7 +279,7 @@ impl<'a> Fields<'a> {
     /// Notes what nobody asked for.
     pub fn finish(self) {
         for (key, _) in &self.entries {
-            self.mistakes.at_key(key, format!("unknown key `{}`", key.name));
+            self.mistakes.at_key(key, key.unknown());
         }
     }
 

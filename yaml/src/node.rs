@@ -7,7 +7,7 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
 
 use crate::error::SyntaxError;
-use crate::explain::explain;
+use crate::explain::{NO_BREAK_SPACE, explain};
 use crate::{budget, repair};
 
 /// Largest configuration file, in bytes.
@@ -54,6 +54,14 @@ pub struct Key {
 
 /// Any good YAML makes a tree, unless a key is no text or a value isn't what its tag says.
 const NO_TREE: &str = "a text that begins with {, [ or !! needs quotes";
+
+impl Key {
+    /// The words for a key that nobody asked for.
+    pub fn unknown(&self) -> String {
+        let visible = self.name.replace(NO_BREAK_SPACE, "<no-break space>");
+        format!("unknown key `{visible}`")
+    }
+}
 
 impl Node {
     /// Reads a file of one document. An empty file is [`Value::Null`], and empty documents don't count.
@@ -135,6 +143,7 @@ impl Node {
     pub fn kind(&self) -> &'static str {
         match &self.value {
             Value::Null => "nothing",
+            Value::Scalar(text) if text.contains(NO_BREAK_SPACE) => "a single value with a no-break space",
             Value::Scalar(_) => "a single value",
             Value::Sequence(_) => "a list",
             Value::Mapping(_) => "a mapping",
@@ -330,6 +339,15 @@ mod tests {
                 "{written}"
             );
         }
+    }
+
+    #[test]
+    fn a_no_break_space_is_named() {
+        let Value::Mapping(entries) = Node::parse("\u{a0}a:\n  b:\u{a0}1").unwrap().value else {
+            panic!("no mapping")
+        };
+        assert_eq!(entries[0].0.unknown(), "unknown key `<no-break space>a`");
+        assert!(entries[0].1.kind().ends_with("no-break space"));
     }
 
     #[test]

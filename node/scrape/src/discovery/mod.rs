@@ -127,7 +127,7 @@ impl Source {
                     key.name
                 )
             } else {
-                format!("unknown key `{}`", key.name)
+                key.unknown()
             };
             mistakes.at_key(key, what);
         }
