@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use http::{HeaderName, HeaderValue};
 use quorate_config::duration;
+use quorate_yaml::{Node, Value};
 use serde::Deserialize;
 
 /// Headers that may be set, with the values that each takes; none: any.
@@ -116,12 +117,27 @@ impl TlsSection {
     }
 }
 
+/// The innermost key that begins at or before a line and column.
+fn key_at(node: &Node, place: (u64, u64)) -> Option<&str> {
+    let Value::Mapping(entries) = &node.value else {
+        return None;
+    };
+    let (key, value) = entries.iter().rfind(|(key, _)| (key.line, key.column) <= place)?;
+    key_at(value, place).or(Some(key.name.as_str()))
+}
+
 impl File {
     /// An error shows no value, since any may be a secret.
     pub(super) fn parse(text: &str) -> anyhow::Result<File> {
         let expected = "a key of Prometheus's web configuration, with a value of its kind";
-        let file = quorate_yaml::deserialize(text, expected)
-            .map_err(|error| anyhow::anyhow!("{}:{}: {}", error.line, error.column, error.message))?;
+        let file = quorate_yaml::deserialize(text, expected).map_err(|error| {
+            let root = Node::parse(text).ok();
+            let key = root
+                .as_ref()
+                .and_then(|root| key_at(root, (error.line, error.column)));
+            let key = key.map(|key| format!("`{key}`: ")).unwrap_or_default();
+            anyhow::anyhow!("{}:{}: {key}{}", error.line, error.column, error.message)
+        })?;
         Ok(file.unwrap_or_default())
     }
 
