@@ -20,7 +20,10 @@ pub fn newer_feature(text: &str) -> Option<String> {
         let mut file = Fields::of(root, mistakes);
         let global = file.take("global").map(|node| Fields::of(node, mistakes));
         global.and_then(in_global).or_else(|| {
-            let mut jobs = file.list("scrape_configs").iter();
+            // Alertmanagers are found by the same keys as targets.
+            let alerting = file.take("alerting");
+            let sets = alerting.map(|node| Fields::of(node, mistakes).list("alertmanagers"));
+            let mut jobs = file.list("scrape_configs").iter().chain(sets.unwrap_or_default());
             jobs.find_map(|node| in_job(Fields::of(node, mistakes)))
         })
     });

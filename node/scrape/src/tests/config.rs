@@ -191,6 +191,7 @@ fn what_the_last_release_refuses_is_known() {
         "global: {convert_classic_histograms_to_nhcb: true}",
         "global: {external_labels: {a: $$}}",
         "scrape_configs: [{docker_sd_configs: []}]",
+        "alerting: {alertmanagers: [{ec2_sd_configs: []}]}",
     ] {
         assert!(newer_feature(text).is_some(), "{text}");
     }
