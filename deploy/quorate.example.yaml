@@ -3,7 +3,7 @@
 # variable (QUORATE_WRITE_BALANCE). A flag beats the variable, which beats the file.
 #
 # Durations: 300ms, 10s, 1h30m, 15d. Sizes: 64MiB, 1GiB, 500MB.
-# `quorate check config FILE` reports every mistake in a file with its line.
+# `quorate config check FILE` reports every mistake in a file with its line.
 
 # This node's number, from 1. Unique in the cluster and the same after every restart.
 node_id: 1
@@ -82,6 +82,10 @@ oidc:
   http_config_file: ""
   # Shortest time between two requests for the provider's keys.
   refresh_pause: 30s
+
+# The SHA-256 of a token with the roles `write@default` and `read@*` at this node, beside the cluster's tokens. A
+# development cluster sets it, so that it still stores this machine's metrics when tokens are needed. Empty: none.
+dev_token_sha256: ""
 
 # Allows listening beyond this machine without certificates. With them: connections that aren't encrypted are
 # taken too, while nodes and clients change over.

@@ -34,7 +34,9 @@ put 755 "$binary" usr/bin/quorate
 put 644 deploy/systemd/quorate.service usr/lib/systemd/system/quorate.service
 put 644 deploy/debian/quorate.yaml etc/quorate/quorate.yaml
 put 644 deploy/quorate.example.yaml usr/share/doc/quorate/examples/quorate.example.yaml
-put 644 deploy/prometheus.yml usr/share/doc/quorate/examples/prometheus.yml
+for example in prometheus.yml alerts.yml alertmanager.yml rules/hosts.yml rules/quorate.yml rules/watchdog.yml; do
+    put 644 "deploy/$example" "usr/share/doc/quorate/examples/$example"
+done
 put 644 LICENSE usr/share/doc/quorate/copyright
 completions bash usr/share/bash-completion/completions/quorate
 completions zsh usr/share/zsh/vendor-completions/_quorate

@@ -4,7 +4,7 @@ use std::io::Read as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use quorate_api::Scope;
 use quorate_client::{Token, User};
@@ -13,10 +13,10 @@ use rand::distr::Alphanumeric;
 use serde_json::{Value, json};
 
 use super::connect::{NodesArgs, parse_duration};
-use super::time::show_time;
+use super::time::show_second;
 use super::{print, table};
 
-/// Make, list and revoke credentials.
+/// Flags of `quorate access`.
 #[derive(Debug, Args)]
 pub struct AccessArgs {
     #[command(subcommand)]
@@ -26,16 +26,17 @@ pub struct AccessArgs {
 #[derive(Debug, Subcommand)]
 enum AccessCommand {
     /// Tokens, by which programs and people log in.
-    #[command(subcommand)]
+    #[command(subcommand, alias = "tokens")]
     Token(TokenCommand),
     /// Users, who log in over HTTP with a password.
-    #[command(subcommand)]
+    #[command(subcommand, alias = "users")]
     User(UserCommand),
 }
 
 #[derive(Debug, Subcommand)]
 enum UserCommand {
     /// Add a user, or give one another password and other roles.
+    #[command(alias = "create")]
     Add {
         /// The name.
         name: String,
@@ -57,7 +58,8 @@ enum UserCommand {
         nodes: NodesArgs,
     },
     /// End a user's login at once.
-    Remove {
+    #[command(aliases = ["remove", "revoke"])]
+    Delete {
         /// The name.
         name: String,
         #[command(flatten)]
@@ -71,7 +73,8 @@ const PASSWORD_LENGTH: usize = 20;
 #[derive(Debug, Subcommand)]
 enum TokenCommand {
     /// Make a token and print it. It can't be shown again.
-    Create {
+    #[command(alias = "create")]
+    Add {
         /// What it is for.
         name: String,
         /// What it allows: write, read, rules or admin, for one tenant or for all: write@team-a, read@*. May be repeated.
@@ -92,9 +95,10 @@ enum TokenCommand {
         nodes: NodesArgs,
     },
     /// End a token at once.
-    Revoke {
-        /// Its id, as `list` shows it.
-        id: String,
+    #[command(aliases = ["revoke", "remove"])]
+    Delete {
+        /// Its name, or its id as `list` shows it.
+        token: String,
         #[command(flatten)]
         nodes: NodesArgs,
     },
@@ -136,9 +140,9 @@ async fn run_user(command: UserCommand) -> anyhow::Result<()> {
                 false => print::text(describe_users(&users)),
             }
         }
-        UserCommand::Remove { name, nodes } => {
+        UserCommand::Delete { name, nodes } => {
             nodes.client().await?.remove_user(&name).await?;
-            print::line(format_args!("removed {name}"))
+            print::line(format_args!("deleted user {name}"))
         }
     }
 }
@@ -160,7 +164,7 @@ fn describe_users(users: &[User]) -> String {
         rows.add_row([
             user.name.clone(),
             user.scopes.join(" "),
-            show_time(user.created_ms, true),
+            show_second(user.created_ms),
         ]);
     }
     format!("{rows}\n")
@@ -172,7 +176,7 @@ fn user_as_json(user: &User) -> Value {
 
 async fn run_token(command: TokenCommand) -> anyhow::Result<()> {
     match command {
-        TokenCommand::Create {
+        TokenCommand::Add {
             name,
             roles,
             expires,
@@ -194,9 +198,35 @@ async fn run_token(command: TokenCommand) -> anyhow::Result<()> {
                 false => print::text(describe(&tokens)),
             }
         }
-        TokenCommand::Revoke { id, nodes } => {
-            nodes.client().await?.revoke_token(&id).await?;
-            print::line(format_args!("revoked {id}"))
+        TokenCommand::Delete { token, nodes } => {
+            let client = nodes.client().await?;
+            let tokens = client.tokens().await?;
+            let Token { id, name, .. } = find(&tokens, &token)?;
+            client.revoke_token(id).await?;
+            print::line(format_args!("revoked {id} ({name})"))
+        }
+    }
+}
+
+/// The token with this id, or the only one with this name.
+fn find<'a>(tokens: &'a [Token], wanted: &str) -> anyhow::Result<&'a Token> {
+    if let Some(token) = tokens.iter().find(|token| token.id == wanted) {
+        return Ok(token);
+    }
+    let named: Vec<&Token> = tokens.iter().filter(|token| token.name == wanted).collect();
+    match named.as_slice() {
+        // What was asked for is not repeated: it may be the token itself.
+        [] => bail!("no token has this name or id; `quorate access token list` shows all"),
+        [token] => Ok(token),
+        several => {
+            let ids = several
+                .iter()
+                .map(|token| format!("{} (added {})", token.id, show_second(token.created_ms)));
+            let ids = ids.collect::<Vec<_>>().join(", ");
+            bail!(
+                "{} tokens have the name {wanted}; name one by its id: {ids}",
+                several.len()
+            )
         }
     }
 }
@@ -208,8 +238,8 @@ fn describe(tokens: &[Token]) -> String {
             token.id.clone(),
             token.name.clone(),
             token.scopes.join(" "),
-            show_time(token.created_ms, true),
-            show_time(token.expires_ms, true),
+            show_second(token.created_ms),
+            show_second(token.expires_ms),
         ]);
     }
     format!("{rows}\n")
@@ -220,4 +250,29 @@ fn as_json(token: &Token) -> Value {
         "id": token.id, "name": token.name, "roles": token.scopes, "createdMs": token.created_ms,
         "expiresMs": token.expires_ms,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_is_found_by_its_id_or_by_a_name_that_only_it_has() {
+        let token = |id: &str, name: &str| Token {
+            id: id.into(),
+            name: name.into(),
+            ..Token::default()
+        };
+        let tokens = [
+            token("1", "agents"),
+            token("2", "agents"),
+            token("3", "grafana"),
+            token("4", "1"),
+        ];
+        let found =
+            |wanted| find(&tokens, wanted).map_or_else(|error| error.to_string(), |token| token.id.clone());
+        assert_eq!([found("grafana"), found("1")], ["3", "1"]);
+        assert!(found("agents").starts_with("2 tokens have the name agents; name one by its id: 1 ("));
+        assert!(found("other").starts_with("no token"));
+    }
 }

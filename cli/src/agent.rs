@@ -7,11 +7,12 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use quorate_collect::{Agent, AgentOptions, Receivers};
 use quorate_config::Config;
-use quorate_outgoing::{Client, HttpConfig};
+use quorate_outgoing::{Client, HttpConfig, Secret};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::connect::parse_duration;
-use super::scrape;
+use super::login::{LoginArgs, Token};
+use super::{print, scrape};
 
 /// Flags of `quorate agent`.
 #[derive(Debug, Args)]
@@ -19,9 +20,12 @@ pub struct AgentArgs {
     /// HTTP addresses of nodes, with http:// or https:// and separated by commas. Samples go to one that answers.
     #[arg(long, required = true, value_delimiter = ',', value_parser = write_url, value_name = "URL")]
     url: Vec<String>,
-    /// Login and certificates: a file with the keys of Prometheus's http_config.
+    /// Login and certificates: a file with the keys of Prometheus's http_config. Its login beats one from the
+    /// environment.
     #[arg(long, value_name = "FILE")]
     http_config: Option<PathBuf>,
+    #[command(flatten)]
+    login: LoginArgs,
     /// The tenant. Default: the one that the token is for, else `default`.
     #[arg(long, env = "QUORATE_TENANT")]
     tenant: Option<String>,
@@ -108,6 +112,7 @@ fn receivers(args: &AgentArgs) -> anyhow::Result<Receivers> {
             .with_context(|| file.display().to_string())?,
         None => HttpConfig::default(),
     };
+    add_login(&mut config, args)?;
     // A redirect to a login page would end in a 200, with nothing stored.
     config.follow_redirects = false;
     tenant.map(quorate_api::check_tenant).transpose()?;
@@ -119,4 +124,64 @@ fn receivers(args: &AgentArgs) -> anyhow::Result<Receivers> {
         urls,
         tenant: tenant.map(str::parse).transpose()?,
     })
+}
+
+/// Fills in from flags and variables what `--http-config` leaves open.
+fn add_login(config: &mut HttpConfig, args: &AgentArgs) -> anyhow::Result<()> {
+    let tls = config.tls_config.as_ref();
+    let has_certificate = tls.is_some_and(|tls| tls.cert.is_some() || tls.cert_file.is_some());
+    let has_authority = tls.is_some_and(|tls| tls.ca.is_some() || tls.ca_file.is_some());
+    let has_user = |url: &String| url.split('/').nth(2).is_some_and(|host| host.contains('@'));
+    let has_header = config.basic_auth.is_some()
+        || config.authorization.is_some()
+        || config.oauth2.is_some()
+        || config.bearer_token.is_some()
+        || config.bearer_token_file.is_some()
+        || config
+            .http_headers
+            .iter()
+            .flatten()
+            .any(|(name, _)| name.eq_ignore_ascii_case("authorization"))
+        || args.url.iter().any(has_user);
+    if has_certificate && has_header {
+        print::note(
+            "warning: there are two logins; a node takes the certificate if that has roles, else the other",
+        );
+    }
+    let login = args.login.choose();
+    let names_certificate =
+        args.login.names_certificates() && login.tls.as_ref().is_some_and(|tls| tls.cert_file.is_some());
+    ensure!(
+        !(has_authority && args.login.names_certificates()),
+        "both --http-config and --certificates-dir name authorities; leave one out"
+    );
+    if has_certificate || has_header {
+        ensure!(
+            !args.login.names_token() && !names_certificate,
+            "--http-config or --url has a login, and --token-file or --certificates-dir names another; leave one out"
+        );
+        // A file that is complete without the environment stays as it is.
+        if !args.login.names_certificates() {
+            return Ok(());
+        }
+    } else {
+        print::warnings(&login.warnings);
+        match login.token {
+            Some(Token::File(file)) => config.bearer_token_file = Some(std::path::absolute(file)?),
+            Some(Token::Text(text)) => config.bearer_token = Some(Secret::new(text.trim())),
+            None => {}
+        }
+    }
+    if let Some(given) = login.tls {
+        // Relative paths in the configuration begin at the file of --http-config.
+        let absolute = |path: Option<PathBuf>| path.map(std::path::absolute).transpose();
+        let tls = config.tls_config.get_or_insert_default();
+        if !has_authority {
+            tls.ca_file = absolute(given.ca_file)?;
+        }
+        if given.cert_file.is_some() {
+            (tls.cert_file, tls.key_file) = (absolute(given.cert_file)?, absolute(given.key_file)?);
+        }
+    }
+    Ok(())
 }

@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use clap::Args;
+use comfy_table::ColumnConstraint;
 use quorate_client::{Change, Refusal};
 use serde_json::{Value, json};
 
 use super::connect::{NodesArgs, parse_duration};
-use super::time::{now_ms, show_time};
+use super::print::one_line;
+use super::time::{now_ms, show_second};
 use super::{print, table};
 
 /// Show the last changes that somebody asked for, and who was refused.
@@ -53,7 +55,7 @@ pub async fn run(args: AuditArgs) -> anyhow::Result<()> {
     records.sort_by_key(|record| record.asked.time_ms);
     match args.json {
         true => records.iter().try_for_each(|record| print::line(as_json(record))),
-        false => print::text(describe(&records)),
+        false => print::text(describe(&records, table::terminal_width())),
     }
 }
 
@@ -78,18 +80,25 @@ impl Record {
     }
 }
 
-fn describe(records: &[Record]) -> String {
-    let mut rows = table::table(["time", "who", "from", "what", "refused"], &[]);
+fn describe(records: &[Record], width: usize) -> String {
+    if records.is_empty() {
+        return "no change and no refusal is recorded\n".to_owned();
+    }
+    let mut rows = table::table(["time", "who", "from", "what"], &[]);
+    rows.set_width(u16::try_from(width).unwrap_or(u16::MAX));
+    if let Some(time) = rows.column_mut(0) {
+        time.set_constraint(ColumnConstraint::ContentWidth);
+    }
     for Record { asked, refused } in records {
-        let refused = refused
-            .as_ref()
-            .map(|(node, Refusal { times, why, .. })| format!("{times}× by node {node}: {why}"));
+        let mut what = one_line(&asked.what);
+        if let Some((node, Refusal { times, why, .. })) = refused {
+            what += &format!("\nrefused {times}× by node {node}: {}", one_line(why));
+        }
         rows.add_row([
-            show_time(asked.time_ms, true),
-            asked.who.clone(),
+            show_second(asked.time_ms),
+            one_line(&asked.who),
             asked.from.clone(),
-            asked.what.clone(),
-            refused.unwrap_or_default(),
+            what,
         ]);
     }
     format!("{rows}\n")
@@ -100,4 +109,24 @@ fn as_json(Record { asked, refused }: &Record) -> Value {
         json!({"node": node, "why": refusal.why, "times": refusal.times, "firstMs": refusal.first_ms})
     });
     json!({"timeMs": asked.time_ms, "who": asked.who, "from": asked.from, "what": asked.what, "refused": refused})
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_table_fits_a_terminal() {
+        let refusal = Refusal {
+            who: "token grafana".into(),
+            from: "2001:db8::1234:5678".into(),
+            what: "POST /alertmanager/api/v2/silences".into(),
+            why: "token grafana may not do this: it needs rules@team-a; ".repeat(3),
+            times: 2,
+            ..Refusal::default()
+        };
+        let text = describe(&[Record::refused(3, refusal)], 80);
+        assert!(text.contains("refused 2× by"), "{text}");
+        assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    }
 }

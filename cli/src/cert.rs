@@ -93,9 +93,9 @@ impl IssueArgs {
         authority.save(&self.authority)?;
         authority.save_issued(&issued, &self.out)?;
         print::line(format_args!(
-            "{} has a new certificate for {} days",
+            "{} has a new certificate for {}",
             self.out.display(),
-            self.days
+            crate::table::counted(self.days.into(), "day")
         ))
     }
 }

@@ -21,6 +21,8 @@ pub struct CleaningArgs {
 
 #[derive(Debug, Subcommand)]
 enum CleaningCommand {
+    /// Check a file, and show what it makes of series.
+    Check(CheckArgs),
     /// Clean the tenant's samples as a file says. It replaces the one before.
     Apply {
         /// The file.
@@ -36,9 +38,19 @@ enum CleaningCommand {
     Delete(ConnectArgs),
 }
 
+/// Flags of `quorate cleaning check`.
+#[derive(Debug, Args)]
+pub struct CheckArgs {
+    /// The file.
+    file: PathBuf,
+    /// Series like 'up{job="node"}'. Prints what becomes of each.
+    series: Vec<String>,
+}
+
 /// Runs `quorate cleaning`.
 pub async fn run(args: CleaningArgs) -> anyhow::Result<()> {
     match args.command {
+        CleaningCommand::Check(args) => check(&args),
         CleaningCommand::Apply { file, connect } => {
             let (text, cleaning) = read(&file)?;
             let applied = connect
@@ -65,8 +77,8 @@ pub async fn run(args: CleaningArgs) -> anyhow::Result<()> {
     }
 }
 
-/// Runs `quorate check cleaning`.
-pub(crate) fn check(file: &Path, series: &[String]) -> anyhow::Result<()> {
+/// Runs `quorate cleaning check`.
+pub(crate) fn check(CheckArgs { file, series }: &CheckArgs) -> anyhow::Result<()> {
     let (_, cleaning) = read(file)?;
     print::line(format!("the file is right: {}", cleaning.steps().join(", ")))?;
     for series in series {

@@ -17,6 +17,9 @@ use crate::print;
 const CHECKSUM_ROUNDS: u32 = 5;
 const CHECKSUM_PAUSE: Duration = Duration::from_millis(500);
 
+const LEGEND: &str = "Numbered groups are shards; meta keeps the cluster's settings. Last, committed, applied and flushed\n\
+                      are positions in a group's log. What is committed is safe on a majority, flushed or not.";
+
 /// Look at the cluster.
 #[derive(Debug, Args)]
 pub struct ClusterArgs {
@@ -156,7 +159,6 @@ fn describe(status: &StatusResponse) -> String {
         cluster_id,
         version,
         node,
-        ring_epoch,
         ..
     } = status;
     let leaderless = status
@@ -171,7 +173,7 @@ fn describe(status: &StatusResponse) -> String {
         ""
     };
     format!(
-        "cluster {cluster_id}, version {version}, ring epoch {ring_epoch}, as node {node} sees it\n{nodes}\n{groups}\n\
+        "cluster {cluster_id}, version {version}, as node {node} sees it\n{nodes}\n{groups}\n{LEGEND}\n\
          {unreachable} of {} nodes unreachable, {leaderless} of {} groups without a leader\n{unfinished}",
         status.nodes.len(),
         status.groups.len()
@@ -266,7 +268,10 @@ async fn checksums(connect: &ConnectArgs, json: bool) -> anyhow::Result<()> {
         .count()
     {
         0 => Ok(()),
-        different => bail!("the replicas of {different} groups differ"),
+        different => bail!(
+            "the replicas of {} differ",
+            table::counted(different as u64, "group")
+        ),
     }
 }
 

@@ -2,11 +2,17 @@
 
 use futures_util::future::LocalBoxFuture;
 
+use crate::check::CheckData;
+
 /// A command with its arguments.
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Check a configuration file, or print an example of one.
-    Check(crate::check::CheckArgs),
+    /// Check a node's configuration file, or print an example of one.
+    #[command(subcommand)]
+    Config(crate::check::ConfigCommand),
+    /// Check a file, with the verb first as promtool has it.
+    #[command(subcommand, hide = true)]
+    Check(crate::check::CheckCommand),
     /// Run a cluster on this machine, to try things out.
     Dev(crate::dev::DevArgs),
     /// Evaluate a PromQL expression.
@@ -30,27 +36,31 @@ pub enum Command {
     /// Send this machine's metrics and scraped ones to a cluster, through a buffer on disk.
     Agent(crate::agent::AgentArgs),
     /// Check and test rule files, and have the cluster evaluate them.
+    #[command(alias = "rule")]
     Rules(crate::rules::RulesArgs),
-    /// Show what fires and who is told.
+    /// Show what fires, and set up who is notified.
+    #[command(alias = "alert")]
     Alerts(crate::alerts::AlertsArgs),
     /// Keep alerts quiet for a while.
+    #[command(alias = "silences")]
     Silence(crate::alerts::SilenceArgs),
-    /// Make, list and revoke the tokens by which clients log in.
+    /// Add, list and delete the tokens and users by which clients log in.
     Access(crate::access::AccessArgs),
-    /// Show who changed what.
+    /// Show who changed what, and who was refused.
     Audit(crate::audit::AuditArgs),
     /// Make the certificates by which nodes and clients know each other.
     Cert(crate::cert::CertArgs),
-    /// Show the cluster, compare replicas, move leaders.
+    /// Show the cluster, set limits, compare replicas, move leaders, end an upgrade.
     Cluster(crate::cluster::ClusterArgs),
 }
 
 impl Command {
     /// Does what the command says.
-    pub fn run(self) -> LocalBoxFuture<'static, anyhow::Result<()>> {
+    pub fn run(self, check_data: CheckData) -> LocalBoxFuture<'static, anyhow::Result<()>> {
         Box::pin(async move {
             match self {
-                Command::Check(args) => crate::check::run(args).await,
+                Command::Config(command) => crate::check::run_config(command, check_data),
+                Command::Check(command) => crate::check::run(command, check_data),
                 Command::Dev(args) => crate::dev::run(args).await,
                 Command::Query(args) => crate::query::run(args).await,
                 Command::Series(args) => crate::series::run(args).await,

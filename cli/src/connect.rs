@@ -1,18 +1,19 @@
 //! Which cluster a command talks to.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
 use clap::Args;
+use clap::parser::ValueSource;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use quorate_client::{Client, ClientError, ReadLevel, TlsConfig};
+use quorate_client::{Client, ClientError, ReadLevel};
 use quorate_config::Config;
 use quorate_config::duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::dev;
+use crate::login::{Login, LoginArgs, Sources, Token};
+use crate::{dev, print};
 
 /// How long a node may take to accept a connection before the client is left to wait for it.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -23,8 +24,10 @@ const ONLY_ENCRYPTED: &str =
 #[derive(Debug, Clone, Args)]
 pub(super) struct ConnectArgs {
     #[command(flatten)]
+    sources: Sources,
+    #[command(flatten)]
     nodes: NodesArgs,
-    /// The tenant.
+    /// The tenant. A token or certificate for one tenant means that one, unless you name another.
     #[arg(long, env = "QUORATE_TENANT", default_value = quorate_proto::DEFAULT_TENANT)]
     tenant: String,
 }
@@ -41,13 +44,8 @@ pub(super) struct NodesArgs {
         value_name = "HOST:PORT"
     )]
     endpoint: Vec<String>,
-    /// A folder with the authorities of the cluster's certificates (ca.crt), and with a certificate and its key
-    /// (tls.crt, tls.key) if that is the login. `cert init` writes one for the administrator.
-    #[arg(long, env = "QUORATE_CERTIFICATES_DIR", value_name = "DIR")]
-    certificates_dir: Option<PathBuf>,
-    /// A file with a token to log in with. Or set QUORATE_TOKEN to the token itself.
-    #[arg(long, env = "QUORATE_TOKEN_FILE", value_name = "FILE")]
-    token_file: Option<PathBuf>,
+    #[command(flatten)]
+    login: LoginArgs,
     /// Longest time for the command's answer.
     #[arg(long, default_value = "30s", value_parser = parse_duration, value_name = "DURATION")]
     timeout: Duration,
@@ -59,10 +57,29 @@ impl ConnectArgs {
     /// # Errors
     /// At once, if there is nothing at any of the endpoints. Nodes that are there are waited for.
     pub(super) async fn client(&self) -> anyhow::Result<Client> {
-        self.nodes.client_of(&self.tenant).await
+        self.nodes.client_of(self.named_tenant()).await
     }
 
-    /// The tenant.
+    /// The tenant, if a flag or a variable names one.
+    fn named_tenant(&self) -> Option<&str> {
+        (self.sources.of("tenant") != Some(ValueSource::DefaultValue)).then_some(&self.tenant)
+    }
+
+    /// Tells this command's tenant from others, without asking the cluster and without a secret in it.
+    pub(super) fn tenant_or_credential(&self) -> String {
+        if let Some(tenant) = self.named_tenant() {
+            return tenant.to_owned();
+        }
+        let Login { tls, token, .. } = self.nodes.login.choose();
+        let credential = match (tls.and_then(|tls| tls.cert_file), token) {
+            (Some(file), _) | (None, Some(Token::File(file))) => std::fs::read(file).unwrap_or_default(),
+            (None, Some(Token::Text(text))) => text.into_bytes(),
+            (None, None) => Vec::new(),
+        };
+        format!("of credential {:08x}", crc32c::crc32c(credential.trim_ascii()))
+    }
+
+    /// The tenant, for a login that is for all of them.
     pub(super) fn tenant(&self) -> &str {
         &self.tenant
     }
@@ -72,7 +89,9 @@ impl ConnectArgs {
     /// # Errors
     /// As [`ConnectArgs::client`].
     pub(super) async fn client_for(&self, endpoint: String) -> anyhow::Result<Client> {
-        let client = self.nodes.build(vec![endpoint], &self.tenant)?;
+        let client = self
+            .nodes
+            .build(vec![endpoint], self.named_tenant(), self.nodes.login.choose())?;
         anyone_at(&client).await?;
         Ok(client)
     }
@@ -84,17 +103,19 @@ impl NodesArgs {
     /// # Errors
     /// As [`ConnectArgs::client`].
     pub(super) async fn client(&self) -> anyhow::Result<Client> {
-        self.client_of(quorate_proto::DEFAULT_TENANT).await
+        self.client_of(None).await
     }
 
-    async fn client_of(&self, tenant: &str) -> anyhow::Result<Client> {
+    async fn client_of(&self, tenant: Option<&str>) -> anyhow::Result<Client> {
         let endpoints = match self.endpoint.is_empty() {
             true => discover(),
             false => self.endpoint.clone(),
         };
-        let client = self.build(endpoints, tenant)?;
+        let login = self.login.choose();
+        print::warnings(&login.warnings);
+        let client = self.build(endpoints, tenant, login)?;
         if let Err(failures) = anyone_at(&client).await {
-            if self.certificates_dir.is_some() {
+            if self.login.has_certificates() {
                 bail!("{failures}\ncheck --endpoint and --certificates-dir, and that the node runs");
             }
             ensure!(!failures.to_string().contains(ONLY_ENCRYPTED), failures);
@@ -107,26 +128,20 @@ impl NodesArgs {
         Ok(client)
     }
 
-    fn build(&self, endpoints: Vec<String>, tenant: &str) -> anyhow::Result<Client> {
-        let mut builder = Client::builder()
-            .endpoints(endpoints)
-            .tenant(tenant)
-            .timeout(self.timeout);
-        if let Some(folder) = &self.certificates_dir {
-            let has_login = folder.join("tls.crt").exists();
-            let files = TlsConfig {
-                ca_file: Some(folder.join("ca.crt")),
-                cert_file: has_login.then(|| folder.join("tls.crt")),
-                key_file: has_login.then(|| folder.join("tls.key")),
-                ..TlsConfig::default()
-            };
-            builder = builder.tls_config(files);
+    fn build(&self, endpoints: Vec<String>, tenant: Option<&str>, login: Login) -> anyhow::Result<Client> {
+        let mut builder = Client::builder().endpoints(endpoints).timeout(self.timeout);
+        builder = match tenant {
+            Some(tenant) => builder.tenant(tenant),
+            None => builder.tenant_of_credential(),
+        };
+        if let Some(tls) = login.tls {
+            builder = builder.tls_config(tls);
         }
-        if let Some(file) = &self.token_file {
-            builder = builder.token_file(file)?;
-        } else if let Ok(token) = std::env::var("QUORATE_TOKEN") {
-            builder = builder.token(&token)?;
-        }
+        builder = match login.token {
+            Some(Token::File(file)) => builder.token_file(file)?,
+            Some(Token::Text(text)) => builder.token(&text)?,
+            None => builder,
+        };
         Ok(builder.connect()?)
     }
 }

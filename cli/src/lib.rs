@@ -22,6 +22,7 @@ mod json;
 pub mod labels;
 mod limits;
 mod listing;
+mod login;
 mod patterns;
 pub mod print;
 pub mod query;

@@ -17,7 +17,8 @@ use crate::print;
 #[derive(Debug, Subcommand)]
 pub(super) enum LimitsCommand {
     /// Show the limits that count for all tenants, or for one.
-    Get {
+    #[command(aliases = ["get", "list"])]
+    Show {
         /// The tenant; absent: what counts for all that have none of their own.
         #[arg(long = "for", visible_alias = "tenant", value_name = "TENANT")]
         of: Option<String>,
@@ -44,7 +45,7 @@ pub(super) enum LimitsCommand {
 /// Runs it.
 pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
     match command {
-        LimitsCommand::Get { of, json, nodes } => {
+        LimitsCommand::Show { of, json, nodes } => {
             let limits = nodes.client().await?.limits(of.as_deref()).await?;
             match json {
                 true => print::line(as_json(&limits)),

@@ -28,7 +28,7 @@ pub struct QueryArgs {
     /// Evaluate over the time up to --end: draws a chart.
     #[arg(long, value_parser = parse_duration, value_name = "DURATION", conflicts_with = "start")]
     range: Option<Duration>,
-    /// Evaluate from this time on: RFC 3339 or Unix seconds.
+    /// Evaluate from this time on: RFC 3339, Unix seconds, or such as now-1h.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     start: Option<i64>,
     /// The end of the range. Default: now.
@@ -131,7 +131,11 @@ fn print_instant(answer: &Answer) -> anyhow::Result<()> {
 
 /// A series of a range vector with its last samples.
 fn show_samples(series: &SeriesData) -> String {
-    let mut text = format!("{} ({} samples)\n", series.labels, series.sample_count());
+    let mut text = format!(
+        "{} ({})\n",
+        series.labels,
+        table::counted(series.sample_count() as u64, "sample")
+    );
     let skipped = series.values.len().saturating_sub(MAX_LISTED_SAMPLES);
     if skipped > 0 {
         text += &format!("  … {skipped} earlier\n");

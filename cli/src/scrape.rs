@@ -28,6 +28,11 @@ pub struct ScrapeArgs {
 
 #[derive(Debug, Subcommand)]
 enum ScrapeCommand {
+    /// Check a configuration file of Prometheus, and report every mistake with its line.
+    Check {
+        /// The file.
+        file: PathBuf,
+    },
     /// Scrape as a configuration file of Prometheus says. It replaces the tenant's jobs, external labels and section
     /// `alerting`.
     Apply {
@@ -39,6 +44,7 @@ enum ScrapeCommand {
     /// Print what was applied, without secrets.
     Show(ConnectArgs),
     /// List the targets, who scrapes them, and what is wrong.
+    #[command(alias = "list")]
     Targets(TargetsArgs),
     /// End all scraping for the tenant, and remove its external labels and section `alerting`. Its samples stay.
     Delete(ConnectArgs),
@@ -65,6 +71,7 @@ struct TargetsArgs {
 /// Runs `quorate scrape`.
 pub async fn run(args: ScrapeArgs) -> anyhow::Result<()> {
     match args.command {
+        ScrapeCommand::Check { file } => check(&file),
         ScrapeCommand::Apply { file, connect } => {
             let (text, config) = read(&file)?;
             // As it is, if that is all: what a node finds wrong then has the right line.
@@ -103,6 +110,13 @@ pub async fn run(args: ScrapeArgs) -> anyhow::Result<()> {
             ))
         }
     }
+}
+
+/// Runs `quorate scrape check`.
+pub(crate) fn check(file: &Path) -> anyhow::Result<()> {
+    let (_, config) = read(file)?;
+    let contents = contents(&config.job_names(), &config).join("\n  ");
+    print::line(format!("the configuration is right\n  jobs: {contents}"))
 }
 
 /// The bounds of a node's scraper. An agent has the defaults.

@@ -103,9 +103,11 @@ pub(super) fn show_report(report: &ReadReport) -> String {
     let shards: BTreeSet<u32> = report.shards.iter().map(|shard| shard.shard).collect();
     let nodes: BTreeSet<u64> = report.shards.iter().map(|shard| shard.node).collect();
     let nodes: Vec<String> = nodes.iter().map(u64::to_string).collect();
-    let mut text = format!("read: {level}, {} shard(s)", shards.len());
-    if !nodes.is_empty() {
-        text.push_str(&format!(" at node(s) {}", nodes.join(" ")));
+    let mut text = format!("read: {level}, {}", counted(shards.len() as u64, "shard"));
+    match nodes.as_slice() {
+        [] => {}
+        [node] => text.push_str(&format!(" at node {node}")),
+        nodes => text.push_str(&format!(" at nodes {}", nodes.join(" "))),
     }
     let stalest = report.shards.iter().filter_map(|shard| shard.staleness).max();
     if let Some(stalest) = stalest.filter(|stalest| !stalest.is_zero()) {
@@ -174,8 +176,8 @@ mod tests {
         };
         assert_eq!(
             show_report(&report),
-            "read: bounded, 3 shard(s) at node(s) 1 3, at most 250 ms old"
+            "read: bounded, 3 shards at nodes 1 3, at most 250 ms old"
         );
-        assert_eq!(show_report(&ReadReport::default()), "read: unstated, 0 shard(s)");
+        assert_eq!(show_report(&ReadReport::default()), "read: unstated, 0 shards");
     }
 }

@@ -9,13 +9,15 @@ use quorate_api::{Clock as _, SystemClock};
 
 use super::connect::parse_duration;
 
+const MEAN_YEAR_MS: i64 = 31_556_952_000;
+
 /// Now, milliseconds since the Unix epoch.
 pub(super) fn now_ms() -> i64 {
     SystemClock.now_ms()
 }
 
-/// For clap: a time as milliseconds since the Unix epoch.
-pub(super) fn parse_time(text: &str) -> Result<i64, String> {
+/// A time in RFC 3339 or Unix seconds, as milliseconds since the Unix epoch.
+pub(super) fn parse_timestamp(text: &str) -> Result<i64, String> {
     let expected = || "expected a time like 2026-11-21T12:00:00Z or 1763726400.5 (Unix seconds)".to_owned();
     if let Ok(seconds) = text.parse::<f64>() {
         let ms = (seconds * 1_000.0).round();
@@ -31,14 +33,16 @@ pub(super) fn parse_time(text: &str) -> Result<i64, String> {
         .map_err(|_| expected())
 }
 
-/// For clap: a time as [`parse_time`] reads it, `now`, or a duration from now with its sign, such as `-7d`.
-pub(super) fn parse_moment(text: &str) -> Result<i64, String> {
-    let duration = |sign| parse_duration(text.strip_prefix(sign)?).ok().map(millis);
+/// For clap: a time as [`parse_timestamp`] reads it, `now`, or a duration from now, such as `now-1h` or `-7d`.
+pub(super) fn parse_time(text: &str) -> Result<i64, String> {
+    let offset = text.strip_prefix("now").unwrap_or(text);
+    let duration = |sign| parse_duration(offset.strip_prefix(sign)?).ok().map(millis);
     match (text, duration('-'), duration('+')) {
         ("now", ..) => Ok(now_ms()),
         (_, Some(before_ms), _) => Ok(now_ms().saturating_sub(before_ms)),
         (_, _, Some(after_ms)) => Ok(now_ms().saturating_add(after_ms)),
-        _ => parse_time(text).map_err(|expected| format!("{expected}, or one from now like -7d or +2h")),
+        _ => parse_timestamp(text)
+            .map_err(|expected| format!("{expected}, or one from now like now-1h or +2h")),
     }
 }
 
@@ -56,7 +60,8 @@ pub(super) fn show_second(timestamp_ms: i64) -> String {
 /// milliseconds when there are any.
 pub(super) fn show_time(timestamp_ms: i64, with_date: bool) -> String {
     let Ok(time) = Timestamp::from_millisecond(timestamp_ms) else {
-        return timestamp_ms.to_string();
+        // The calendar ends at the year 9999. Beyond it, years are of the mean length.
+        return format!("the year {}", 1970 + timestamp_ms.div_euclid(MEAN_YEAR_MS));
     };
     let format = match (with_date, timestamp_ms.rem_euclid(1_000)) {
         (true, 0) => "%Y-%m-%d %H:%M:%S",
@@ -70,7 +75,7 @@ pub(super) fn show_time(timestamp_ms: i64, with_date: bool) -> String {
 /// Flags for the time span of questions about series and labels.
 #[derive(Debug, Clone, Args)]
 pub(super) struct SpanArgs {
-    /// Only what has samples from this time on, RFC 3339 or Unix seconds.
+    /// Only what has samples from this time on: RFC 3339, Unix seconds, or such as now-1h.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     start: Option<i64>,
     /// Only what has samples until this time. Default: now.
@@ -101,9 +106,28 @@ mod tests {
         assert_eq!(parse_time("-1"), Ok(-1_000));
         assert_eq!(parse_time("2025-11-21T12:00:00Z"), Ok(1_763_726_400_000));
         assert_eq!(parse_time("2025-11-21T13:00:00.25+01:00"), Ok(1_763_726_400_250));
-        for wrong in ["", "now", "inf", "nan", "1e300", "2025-11-21"] {
+        for wrong in ["", "now-", "now1h", "now-1", "inf", "nan", "1e300", "2025-11-21"] {
             assert!(parse_time(wrong).is_err(), "{wrong}");
         }
+    }
+
+    #[test]
+    fn times_may_be_counted_from_now() {
+        for (text, offset_ms) in [
+            ("now", 0),
+            ("now-1h", -3_600_000),
+            ("now+90s", 90_000),
+            ("-1m", -60_000),
+        ] {
+            let (before, parsed, after) = (now_ms(), parse_time(text).unwrap(), now_ms());
+            assert!((before..=after).contains(&(parsed - offset_ms)), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_time_beyond_the_calendar_is_no_bare_number() {
+        assert_eq!(show_second(100_000 * MEAN_YEAR_MS), "the year 101970");
+        assert!(show_second(i64::MAX).starts_with("the year 29"));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 use quorate_client::{CardinalityResponse, ChunkStats, Churn, NamedCount, Percentiles, SeriesMemory};
+use serde_json::{Value, json};
 
 use super::connect::ConnectArgs;
 use super::table;
@@ -23,6 +24,9 @@ enum TsdbCommand {
         /// Entries of each list.
         #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=10_000))]
         limit: u32,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
         #[command(flatten)]
         connect: ConnectArgs,
     },
@@ -31,11 +35,62 @@ enum TsdbCommand {
 /// Runs `quorate tsdb`.
 pub async fn run(args: TsdbArgs) -> anyhow::Result<()> {
     match args.command {
-        TsdbCommand::Analyze { limit, connect } => {
+        TsdbCommand::Analyze { limit, json, connect } => {
             let answer = connect.client().await?.cardinality(limit).await?;
+            if json {
+                return print::line(as_json(&answer));
+            }
             print::text(describe(&answer))
         }
     }
+}
+
+fn as_json(answer: &CardinalityResponse) -> Value {
+    let counts = |list: &[NamedCount]| -> Value {
+        list.iter()
+            .map(|entry| json!({"name": entry.name, "count": entry.count}))
+            .collect()
+    };
+    let sizes = |sizes: Option<Percentiles>| {
+        sizes
+            .map(|Percentiles { p10, p50, p90, max }| json!({"p10": p10, "p50": p50, "p90": p90, "max": max}))
+    };
+    let memory = answer.memory.as_ref().map(|memory| {
+        json!({
+            "series": memory.series, "labels": memory.labels, "symbols": memory.symbols,
+            "postings": memory.postings, "chunks": memory.chunks,
+        })
+    });
+    let churn = answer.churn.as_ref().map(|churn| {
+        let spans = churn.spans.iter().map(|span| {
+            json!({"startMs": span.start_ms, "active": span.active, "began": span.began, "ended": span.ended})
+        });
+        json!({
+            "series": churn.series, "spans": spans.collect::<Value>(),
+            "seriesByMetric": counts(&churn.series_by_metric), "seriesByPair": counts(&churn.series_by_pair),
+            "valuesByLabel": counts(&churn.values_by_label),
+        })
+    });
+    let chunks = answer.chunks.as_ref().map(|chunks| {
+        let codecs = chunks.codecs.iter().map(|codec| {
+            json!({"codec": codec.codec, "chunks": codec.chunks, "samples": codec.samples, "bytes": codec.bytes})
+        });
+        json!({
+            "chunks": chunks.chunks, "samples": sizes(chunks.samples), "bytes": sizes(chunks.bytes),
+            "codecs": codecs.collect::<Value>(),
+        })
+    });
+    // These count all tenants, so a login for one tenant doesn't get them.
+    let of_all = |count: u64| answer.memory.is_some().then_some(count);
+    json!({
+        "node": answer.node, "shards": answer.shards, "activeSeries": answer.active_series,
+        "registeredSeries": answer.registered_series, "allSeries": of_all(answer.all_series), "labelPairs": answer.label_pairs,
+        "seriesByMetric": counts(&answer.series_by_metric), "valuesByLabel": counts(&answer.values_by_label),
+        "valueBytesByLabel": counts(&answer.value_bytes_by_label), "seriesByPair": counts(&answer.series_by_pair),
+        "headChunks": of_all(answer.head_chunks), "headSamples": of_all(answer.head_samples), "flushedChunks": of_all(answer.flushed_chunks),
+        "flushedSamples": of_all(answer.flushed_samples), "flushedBytes": of_all(answer.flushed_bytes),
+        "memoryBytes": memory, "churn": churn, "newestChunks": chunks,
+    })
 }
 
 fn describe(answer: &CardinalityResponse) -> String {
@@ -46,8 +101,8 @@ fn describe(answer: &CardinalityResponse) -> String {
     if let Some(memory) = &answer.memory {
         out += &memory_table(memory, answer.all_series);
         out += &format!(
-            "Unflushed: {} samples in {} chunks. Flushed: {} samples in {} chunks, {} bytes a sample before \
-         RocksDB's compression.\n\n",
+            "In memory and in the log on disk: {} samples in {} chunks.\nFlushed to the database: {} samples in {} \
+             chunks, {} bytes a sample before RocksDB's compression.\n\n",
             answer.head_samples,
             answer.head_chunks,
             answer.flushed_samples,

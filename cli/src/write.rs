@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
@@ -11,6 +12,7 @@ use quorate_ingest::{TextEntries, TextEntry};
 
 use super::connect::ConnectArgs;
 use super::families::Families;
+use super::table::counted;
 use super::time::{now_ms, parse_time};
 use crate::print;
 
@@ -20,13 +22,16 @@ const MAX_INPUT_BYTES: u64 = 256 << 20;
 /// Samples in one request.
 const MAX_REQUEST_SAMPLES: usize = 10_000;
 
+/// How long a refused token is tried: a node may not have heard yet of one that was just made.
+const NEW_TOKEN_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// Wrong lines that are listed before giving up.
 const MAX_LISTED_ERRORS: usize = 10;
 
 /// Store samples read from stdin, in Prometheus's text format: name, labels, value, and milliseconds if known
 #[derive(Debug, Args)]
 pub struct WriteArgs {
-    /// The time of samples without one: RFC 3339 or Unix seconds. Default: now.
+    /// The time of samples without one: RFC 3339, Unix seconds, or such as now-1h. Default: now.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     time: Option<i64>,
     #[command(flatten)]
@@ -42,7 +47,11 @@ pub async fn run(args: WriteArgs) -> anyhow::Result<()> {
     let mut families = Families::default();
     let requests = requests(&input, args.time.unwrap_or_else(now_ms), &mut families)?;
     ensure!(!requests.is_empty(), "there is no sample in the input");
-    let client = args.connect.client().await?;
+    let client = args
+        .connect
+        .client()
+        .await?
+        .with_credential_timeout(NEW_TOKEN_TIMEOUT);
     let mut total = Total::default();
     for request in requests {
         let written = client
@@ -115,7 +124,6 @@ fn requests(input: &str, default_ts_ms: i64, families: &mut Families) -> anyhow:
 struct Total {
     stored: u64,
     duplicate: u64,
-    shards: BTreeMap<u32, u64>,
     /// By reason: how many and the first.
     rejections: BTreeMap<String, (u64, String)>,
 }
@@ -124,9 +132,6 @@ impl Total {
     fn add(&mut self, written: WriteResult) {
         self.stored += written.samples_stored;
         self.duplicate += written.samples_duplicate;
-        for receipt in written.receipts {
-            *self.shards.entry(receipt.shard).or_default() += receipt.samples;
-        }
         for rejection in written.rejections {
             let entry = self
                 .rejections
@@ -143,18 +148,16 @@ impl Total {
     fn before_failure(&self) -> String {
         match self.stored + self.duplicate {
             0 => "the write failed".to_owned(),
-            stored => format!("the write failed after {stored} samples were stored"),
+            stored => format!("the write failed after storing {}", counted(stored, "sample")),
         }
     }
 
     fn describe(&self) -> String {
-        let mut text = format!("stored {} samples", self.stored);
-        if self.duplicate > 0 {
-            text.push_str(&format!(", {} were there already", self.duplicate));
-        }
-        if !self.shards.is_empty() {
-            let shards: Vec<String> = self.shards.keys().map(u32::to_string).collect();
-            text.push_str(&format!(" (shards {})", shards.join(" ")));
+        let mut text = format!("stored {}", counted(self.stored, "sample"));
+        match self.duplicate {
+            0 => {}
+            1 => text.push_str(", 1 was there already"),
+            many => text.push_str(&format!(", {many} were there already")),
         }
         text.push('\n');
         for (reason, (samples, first)) in &self.rejections {
@@ -231,8 +234,14 @@ mod tests {
         }
         assert_eq!(
             total.describe(),
-            "stored 6 samples, 2 were there already (shards 1 2)\nrejected 4 (too_old), the first: up at 1\n"
+            "stored 6 samples, 2 were there already\nrejected 4 (too_old), the first: up at 1\n"
         );
         assert_eq!(total.rejected(), 4);
+        let one = Total {
+            stored: 1,
+            duplicate: 1,
+            ..Total::default()
+        };
+        assert_eq!(one.describe(), "stored 1 sample, 1 was there already\n");
     }
 }

@@ -4,12 +4,12 @@ use crate::balance::{BackoffOptions, Pick};
 use crate::endpoints::Endpoints;
 use crate::error::ClientError;
 use crate::token::Bearer;
-use quorate_proto::TENANT_HEADER;
 use quorate_proto::v1::alerts_client::AlertsClient;
 use quorate_proto::v1::cleaning_client::CleaningClient;
 use quorate_proto::v1::cluster_client::ClusterClient;
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::scrape_client::ScrapeClient;
+use quorate_proto::{ErrorCode, TENANT_HEADER};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,10 +24,13 @@ const MAX_TENANT_BYTES: usize = 128;
 /// What holds for every call of a client.
 #[derive(Debug, Clone)]
 pub(crate) struct CallOptions {
-    pub(crate) tenant: MetadataValue<Ascii>,
+    /// Without one, the cluster chooses by the credential.
+    pub(crate) tenant: Option<MetadataValue<Ascii>>,
     pub(crate) credential: Option<Arc<Bearer>>,
     /// For a call with all its attempts.
     pub(crate) timeout: Duration,
+    /// How long a refused credential is tried again. Without it, until the deadline.
+    pub(crate) credential_timeout: Option<Duration>,
     /// For one attempt of a write or of a status call. Queries may take the whole `timeout`.
     pub(crate) attempt_timeout: Duration,
     pub(crate) max_attempts: u32,
@@ -109,7 +112,7 @@ impl Client {
     /// The same client for another tenant.
     pub fn with_tenant(&self, tenant: &str) -> Result<Self, ClientError> {
         let mut client = self.clone();
-        client.options.tenant = tenant_value(tenant)?;
+        client.options.tenant = Some(tenant_value(tenant)?);
         Ok(client)
     }
 
@@ -118,6 +121,15 @@ impl Client {
     pub fn with_timeout(&self, timeout: Duration) -> Self {
         let mut client = self.clone();
         client.options.timeout = timeout;
+        client
+    }
+
+    /// The same client, but a call gives up after this time if its token is refused. By default a write is tried
+    /// until its deadline, because somebody may replace the token meanwhile. Streams of writes always do that.
+    #[must_use]
+    pub fn with_credential_timeout(&self, timeout: Duration) -> Self {
+        let mut client = self.clone();
+        client.options.credential_timeout = Some(timeout);
         client
     }
 
@@ -142,9 +154,9 @@ impl Client {
     /// A request with this client's tenant and the attempt's time as its gRPC timeout.
     pub(crate) fn request<T>(&self, message: T, timeout: Option<Duration>) -> Request<T> {
         let mut request = Request::new(message);
-        request
-            .metadata_mut()
-            .insert(TENANT_HEADER, self.options.tenant.clone());
+        if let Some(tenant) = &self.options.tenant {
+            request.metadata_mut().insert(TENANT_HEADER, tenant.clone());
+        }
         if let Some(credential) = &self.options.credential {
             request
                 .metadata_mut()
@@ -165,7 +177,8 @@ impl Client {
         F: Fn(Attempt) -> Fut,
         Fut: Future<Output = Result<R, ClientError>>,
     {
-        let deadline = Instant::now() + self.options.timeout;
+        let started = Instant::now();
+        let deadline = started + self.options.timeout;
         let mut tried = Vec::new();
         let mut pauses = 0;
         let mut last = None;
@@ -183,13 +196,21 @@ impl Client {
             tracing::debug!(%error, attempts, "attempt failed");
             tried.push(pick.target);
             let more_endpoints = tried.len() < self.endpoints.len();
-            let pause = if error.blames_endpoint() && more_endpoints {
+            let mut pause = if error.blames_endpoint() && more_endpoints {
                 Duration::ZERO
             } else {
                 tried.clear();
                 pauses += 1;
                 self.pause(pauses, &error)
             };
+            if let Some(timeout) = self.options.credential_timeout
+                && error.code() == Some(ErrorCode::CredentialRefused)
+            {
+                let Some(left) = timeout.checked_sub(started.elapsed()) else {
+                    return Err(error);
+                };
+                pause = pause.min(left);
+            }
             last = Some(Box::new(error));
             if Instant::now() + pause >= deadline {
                 return Err(ClientError::DeadlineExceeded {

@@ -16,7 +16,7 @@ use std::time::Duration;
 pub struct ClientBuilder {
     endpoints: Vec<(String, f64)>,
     policy: Policy,
-    tenant: String,
+    tenant: Option<String>,
     timeout: Duration,
     attempt_timeout: Duration,
     connect_timeout: Duration,
@@ -32,7 +32,7 @@ impl Default for ClientBuilder {
         Self {
             endpoints: Vec::new(),
             policy: Policy::RoundRobin,
-            tenant: DEFAULT_TENANT.to_owned(),
+            tenant: Some(DEFAULT_TENANT.to_owned()),
             timeout: Duration::from_secs(30),
             attempt_timeout: Duration::from_secs(10),
             connect_timeout: Duration::from_secs(2),
@@ -105,7 +105,7 @@ impl ClientBuilder {
         self
     }
 
-    /// Logs in with a token, as `quorate access token create` makes them.
+    /// Logs in with a token, as `quorate access token add` makes them.
     pub fn token(mut self, token: &str) -> Result<Self, ClientError> {
         self.token = Some(Arc::new(Bearer::fixed(token)?));
         Ok(self)
@@ -127,7 +127,14 @@ impl ClientBuilder {
     /// The tenant, see [`Client::with_tenant`]. Default: `default`.
     #[must_use]
     pub fn tenant(mut self, tenant: impl Into<String>) -> Self {
-        self.tenant = tenant.into();
+        self.tenant = Some(tenant.into());
+        self
+    }
+
+    /// Names no tenant. A token or certificate for one tenant then means that tenant, and others mean `default`.
+    #[must_use]
+    pub fn tenant_of_credential(mut self) -> Self {
+        self.tenant = None;
         self
     }
 
@@ -176,7 +183,7 @@ impl ClientBuilder {
 
     /// Makes the client. Connections are opened when they are first needed. Needs a tokio runtime.
     pub fn connect(self) -> Result<Client, ClientError> {
-        let tenant = tenant_value(&self.tenant)?;
+        let tenant = self.tenant.as_deref().map(tenant_value).transpose()?;
         let dialer = self.tls.as_ref().map(Dialer::new).transpose();
         let dialer = dialer.map_err(|error| ClientError::InvalidCredentials(error.to_string()))?;
         let endpoints = Endpoints::new(
@@ -190,6 +197,7 @@ impl ClientBuilder {
             tenant,
             credential: self.token,
             timeout: self.timeout,
+            credential_timeout: None,
             attempt_timeout: self.attempt_timeout,
             max_attempts: self.max_attempts,
             backoff: self.backoff,

@@ -4,13 +4,14 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 use quorate_cli::print;
-use quorate_config::ServerArgs;
+use quorate_cluster::DataDir;
+use quorate_config::{Config, ServerArgs};
 
 use crate::{node, offline, server};
 
 /// A metrics database that keeps every acknowledged sample on a majority of its nodes.
 #[derive(Debug, Parser)]
-#[command(name = "quorate", version, about, max_term_width = 100)]
+#[command(name = "quorate", version, max_term_width = 100)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -50,6 +51,27 @@ fn workers() -> usize {
     std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2))
 }
 
+/// For `config check`: fails if a node would refuse the data directory as another node's or another cluster's.
+fn check_data(config: &Config, certified: Option<&str>) -> anyhow::Result<()> {
+    let dir = &config.data_dir;
+    // Opening it would make a missing lock file, and reading would restore a lost identity. A check changes nothing.
+    let has_identity = dir.join("IDENTITY").metadata().is_ok_and(|file| file.len() > 0);
+    let is_whole = has_identity && dir.join("LOCK").is_file();
+    // If a node runs there, or the folder is another user's, nothing can be said.
+    let Some(Ok(opened)) = is_whole.then(|| DataDir::open(dir)) else {
+        return Ok(());
+    };
+    if let (Some(identity), Some(certified)) = (opened.identity(config.node_id)?, certified) {
+        let (dir, own) = (dir.display(), identity.cluster_id);
+        anyhow::ensure!(
+            own == certified,
+            "the certificates are for cluster {certified}, and data_dir {dir} belongs to {own}; make others with \
+             --cluster-id {own}"
+        );
+    }
+    Ok(())
+}
+
 /// The command line as it is parsed: commands, flags and their help.
 pub fn command() -> clap::Command {
     Cli::command()
@@ -79,7 +101,7 @@ pub fn run() -> ExitCode {
                         .with_writer(std::io::stderr)
                         .init();
                 }
-                command.run().await
+                command.run(check_data).await
             }
             Command::Completions { shell } => {
                 let mut script = Vec::new();

@@ -150,7 +150,7 @@ fn an_alert_is_told_once_and_its_end_too() {
         &["alerts", "config", "apply"],
     );
     let applied = apply(&cluster, tmp.path(), "disks.yml", RULES, &["rules", "apply"]);
-    assert_eq!(applied, "disks.yml: 2 rules in 1 groups\n");
+    assert_eq!(applied, "disks.yml: 2 rules in 1 group\n");
 
     write(&cluster, "disk_free{disk=\"a\"} 5");
     wait_for("the notification", || (hook.told().len() == 1).then_some(()));

@@ -47,6 +47,9 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("rules apply FILE", "rules apply alerts.yml"),
     ("scrape apply FILE", "scrape apply prometheus.yml"),
     ("cleaning apply FILE", "cleaning apply cleaning.yml"),
+    // These two name addresses that aren't this test's. deploy.rs checks them.
+    ("apply deploy/prometheus.yml", "apply prometheus.yml"),
+    ("apply deploy/alertmanager.yml", "apply alertmanager.yml"),
     ("FILE...", "script.test"),
     ("FILE", "quorate.yaml"),
     ("{name}=N", "max_series=7"),
@@ -243,6 +246,29 @@ fn every_command_that_a_sentence_names_exists() {
     assert!(checked > 8, "only {checked} were found");
 }
 
+#[test]
+fn both_orders_of_a_check_and_the_usual_verbs_are_understood() {
+    for line in [
+        "check rules a.yml",
+        "check alerts a.yml",
+        "config check a.yml",
+        "scrape check a.yml",
+        "cleaning check a.yml",
+        "alerts list",
+        "rules show",
+        "scrape list",
+        "silence delete 1",
+        "access token delete a",
+        "access user delete a",
+        "cluster limits show",
+        "tsdb analyze --json",
+        "series up --start now-1h --end now",
+    ] {
+        let words = calls(&format!("quorate {line}")).remove(0);
+        assert!(complaint(&words).is_none(), "{line}");
+    }
+}
+
 /// Runs a line as a shell does, in a home where a development cluster runs.
 fn run(line: &str, home: &Path) {
     let programs = Path::new(env!("CARGO_BIN_EXE_quorate")).parent().unwrap();
@@ -293,6 +319,7 @@ fn every_command_that_needs_only_a_node_succeeds() {
     std::fs::write(home.join("alertmanager.yml"), config).unwrap();
     std::fs::write(home.join("prometheus.yml"), "scrape_configs: [{job_name: none}]").unwrap();
     std::fs::copy(root().join("deploy/cleaning.yml"), home.join("cleaning.yml")).unwrap();
+    std::os::unix::fs::symlink(root().join("deploy"), home.join("deploy")).unwrap();
     run("gzip -k samples.om; quorate check example > quorate.yaml", home);
 
     let written = documents();

@@ -89,6 +89,21 @@ fn the_example_passes_the_check() {
 }
 
 #[test]
+fn the_samples_that_the_readme_names_are_right() {
+    for (command, file) in [
+        (&["config", "check", "--syntax-only"][..], "quorate.yaml"),
+        (&["scrape", "check"], "prometheus.yml"),
+        (&["rules", "check"], "alerts.yml"),
+    ] {
+        let output = quorate(&[command, &[deploy(file).to_str().unwrap()]].concat());
+        assert!(output.status.success(), "{file}: {}", said(&output));
+    }
+    let sample = text("quorate.yaml");
+    let keys = &sample[sample.find("node_id:").unwrap()..];
+    assert!(text("../README.md").contains(keys));
+}
+
+#[test]
 fn the_containers_are_one_cluster() {
     let services = services();
     let mut configs: Vec<Config> = Vec::new();

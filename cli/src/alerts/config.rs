@@ -9,6 +9,7 @@ use quorate_client::TemplateFile;
 use crate::connect::ConnectArgs;
 use crate::files::read_notify_file;
 use crate::print;
+use crate::table::counted;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ConfigCommand {
@@ -29,7 +30,7 @@ pub(super) enum ConfigCommand {
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Tell nobody any more.
+    /// Delete the configuration: nobody is notified any more.
     Delete {
         #[command(flatten)]
         connect: ConnectArgs,
@@ -43,28 +44,29 @@ pub(super) async fn run(command: ConfigCommand) -> anyhow::Result<()> {
         ConfigCommand::Show { connect } => {
             let config = connect.client().await?.notify_config().await?;
             if config.text.is_empty() {
-                print::note("nobody is told of alerts; `quorate alerts config apply FILE` changes that");
+                print::note("nobody is notified of alerts; `quorate alerts config apply FILE` changes that");
             }
             print::text(config.text)
         }
         ConfigCommand::Delete { connect } => {
             let client = connect.client().await?;
             client.set_notify_config("", HashMap::new()).await?;
-            print::line("nobody is told of alerts any more")
+            print::line("nobody is notified of alerts any more")
         }
     }
 }
 
-fn check(path: &Path) -> anyhow::Result<()> {
+/// Runs `quorate alerts config check`.
+pub(crate) fn check(path: &Path) -> anyhow::Result<()> {
     let file = read_notify_file(path)?;
     print::warnings(&file.warnings);
     print::line(format!(
-        "{}: {} receivers, {} routes, {} inhibition rules, {} template files",
+        "{}: {}, {}, {}, {}",
         path.display(),
-        file.config.receivers.len(),
-        file.config.routes.iter().count(),
-        file.config.inhibit_rules.len(),
-        file.source.templates.len()
+        counted(file.config.receivers.len() as u64, "receiver"),
+        counted(file.config.routes.iter().count() as u64, "route"),
+        counted(file.config.inhibit_rules.len() as u64, "inhibition rule"),
+        counted(file.source.templates.len() as u64, "template file")
     ))
 }
 
@@ -87,7 +89,7 @@ async fn apply(path: &Path, connect: &ConnectArgs) -> anyhow::Result<()> {
         applied => applied?,
     }
     print::line(format!(
-        "{} receivers are told of alerts now",
-        file.config.receivers.len()
+        "alerts go to {} now",
+        counted(file.config.receivers.len() as u64, "receiver")
     ))
 }

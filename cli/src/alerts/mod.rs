@@ -10,6 +10,7 @@ mod silence;
 use anyhow::ensure;
 use clap::{Args, Subcommand};
 
+pub(crate) use self::config::check as check_config;
 pub use self::silence::{SilenceArgs, run_silence};
 use crate::connect::ConnectArgs;
 use crate::print::{self, one_line};
@@ -31,7 +32,7 @@ pub struct AlertsArgs {
 enum AlertsCommand {
     /// Show what fires, and how far its notifications are. This is the default.
     List(list::ListArgs),
-    /// Who is told of what: Alertmanager's configuration.
+    /// Who is notified of what: Alertmanager's configuration.
     #[command(subcommand)]
     Config(config::ConfigCommand),
     /// Send a harmless notification to a receiver, and say what came back.
@@ -41,7 +42,7 @@ enum AlertsCommand {
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Show what fired, who was told, and why somebody wasn't.
+    /// Show what fired, who was notified, and why somebody wasn't.
     History(history::HistoryArgs),
     /// Show which routes would take an alert with these labels.
     Route(preview::RouteArgs),

@@ -21,7 +21,7 @@ use crate::connect::{ConnectArgs, needs_newer_node};
 use crate::files::read_notify_file;
 use crate::print::{self, one_line};
 use crate::table::show_labels;
-use crate::time::{now_ms, parse_moment, parse_time};
+use crate::time::{now_ms, parse_time, parse_timestamp};
 
 /// Most bytes of a file with alerts.
 const MAX_ALERTS_BYTES: u64 = 16 << 20;
@@ -38,7 +38,7 @@ pub(super) struct RouteArgs {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// The time for time intervals: RFC 3339, Unix seconds, or from now, such as +8h. Default: now.
-    #[arg(long, value_parser = parse_moment, allow_hyphen_values = true, value_name = "TIME")]
+    #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     time: Option<i64>,
     /// Fail unless the routes have exactly these receivers, in order and separated by commas.
     #[arg(long, value_delimiter = ',', value_name = "RECEIVER")]
@@ -310,7 +310,7 @@ fn parse_alerts(text: &str) -> anyhow::Result<Examples> {
     };
     // Go writes the year 1 for no time.
     let time_ms = |text: Option<String>| match text {
-        Some(text) => parse_time(&text)
+        Some(text) => parse_timestamp(&text)
             .map(|time_ms| time_ms.max(0))
             .map_err(|error| anyhow!("{text:?}: {error}")),
         None => Ok(0),

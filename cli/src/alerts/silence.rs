@@ -11,7 +11,7 @@ use super::matchers;
 use crate::connect::{ConnectArgs, parse_duration};
 use crate::print::{self, one_line};
 use crate::table::{self, counted};
-use crate::time::{millis, now_ms, parse_moment, show_second};
+use crate::time::{millis, now_ms, parse_time, show_second};
 
 /// How long the alerts of a new silence are counted. It is in force already, and nobody should wait for a remark.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -26,6 +26,7 @@ pub struct SilenceArgs {
 #[derive(Debug, Subcommand)]
 enum SilenceCommand {
     /// Keep alerts quiet for a while. Prints the id of the silence.
+    #[command(alias = "create")]
     Add(AddArgs),
     /// Let a silence end later.
     Extend {
@@ -35,7 +36,7 @@ enum SilenceCommand {
         #[arg(long, value_parser = parse_duration, default_value = "1h", value_name = "DURATION")]
         duration: Duration,
         /// Until when, instead of --duration.
-        #[arg(long, value_parser = parse_moment, value_name = "TIME", conflicts_with = "duration")]
+        #[arg(long, value_parser = parse_time, value_name = "TIME", conflicts_with = "duration")]
         end: Option<i64>,
         #[command(flatten)]
         connect: ConnectArgs,
@@ -51,8 +52,9 @@ enum SilenceCommand {
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// End silences now.
-    Expire {
+    /// End silences now. `list --all` still shows them.
+    #[command(aliases = ["expire", "remove"])]
+    Delete {
         /// Their ids, as `list` shows them.
         #[arg(required = true)]
         ids: Vec<String>,
@@ -67,13 +69,13 @@ struct AddArgs {
     #[arg(required = true)]
     matchers: Vec<String>,
     /// When it begins: RFC 3339, Unix seconds, or from now, such as +2h. Default: now.
-    #[arg(long, value_parser = parse_moment, value_name = "TIME")]
+    #[arg(long, value_parser = parse_time, value_name = "TIME")]
     start: Option<i64>,
     /// For how long.
     #[arg(long, value_parser = parse_duration, default_value = "1h", value_name = "DURATION")]
     duration: Duration,
     /// When it ends, instead of --duration.
-    #[arg(long, value_parser = parse_moment, value_name = "TIME", conflicts_with = "duration")]
+    #[arg(long, value_parser = parse_time, value_name = "TIME", conflicts_with = "duration")]
     end: Option<i64>,
     /// Why.
     #[arg(long, default_value = "", value_name = "TEXT")]
@@ -103,7 +105,7 @@ pub async fn run_silence(args: SilenceArgs) -> anyhow::Result<()> {
             }
             print::line(describe(&silences))
         }
-        SilenceCommand::Expire { ids, connect } => {
+        SilenceCommand::Delete { ids, connect } => {
             let client = connect.client().await?;
             for id in ids {
                 client.end_silence(&id).await?;
@@ -113,13 +115,19 @@ pub async fn run_silence(args: SilenceArgs) -> anyhow::Result<()> {
     }
 }
 
+/// The latest end that a cluster stores, in the year 9999.
+fn last_ms() -> i64 {
+    jiff::Timestamp::MAX.as_second() * 1_000
+}
+
 async fn add(args: AddArgs) -> anyhow::Result<()> {
     matchers::parse(&args.matchers)?;
     let matchers = matchers::spelled_out(&args.matchers);
     let starts_at_ms = args.start.unwrap_or_else(now_ms);
     let ends_at_ms = args
         .end
-        .unwrap_or(starts_at_ms.saturating_add(millis(args.duration)));
+        .unwrap_or(starts_at_ms.saturating_add(millis(args.duration)))
+        .min(last_ms());
     let silence = Silence {
         matchers: matchers.clone(),
         starts_at_ms,
@@ -158,7 +166,9 @@ async fn extend(client: &Client, id: &str, duration: Duration, end_ms: Option<i6
         silence.state != "expired",
         "the silence ended at {old_end}; it can't be extended, so add a new one"
     );
-    let ends_at_ms = end_ms.unwrap_or(silence.ends_at_ms.saturating_add(millis(duration)));
+    let ends_at_ms = end_ms
+        .unwrap_or(silence.ends_at_ms.saturating_add(millis(duration)))
+        .min(last_ms());
     ensure!(
         ends_at_ms >= silence.ends_at_ms,
         "the silence ends later already, at {old_end}"

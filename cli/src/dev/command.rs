@@ -20,7 +20,7 @@ const MAX_NODES: u64 = 64;
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 const RESTART_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Run a cluster on this machine. Stops with Ctrl-C; started again, it has its data.
+/// Run a cluster on this machine. Stops with Ctrl-C; started again, it has its data and its ports.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct DevArgs {
@@ -36,12 +36,13 @@ pub struct DevArgs {
     #[arg(long)]
     no_collector: bool,
     /// Print one line of JSON when the cluster is up, and nothing else. OpenTelemetry's ports 4317 and 4318 stay closed.
+    /// A new --dir then gets any free ports instead of 7400 and 7401.
     #[arg(long)]
     json: bool,
-    /// The first node's HTTP port; the others follow. Default: free ones.
+    /// The first node's HTTP port; the others follow. Default: as at the last start, else 7400, 7410, … if they are free.
     #[arg(long, value_name = "PORT")]
     http_port: Option<u16>,
-    /// The first node's gRPC port; the others follow. Default: free ones.
+    /// The first node's gRPC port; the others follow. Default: as at the last start, else 7401, 7411, … if they are free.
     #[arg(long, value_name = "PORT")]
     grpc_port: Option<u16>,
 }
@@ -82,11 +83,21 @@ async fn cluster(args: DevArgs) -> anyhow::Result<()> {
             "expected 1 to {MAX_NODES} nodes, found {nodes}"
         );
     }
-    let dir = args.dir.map_or_else(default_dir, Ok)?;
+    let dir = args.dir.clone().map_or_else(default_dir, Ok)?;
     let directory = Directory::open(&dir)?;
     let nodes = directory.node_count(args.nodes, DEFAULT_NODES)?;
-    let mut addresses = ports::choose(nodes, args.http_port, args.grpc_port)?;
-    // Programs start many clusters at once, which would race for these ports.
+    let mut kept = directory.ports().unwrap_or_else(|error| {
+        print::warnings(&[format!("the ports are chosen anew: {error:#}")]);
+        ports::Kept::default()
+    });
+    // Programs start many clusters at once, which would race for well-known ports.
+    let wishes = ports::Wishes {
+        given: [args.http_port, args.grpc_port],
+        usual: (!args.json || args.dir.is_none()).then(ports::usual),
+    };
+    let (mut addresses, notes) = ports::choose(nodes, wishes, &mut kept)?;
+    print::warnings(&notes);
+    directory.keep_ports(&kept)?;
     if !args.json {
         ports::add_if_free(&mut addresses, &ports::OTLP);
     }
@@ -127,7 +138,7 @@ async fn restart(dir: Option<PathBuf>, id: u64) -> anyhow::Result<()> {
     let dir = dir.map_or_else(default_dir, Ok)?;
     let node = control::ask(&dir, &Request::Restart(id)).await?;
     let deadline = Instant::now() + RESTART_TIMEOUT;
-    while ready::status(node.grpc.clone()).await.is_none() {
+    while !ready::answers(node.grpc.clone()).await {
         ensure!(
             Instant::now() < deadline,
             "node {id} (pid {}) doesn't answer; see {}",

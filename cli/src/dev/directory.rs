@@ -7,6 +7,10 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 
+use super::ports::Kept;
+
+const PORTS_FILE: &str = "ports.json";
+
 /// Largest `cluster.json` that is read.
 const MAX_CLUSTER_FILE_BYTES: u64 = 1 << 20;
 
@@ -117,11 +121,27 @@ impl Directory {
 
     /// Lets others find the cluster.
     pub(super) fn publish(&self, cluster: &ClusterFile) -> anyhow::Result<()> {
-        let text = serde_json::to_string(cluster)? + "\n";
-        let (path, partial) = (
-            self.path.join("cluster.json"),
-            self.path.join("cluster.json.partial"),
-        );
+        self.store("cluster.json", cluster)
+    }
+
+    /// The ports of earlier starts.
+    pub(super) fn ports(&self) -> anyhow::Result<Kept> {
+        let path = self.path.join(PORTS_FILE);
+        if !path.exists() {
+            return Ok(Kept::default());
+        }
+        serde_json::from_str(&quorate_config::read_file(&path)?)
+            .with_context(|| format!("can't read {}", path.display()))
+    }
+
+    /// Keeps them for the next start.
+    pub(super) fn keep_ports(&self, ports: &Kept) -> anyhow::Result<()> {
+        self.store(PORTS_FILE, ports)
+    }
+
+    fn store(&self, name: &str, value: &impl Serialize) -> anyhow::Result<()> {
+        let text = serde_json::to_string(value)? + "\n";
+        let (path, partial) = (self.path.join(name), self.path.join(format!("{name}.partial")));
         // Readers see the old or the new file, never half of one.
         fs::write(&partial, text)
             .and_then(|()| fs::rename(&partial, &path))

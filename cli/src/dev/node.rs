@@ -7,7 +7,8 @@ use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use quorate_config::environment_variable;
+use quorate_access::hash_secret;
+use quorate_config::{OptionalSha256, environment_variable};
 use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_death_signal};
 use tokio::process::{Child, Command};
 use tokio::sync::oneshot;
@@ -103,10 +104,10 @@ pub(super) fn configure(dir: &Path, id: u64, nodes: &[Addresses]) -> anyhow::Res
     Ok(path)
 }
 
-/// Starts a node. Its output goes to `dir/log`.
+/// Starts a node that knows the supervisor's token. Its output goes to `dir/log`.
 ///
 /// Call this on a thread that lives as long as the supervisor: the kernel ends the node when it ends.
-pub(super) fn start(dir: &Path) -> anyhow::Result<Child> {
+pub(super) fn start(dir: &Path, token: &str) -> anyhow::Result<Child> {
     let log_path = dir.join("log");
     let log = File::options().create(true).append(true).open(&log_path);
     let log = log.with_context(|| format!("can't open {}", log_path.display()))?;
@@ -115,7 +116,9 @@ pub(super) fn start(dir: &Path) -> anyhow::Result<Child> {
     for key in CONFIGURED {
         command.env_remove(environment_variable(key));
     }
+    let hash = OptionalSha256(Some(hash_secret(token)));
     command
+        .env(environment_variable("dev_token_sha256"), hash.to_string())
         .args([
             "dev",
             "exec",

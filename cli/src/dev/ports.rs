@@ -3,6 +3,8 @@
 use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::{Context as _, ensure};
+use quorate_config::Config;
+use serde::{Deserialize, Serialize};
 
 /// A node's addresses on loopback, as `host:port`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,46 +34,136 @@ pub(super) fn add_if_free(nodes: &mut [Addresses], wanted: &[(&'static str, u16)
     }
 }
 
-/// Addresses for `nodes` nodes: from the given first ports on, else free ones.
+/// Between a node's ports and the next one's, where one is too little.
+const STEP: u64 = 10;
+
+/// The ports that a directory's nodes had.
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Kept {
+    /// For each node its own port, then the one that stood in when that was taken.
+    http: Vec<Vec<u16>>,
+    grpc: Vec<Vec<u16>>,
+}
+
+/// Which ports are wanted, each for HTTP and then for gRPC.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Wishes {
+    /// The first node's, by flags. They are taken or the start fails.
+    pub(super) given: [Option<u16>; 2],
+    /// The first node's in a new directory, if they are free.
+    pub(super) usual: Option<[u16; 2]>,
+}
+
+/// The ports of a server, which the documentation uses.
+pub(super) fn usual() -> [u16; 2] {
+    let config = Config::default();
+    [config.http_listen.port(), config.grpc_listen.port()]
+}
+
+/// Addresses for `nodes` nodes, and a note for each port that is not the wanted one. `kept` learns of them.
 pub(super) fn choose(
     nodes: u64,
-    first_http: Option<u16>,
-    first_grpc: Option<u16>,
-) -> anyhow::Result<Vec<Addresses>> {
-    // Held until all are chosen, so that no port is chosen twice.
-    let mut held = Vec::new();
-    let mut next = |first: Option<u16>, offset: u64| -> anyhow::Result<String> {
-        let port = match first {
-            Some(first) => u16::try_from(u64::from(first) + offset).context("the ports end at 65535")?,
-            None => 0,
-        };
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
-            .with_context(|| format!("port {port} of 127.0.0.1 is taken"))?;
-        let address = listener.local_addr()?.to_string();
-        held.push(listener);
-        Ok(address)
+    wishes: Wishes,
+    kept: &mut Kept,
+) -> anyhow::Result<(Vec<Addresses>, Vec<String>)> {
+    ensure!(!wishes.given.contains(&Some(0)), "0 is not a port");
+    let step = match wishes.given {
+        [Some(http), Some(grpc)] if u64::from(http.abs_diff(grpc)) < nodes => STEP,
+        _ => 1,
     };
-    ensure!(first_http != Some(0) && first_grpc != Some(0), "0 is not a port");
-    let nodes = 0..nodes;
-    // The given ones first: a free port must not be one of theirs.
-    let mut columns = [Vec::new(), Vec::new()];
-    let mut order = [(0, first_http), (1, first_grpc)];
-    order.sort_by_key(|(_, first)| first.is_none());
-    for (column, first) in order {
-        for offset in nodes.clone() {
-            columns[column].push(next(first, offset)?);
+    let nth =
+        |first: u16, offset: u64| u16::try_from(u64::from(first) + offset).context("the ports end at 65535");
+    let mut slots = Vec::new();
+    for (column, known) in [&mut kept.http, &mut kept.grpc].into_iter().enumerate() {
+        known.resize(usize::try_from(nodes)?, Vec::new());
+        for (node, known) in (0..).zip(known) {
+            let given = wishes.given[column]
+                .map(|first| nth(first, node * step))
+                .transpose()?;
+            let usual = wishes
+                .usual
+                .map(|first| nth(first[column], node * STEP))
+                .transpose()?;
+            let wanted = match given {
+                Some(port) => vec![port],
+                None if known.is_empty() => usual.into_iter().collect(),
+                None => known.clone(),
+            };
+            slots.push(Slot {
+                column,
+                node,
+                is_given: given.is_some(),
+                wanted,
+                known,
+                held: None,
+            });
         }
     }
+    // In this order, so that no port goes to a node that has less claim to it than another.
+    slots.sort_by_key(|slot| !slot.is_given);
+    for choice in 0..2 {
+        for slot in slots.iter_mut().filter(|slot| slot.held.is_none()) {
+            let Some(port) = slot.wanted.get(choice) else {
+                continue;
+            };
+            match TcpListener::bind((Ipv4Addr::LOCALHOST, *port)) {
+                Err(error) if slot.is_given => {
+                    return Err(error).with_context(|| format!("port {port} of 127.0.0.1 is taken"));
+                }
+                bound => slot.held = bound.ok(),
+            }
+        }
+    }
+    let (mut columns, mut notes) = ([Vec::new(), Vec::new()], Vec::new());
+    for slot in &mut slots {
+        columns[slot.column].push(format!("127.0.0.1:{}", slot.settle(&mut notes)?));
+    }
     let [http, grpc] = columns;
-    Ok(http
-        .into_iter()
-        .zip(grpc)
-        .map(|(http, grpc)| Addresses {
-            http,
-            grpc,
-            also: Vec::new(),
-        })
-        .collect())
+    let addresses = http.into_iter().zip(grpc).map(|(http, grpc)| Addresses {
+        http,
+        grpc,
+        also: Vec::new(),
+    });
+    Ok((addresses.collect(), notes))
+}
+
+/// One port of one node.
+struct Slot<'a> {
+    column: usize,
+    /// From 0.
+    node: u64,
+    is_given: bool,
+    /// The best first.
+    wanted: Vec<u16>,
+    known: &'a mut Vec<u16>,
+    /// Held until all are chosen, so that no port is chosen twice.
+    held: Option<TcpListener>,
+}
+
+impl Slot<'_> {
+    /// Takes any free port if it has none, and remembers the port.
+    fn settle(&mut self, notes: &mut Vec<String>) -> anyhow::Result<u16> {
+        let held = self
+            .held
+            .take()
+            .map_or_else(|| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)), Ok);
+        let port = self
+            .held
+            .insert(held.context("no port of 127.0.0.1 is free")?)
+            .local_addr()?
+            .port();
+        let taken = self.wanted.first().copied().filter(|wanted| *wanted != port);
+        let is_new = self.known.is_empty();
+        if let Some(taken) = taken {
+            let (node, protocol) = (self.node + 1, ["HTTP", "gRPC"][self.column]);
+            let until = if is_new { "from now on" } else { "this time" };
+            notes.push(format!(
+                "port {taken} is taken, so node {node} serves {protocol} at {port} {until}"
+            ));
+        }
+        *self.known = taken.filter(|_| !is_new).into_iter().chain([port]).collect();
+        Ok(port)
+    }
 }
 
 #[cfg(test)]
@@ -79,6 +171,47 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+
+    fn choose(nodes: u64, http: Option<u16>, grpc: Option<u16>) -> anyhow::Result<Vec<Addresses>> {
+        let wishes = Wishes {
+            given: [http, grpc],
+            usual: None,
+        };
+        Ok(super::choose(nodes, wishes, &mut Kept::default())?.0)
+    }
+
+    #[test]
+    fn usual_ports_are_taken_and_kept_and_a_stand_in_is_named() {
+        // Below the ports that the kernel hands out.
+        let base = 10_000 + (std::process::id() % 400) as u16 * 20;
+        let wishes = Wishes {
+            given: [None; 2],
+            usual: Some([base, base + 1]),
+        };
+        let start = |kept: &mut Kept| super::choose(2, wishes, kept).unwrap();
+        let mut kept = Kept::default();
+        let (first, notes) = start(&mut kept);
+        assert_eq!(notes, [""; 0]);
+        assert_eq!(first[1].grpc, format!("127.0.0.1:{}", base + 11));
+
+        let other = TcpListener::bind(("127.0.0.1", base)).unwrap();
+        let (second, notes) = start(&mut kept);
+        let port = second[0].http.rsplit(':').next().unwrap();
+        assert_eq!(
+            notes,
+            [format!(
+                "port {base} is taken, so node 1 serves HTTP at {port} this time"
+            )]
+        );
+        assert_eq!((&second[0].grpc, &second[1]), (&first[0].grpc, &first[1]));
+        assert_eq!(start(&mut kept).0, second);
+        let mut new = Kept::default();
+        let (elsewhere, _) = start(&mut new);
+
+        drop(other);
+        assert_eq!(start(&mut kept), (first, Vec::new()));
+        assert_eq!(start(&mut new), (elsewhere, Vec::new()));
+    }
 
     #[test]
     fn a_taken_port_is_left_out() {
@@ -100,12 +233,14 @@ mod tests {
 
     #[test]
     fn given_ports_count_up_and_taken_ones_are_an_error() {
-        let base = 20_000 + (std::process::id() % 20_000) as u16;
+        let base = 20_000 + (std::process::id() % 10_000) as u16;
         let Ok(chosen) = choose(2, None, Some(base)) else {
             return;
         };
         assert_eq!(chosen[1].grpc, format!("127.0.0.1:{}", base + 1));
-        let error = choose(3, Some(base), Some(base + 2)).unwrap_err();
+        let interleaved = choose(2, Some(base), Some(base + 1)).unwrap();
+        assert_eq!(interleaved[1].grpc, format!("127.0.0.1:{}", base + 11));
+        let error = choose(1, Some(base), Some(base)).unwrap_err();
         assert!(error.to_string().contains("is taken"), "{error}");
         assert!(choose(2, Some(65_535), None).is_err());
         assert!(choose(2, Some(0), None).is_err());

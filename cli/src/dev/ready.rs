@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_client::{Client, StatusResponse};
+use quorate_client::{Client, ClientError, ErrorCode, StatusResponse};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -51,12 +51,12 @@ impl Progress {
 }
 
 /// Asks all nodes at once.
-pub(super) async fn progress(nodes: &[NodeEntry]) -> Progress {
+pub(super) async fn progress(nodes: &[NodeEntry], token: &str) -> Progress {
     let asked = nodes.iter().map(|node| {
-        let (http, grpc) = (node.http.clone(), node.grpc.clone());
+        let (http, grpc, token) = (node.http.clone(), node.grpc.clone(), token.to_owned());
         tokio::spawn(async move {
             if is_ready(&http).await {
-                status(grpc).await
+                status(grpc, Some(&token)).await.ok()
             } else {
                 None
             }
@@ -70,13 +70,21 @@ pub(super) async fn progress(nodes: &[NodeEntry]) -> Progress {
     Progress::from_statuses(nodes.len(), &statuses)
 }
 
-/// A node's answer; none while it has none.
-pub(super) async fn status(grpc: String) -> Option<StatusResponse> {
-    let builder = Client::builder()
+/// Whether a node answers for the cluster, be it that it wants a token.
+pub(super) async fn answers(grpc: String) -> bool {
+    let refusal = status(grpc, None).await.err();
+    refusal.is_none_or(|error| error.code() == Some(ErrorCode::Unauthenticated))
+}
+
+async fn status(grpc: String, token: Option<&str>) -> Result<StatusResponse, ClientError> {
+    let mut builder = Client::builder()
         .endpoint(grpc)
         .timeout(ANSWER_TIMEOUT)
         .max_attempts(1);
-    builder.connect().ok()?.status().await.ok()
+    if let Some(token) = token {
+        builder = builder.token(token)?;
+    }
+    builder.connect()?.status().await
 }
 
 /// Whether a node's `/-/ready` says so. gRPC answers for the cluster a moment before HTTP takes requests.

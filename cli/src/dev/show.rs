@@ -50,17 +50,13 @@ pub(super) fn overview(
 ) -> String {
     let mut table = Table::new();
     table.load_style(presets::UTF8_FULL_CONDENSED);
-    table.set_header(["node", "pid", "HTTP", "gRPC", "leads"]);
+    table.set_header(["node", "pid", "HTTP", "gRPC", "leads shards"]);
     for node in &cluster.nodes {
-        let led = progress.leaders.iter().filter(|(_, leader)| **leader == node.id);
-        let led = led.map(|(group, _)| {
-            if *group == 0 {
-                "meta".to_owned()
-            } else {
-                group.to_string()
-            }
-        });
-        let led: Vec<String> = led.collect();
+        let led = progress
+            .leaders
+            .range(1..)
+            .filter(|(_, leader)| **leader == node.id);
+        let led: Vec<String> = led.map(|(shard, _)| shard.to_string()).collect();
         table.add_row([
             node.id.to_string(),
             node.pid.to_string(),
@@ -177,7 +173,7 @@ mod tests {
         };
         let text = overview(Path::new("/it's here"), &cluster, &progress, &[]);
         for part in [
-            "meta 2",
+            "127.0.0.1:51 ┆ 2 ",
             "kill -9 102",
             r" dev restart --dir '/it'\''s here' 2",
             "--endpoint 127.0.0.1:51",

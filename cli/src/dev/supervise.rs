@@ -7,6 +7,7 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use quorate_access::NewSecret;
 use quorate_client::Client;
 use quorate_collect::{Collector, CollectorOptions, Target};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -42,6 +43,8 @@ pub(super) struct Supervisor {
     targets: watch::Sender<Vec<Target>>,
     calls: mpsc::Receiver<Call>,
     interrupts: Interrupts,
+    /// Lets the supervisor in when the cluster needs tokens. The nodes have only its hash.
+    token: String,
 }
 
 /// SIGINT and SIGTERM.
@@ -81,6 +84,7 @@ impl Supervisor {
             targets: watch::Sender::new(Vec::new()),
             calls,
             interrupts,
+            token: NewSecret::random().text,
         };
         for at in 0..supervisor.cluster.nodes.len() {
             supervisor.start_node(at)?;
@@ -104,7 +108,7 @@ impl Supervisor {
         let started = Instant::now();
         loop {
             let progress = tokio::select! {
-                progress = ready::progress(&self.cluster.nodes) => progress,
+                progress = ready::progress(&self.cluster.nodes, &self.token) => progress,
                 Some(exit) = self.exits.join_next() => {
                     line.close();
                     let (id, how) = exit.context("a task of the supervisor failed")?;
@@ -138,7 +142,10 @@ impl Supervisor {
     /// Pushes this machine's and the nodes' metrics to the cluster.
     pub(super) fn collect(&self) -> anyhow::Result<Collector> {
         let endpoints = self.cluster.nodes.iter().map(|node| node.grpc.clone());
-        let client = Client::builder().endpoints(endpoints).connect()?;
+        let client = Client::builder()
+            .endpoints(endpoints)
+            .token(&self.token)?
+            .connect()?;
         let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let options = CollectorOptions {
             interval: COLLECT_INTERVAL,
@@ -215,7 +222,7 @@ impl Supervisor {
 
     fn start_node(&mut self, at: usize) -> anyhow::Result<()> {
         let node = &mut self.cluster.nodes[at];
-        let child = node::start(&node.dir)?;
+        let child = node::start(&node.dir, &self.token)?;
         let id = node.id;
         node.pid = child.id().with_context(|| format!("node {id} ended at once"))?;
         let (stop, stopped) = oneshot::channel();

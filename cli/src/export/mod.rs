@@ -44,7 +44,7 @@ pub struct ExportArgs {
     /// Only series that match this selector, may be repeated. Default: all.
     #[arg(long = "match", value_name = "SELECTOR")]
     matches: Vec<String>,
-    /// The first time, RFC 3339 or Unix seconds. Default: the beginning.
+    /// The first time: RFC 3339, Unix seconds, or such as now-1h. Default: the beginning.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     start: Option<i64>,
     /// The last time. Default: now.
@@ -112,8 +112,8 @@ fn report((counted, left_out): &(Counted, LeftOut), may_lack_histograms: bool) -
         exemplars,
     } = left_out;
     print::note(format_args!(
-        "{} samples of {} series",
-        counted.samples - histograms - stale,
+        "{} of {} series",
+        crate::table::counted(counted.samples - histograms - stale, "sample"),
         counted.series
     ));
     if *stale > 0 {

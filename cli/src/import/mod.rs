@@ -70,6 +70,24 @@ enum Source {
     Pipe(Box<dyn Read>),
 }
 
+/// The client, and the names of its cluster and tenant, by which an interrupted import is recognised.
+async fn destination(connect: &ConnectArgs) -> anyhow::Result<(Client, String, String)> {
+    let client = connect.client().await?;
+    match client.status().await {
+        Ok(status) => Ok((
+            client.with_tenant(connect.tenant())?,
+            status.cluster_id,
+            connect.tenant().to_owned(),
+        )),
+        // A login for one tenant may not ask for the cluster's id.
+        Err(error) if error.code() == Some(quorate_client::ErrorCode::Forbidden) => {
+            let endpoints = client.endpoints().collect::<Vec<_>>().join(",");
+            Ok((client, endpoints, connect.tenant_or_credential()))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
 /// Runs `quorate import`. Fails when samples are refused for another reason than their age, or all are.
 pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
     // Before anything is asked of the cluster: what can't be read ends the command here.
@@ -78,9 +96,8 @@ pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
         (None, Some(file)) => text_source(file)?,
         (None, None) => bail!("expected --prometheus-tsdb or --openmetrics"),
     };
-    let client = args.connect.client().await?;
-    let cluster = client.status().await?.cluster_id;
-    let fresh = |path| State::new(&cluster, args.connect.tenant(), path);
+    let (client, cluster, tenant) = destination(&args.connect).await?;
+    let fresh = |path| State::new(&cluster, &tenant, path);
     let (keeper, state) = match &source {
         Source::Blocks(path) | Source::File(path) => Keeper::open(args.state.as_deref(), path, fresh(path))?,
         Source::Pipe(_) => {

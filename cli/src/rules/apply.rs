@@ -64,9 +64,10 @@ pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
     for (name, namespace) in &set.namespaces {
         let rules: usize = namespace.groups.iter().map(|group| group.rules.len()).sum();
         print::line(format!(
-            "{}: {rules} rules in {} groups",
+            "{}: {} in {}",
             one_line(name),
-            namespace.groups.len()
+            counted(rules as u64, "rule"),
+            counted(namespace.groups.len() as u64, "group")
         ))?;
     }
     match changes {

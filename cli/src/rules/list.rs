@@ -1,5 +1,6 @@
-//! `quorate rules list`: the rules in force and how they are.
+//! `quorate rules list` and `show`: the rules in force and how they are.
 
+use anyhow::bail;
 use clap::Args;
 use quorate_client::{RuleGroupStatus, SearchRulesRequest};
 use serde_json::{Value, json};
@@ -8,6 +9,8 @@ use crate::connect::ConnectArgs;
 use crate::print::{self, one_line};
 use crate::table::{self, counted};
 use crate::time::show_second;
+
+const NO_RULES: &str = "there are no rules; `quorate rules apply FILE` adds some";
 
 /// Flags of `quorate rules list`.
 #[derive(Debug, Args)]
@@ -51,9 +54,38 @@ pub(super) async fn run(args: ListArgs) -> anyhow::Result<()> {
     match (groups.as_slice(), &args.namespace) {
         ([], _) if args.failed => print::line("no rule has failed"),
         ([], Some(name)) => print::line(format!("there are no rules in namespace {name}")),
-        ([], None) => print::line("there are no rules; `quorate rules apply FILE` adds some"),
+        ([], None) => print::line(NO_RULES),
         _ => print::line(describe(&groups, args.failed)),
     }
+}
+
+pub(super) async fn show(namespace: Option<&str>, connect: &ConnectArgs) -> anyhow::Result<()> {
+    let mut groups = connect.client().await?.rules().await?;
+    groups.retain(|group| namespace.is_none_or(|name| name == group.namespace));
+    groups.sort_by(|a, b| a.namespace.cmp(&b.namespace));
+    match (groups.as_slice(), namespace) {
+        ([], Some(name)) => bail!("there are no rules in namespace {name}; `quorate rules list` shows all"),
+        ([], None) => bail!(NO_RULES),
+        _ => {}
+    }
+    let files: Vec<String> = groups
+        .chunk_by(|a, b| a.namespace == b.namespace)
+        .map(as_file)
+        .collect();
+    print::text(files.join("---\n"))
+}
+
+/// The groups of one namespace.
+fn as_file(groups: &[RuleGroupStatus]) -> String {
+    let namespace = groups.first().map_or("", |group| &group.namespace);
+    let mut text = format!("# namespace {}\ngroups:\n", one_line(namespace));
+    for group in groups {
+        text.push_str(&format!(
+            "- {}\n",
+            group.yaml.trim_end_matches('\n').replace('\n', "\n  ")
+        ));
+    }
+    text
 }
 
 fn describe(groups: &[RuleGroupStatus], only_failed: bool) -> String {

@@ -20,6 +20,7 @@ use self::sources::{Naming, RuleSet};
 use crate::connect::ConnectArgs;
 use crate::patterns::matching;
 use crate::print;
+use crate::table::counted;
 
 /// Flags of `quorate rules`.
 #[derive(Debug, Args)]
@@ -31,13 +32,7 @@ pub struct RulesArgs {
 #[derive(Debug, Subcommand)]
 enum RulesCommand {
     /// Check rule files as promtool does, and report every mistake with its line.
-    Check {
-        /// Rule files, PrometheusRule manifests, folders, or patterns in quotes.
-        #[arg(required = true)]
-        files: Vec<PathBuf>,
-        #[command(flatten)]
-        reading: ReadingArgs,
-    },
+    Check(CheckArgs),
     /// Run the tests in files of promtool's format.
     Test {
         /// Test files.
@@ -50,6 +45,13 @@ enum RulesCommand {
     Apply(apply::ApplyArgs),
     /// List the rules and how they are.
     List(list::ListArgs),
+    /// Print the rules in force as rule files, one for each namespace.
+    Show {
+        /// Only this namespace, as `list` shows it.
+        namespace: Option<String>,
+        #[command(flatten)]
+        connect: ConnectArgs,
+    },
     /// Delete the rules of a namespace.
     Delete {
         /// The namespace, as `list` shows it.
@@ -61,6 +63,16 @@ enum RulesCommand {
     Backfill(backfill::BackfillArgs),
     /// Show when alert rules would have been pending and firing in the past. Nothing is sent or written.
     Replay(replay::ReplayArgs),
+}
+
+/// Flags of `quorate rules check`.
+#[derive(Debug, Args)]
+pub struct CheckArgs {
+    /// Rule files, PrometheusRule manifests, folders, or patterns in quotes.
+    #[arg(required = true)]
+    files: Vec<PathBuf>,
+    #[command(flatten)]
+    reading: ReadingArgs,
 }
 
 /// How files are read.
@@ -90,21 +102,27 @@ impl ReadingArgs {
 /// Runs `quorate rules`.
 pub async fn run(args: RulesArgs) -> anyhow::Result<()> {
     match args.command {
-        RulesCommand::Check { files, reading } => check(&files, reading.reading()?),
+        RulesCommand::Check(args) => check(&args),
         RulesCommand::Test { files, reading } => test(&files, reading.reading()?),
         RulesCommand::Apply(args) => apply::run(args).await,
         RulesCommand::List(args) => list::run(args).await,
+        RulesCommand::Show { namespace, connect } => list::show(namespace.as_deref(), &connect).await,
         RulesCommand::Delete { namespace, connect } => apply::delete(&namespace, &connect).await,
         RulesCommand::Backfill(args) => backfill::run(args).await,
         RulesCommand::Replay(args) => replay::run(args).await,
     }
 }
 
-fn check(paths: &[PathBuf], reading: Reading) -> anyhow::Result<()> {
-    let set = RuleSet::read(paths, &Naming::default(), reading);
+/// Runs `quorate rules check`.
+pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
+    let set = RuleSet::read(&args.files, &Naming::default(), args.reading.reading()?);
     for (file, groups) in &set.files {
         let rules: usize = groups.iter().map(|group| group.rules.len()).sum();
-        print::line(format!("{}: {rules} rules found", file.display()))?;
+        print::line(format!(
+            "{}: {} found",
+            file.display(),
+            counted(rules as u64, "rule")
+        ))?;
         for (name, labels) in duplicates(groups) {
             let labels: Vec<String> = labels
                 .iter()

@@ -18,7 +18,7 @@ use super::sources::{Naming, RuleSet};
 use crate::connect::{ConnectArgs, parse_duration};
 use crate::print;
 use crate::table::counted;
-use crate::time::{millis, now_ms, parse_moment, show_time};
+use crate::time::{millis, now_ms, parse_time, show_time};
 
 /// Most samples of a piece, unless it is a single tick. A histogram counts once for each bucket.
 const MAX_PIECE_SAMPLES: usize = 1_000_000;
@@ -38,10 +38,10 @@ pub(super) struct PastArgs {
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// From when: RFC 3339, Unix seconds, or a time before now such as -7d.
-    #[arg(long, value_parser = parse_moment, allow_hyphen_values = true, value_name = "TIME")]
+    #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     start: i64,
     /// Until when. Default: now.
-    #[arg(long, value_parser = parse_moment, allow_hyphen_values = true, value_name = "TIME")]
+    #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     end: Option<i64>,
     /// Only the rules of this name. May be repeated.
     #[arg(long = "rule", value_name = "NAME")]

@@ -35,6 +35,8 @@ pub struct AccessControl {
     clock: Arc<dyn Clock>,
     /// Empty until this node knows the cluster's.
     tokens: ArcSwapOption<Tokens>,
+    /// The token of `quorate dev`. It isn't among the others, so it doesn't close an open node.
+    dev_token: Option<TokenHash>,
     users: ArcSwap<Users>,
     passwords: Passwords,
     /// Who else knows people.
@@ -141,6 +143,7 @@ impl AccessControl {
             cluster: tls.cluster().map(str::to_owned),
             clock,
             tokens: ArcSwapOption::empty(),
+            dev_token: config.dev_token_sha256.0,
             users: ArcSwap::default(),
             passwords: Passwords::new(NOBODY_HERE),
             provider: OnceLock::new(),
@@ -244,16 +247,15 @@ impl AccessControl {
             return Err(Refusal::Guessing);
         }
         if let Some(WebLogin::User(name)) = presented.web {
-            let scope = |role, tenant| Scope { role, tenant };
-            return Ok(Login {
-                who: format!("user {name}"),
-                scopes: vec![
-                    scope(Role::Admin, Some(DEFAULT_TENANT.to_owned())),
-                    scope(Role::Read, None),
-                ],
-            });
+            return Ok(Login::of_default_tenant(format!("user {name}"), Role::Admin));
         }
         let text = presented.token().ok_or(Refusal::Missing)??;
+        if self.dev_token.is_some_and(|hash| token::is_secret(&text, &hash)) {
+            return Ok(Login::of_default_tenant(
+                "the development cluster".into(),
+                Role::Write,
+            ));
+        }
         if let Some(provider) = self.provider.get().filter(|_| oidc::is_one(&text)) {
             let identity = provider
                 .check(&text, self.clock.now_ms())
@@ -335,7 +337,7 @@ impl AccessControl {
             Refusal::Missing => (
                 "missing",
                 "this needs a credential: a token as `Authorization: Bearer TOKEN`, or as the password of basic \
-                 authentication; the command `access token create` makes one",
+                 authentication; the command `access token add` makes one",
             ),
             Refusal::Unreadable => ("unreadable", "the credential is no token of Quorate, or mistyped"),
             Refusal::Password => (
@@ -349,7 +351,7 @@ impl AccessControl {
             Refusal::Unknown => ("unknown", "the token is unknown or was revoked"),
             Refusal::Expired => (
                 "expired",
-                "the token has expired; the command `access token create` makes another",
+                "the token has expired; the command `access token add` makes another",
             ),
             Refusal::Starting => (
                 "starting",
@@ -406,6 +408,16 @@ impl AccessControl {
 }
 
 impl Login {
+    /// Has a role for the tenant `default`, and may read everything.
+    fn of_default_tenant(who: String, role: Role) -> Login {
+        let scope = |role, tenant| Scope { role, tenant };
+        let scopes = vec![
+            scope(role, Some(DEFAULT_TENANT.to_owned())),
+            scope(Role::Read, None),
+        ];
+        Login { who, scopes }
+    }
+
     fn grant(&self, need: Need, wanted: Option<&str>, from: Option<IpAddr>) -> Result<Grant, ApiError> {
         let (role, tenant) = match need {
             Need::Nothing | Need::Login => (None, None),
@@ -439,12 +451,11 @@ impl Login {
         })
     }
 
-    /// Who may use one tenant alone needn't name it.
+    /// Who may use one tenant alone needn't name it. A login that has the role nowhere is refused for its own tenant.
     fn only_tenant(&self, role: Role) -> &str {
-        let mut tenants = self
-            .scopes
-            .iter()
-            .filter(|scope| scope.role == role || scope.role == Role::Admin);
+        let includes = |scope: &Scope| scope.role == role || scope.role == Role::Admin;
+        let lacks_role = !self.scopes.iter().any(includes);
+        let mut tenants = self.scopes.iter().filter(|scope| lacks_role || includes(scope));
         let first = tenants.next().and_then(|scope| scope.tenant.as_deref());
         let others = tenants.any(|scope| scope.tenant.as_deref() != first);
         first.filter(|_| !others).unwrap_or(DEFAULT_TENANT)

@@ -24,5 +24,5 @@ pub use oidc::Provider;
 pub use passwords::hash_password;
 pub use refusals::Refusals;
 pub use tls::{Authority, Holder, Issued, Protocol, Remote, Socket, Tls};
-pub use token::{NewSecret, TokenHash};
+pub use token::{NewSecret, TokenHash, hash_secret};
 pub use web::{WebConfig, WebLogin};

@@ -39,7 +39,7 @@ impl NewSecret {
         let checksum = crc32c::crc32c(body.as_bytes());
         NewSecret {
             text: format!("{body}_{checksum:08x}"),
-            hash: hash(&secret),
+            hash: hash_secret(&secret),
             id,
         }
     }
@@ -55,10 +55,11 @@ pub(crate) fn parts(text: &str) -> Option<(&str, &str)> {
 
 /// Whether a secret is the one that was hashed.
 pub(crate) fn is_secret(secret: &str, known: &TokenHash) -> bool {
-    verify_slices_are_equal(&hash(secret), known).is_ok()
+    verify_slices_are_equal(&hash_secret(secret), known).is_ok()
 }
 
-fn hash(secret: &str) -> TokenHash {
+/// What is kept of a secret.
+pub fn hash_secret(secret: &str) -> TokenHash {
     let mut hash = TokenHash::default();
     hash.copy_from_slice(digest(&SHA256, secret.as_bytes()).as_ref());
     hash

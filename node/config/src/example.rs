@@ -9,7 +9,7 @@ const INTRODUCTION: &str = "\
 # variable (QUORATE_WRITE_BALANCE). A flag beats the variable, which beats the file.
 #
 # Durations: 300ms, 10s, 1h30m, 15d. Sizes: 64MiB, 1GiB, 500MB.
-# `quorate check config FILE` reports every mistake in a file with its line.
+# `quorate config check FILE` reports every mistake in a file with its line.
 ";
 
 const PEERS: &str = "\

@@ -37,8 +37,8 @@ pub use peers::{Peer, Peers};
 pub use push::{List, Names, OtlpConfig, PushgatewayConfig, SocketProtocol, SocketsConfig};
 use slot::section;
 pub use values::{
-    Balance, ByteSize, HostPort, KafkaStart, LogFilter, LogFormat, OriginPattern, QueryFeatures, ReadBalance,
-    SaslMechanism, TranslationStrategy,
+    Balance, ByteSize, HostPort, KafkaStart, LogFilter, LogFormat, OptionalSha256, OriginPattern,
+    QueryFeatures, ReadBalance, SaslMechanism, TranslationStrategy,
 };
 
 const fn loopback(port: u16) -> SocketAddr {
@@ -92,6 +92,9 @@ section! {
         pub web_config_file: Option<PathBuf> = None,
         /// Logins by OpenID Connect: tokens of an identity provider count beside the cluster's own.
         pub oidc: OidcConfig = OidcConfig::default(),
+        /// The SHA-256 of a token with the roles `write@default` and `read@*` at this node, beside the cluster's tokens. A
+        /// development cluster sets it, so that it still stores this machine's metrics when tokens are needed. Empty: none.
+        pub dev_token_sha256: OptionalSha256 = OptionalSha256(None),
         /// Allows listening beyond this machine without certificates. With them: connections that aren't encrypted are
         /// taken too, while nodes and clients change over.
         pub insecure: bool = false,

@@ -21,8 +21,43 @@ leaf!(
     SaslMechanism,
     LogFilter,
     QueryFeatures,
-    OriginPattern
+    OriginPattern,
+    OptionalSha256
 );
+
+/// A hash, written as 64 hexadecimal digits, or none.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OptionalSha256(pub Option<[u8; 32]>);
+
+impl fmt::Display for OptionalSha256 {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut bytes = self.0.iter().flatten();
+        bytes.try_for_each(|byte| write!(out, "{byte:02x}"))
+    }
+}
+
+impl Slot for OptionalSha256 {
+    fn set(&mut self, text: &str) -> Result<(), String> {
+        let byte = |pair: &[u8]| {
+            let digit = |at| char::from(*pair.get(at)?).to_digit(16);
+            u8::try_from(digit(0_usize)? * 16 + digit(1)?).ok()
+        };
+        let bytes: Option<Vec<u8>> = text.as_bytes().chunks(2).map(byte).collect();
+        let hash = bytes.and_then(|bytes| bytes.try_into().ok());
+        if hash.is_none() && !text.is_empty() {
+            // The text is not shown: it may be the token itself.
+            return Err(format!("expected {}", self.expected()));
+        }
+        self.0 = hash;
+        Ok(())
+    }
+    fn show(&self) -> String {
+        self.to_string()
+    }
+    fn expected(&self) -> &'static str {
+        "64 hexadecimal digits"
+    }
+}
 
 /// A number of bytes. Written with a unit, `64MiB`, or plain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

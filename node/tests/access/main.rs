@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod logins;
 mod rotation;
 mod secrets;
 #[path = "../support/mod.rs"]

@@ -11,10 +11,19 @@ fn output(mut command: Command, arguments: &[&str]) -> String {
 }
 
 /// Every command with its arguments and flags, and of each flag its default, variable and fixed values, a line each.
-pub(crate) fn commands(program: &dyn Fn() -> Command) -> BTreeSet<String> {
-    let mut found = BTreeSet::new();
-    let mut todo = vec![Vec::new()];
+///
+/// Help doesn't list old spellings, so the commands among the `promised` lines are asked for theirs too.
+pub(crate) fn commands(program: &dyn Fn() -> Command, promised: &str) -> BTreeSet<String> {
+    let (mut found, mut asked) = (BTreeSet::new(), BTreeSet::new());
+    let paths = promised
+        .lines()
+        .map(|line| line.split(' ').skip(1).map(str::to_owned).collect());
+    let mut todo: Vec<Vec<String>> = paths.chain([Vec::new()]).collect();
+    todo.retain(|path| path.iter().all(|word| word.starts_with(char::is_alphabetic)));
     while let Some(path) = todo.pop() {
+        if !asked.insert(path.clone()) {
+            continue;
+        }
         let mut arguments: Vec<&str> = path.iter().map(String::as_str).collect();
         arguments.push("--help");
         let help = output(program(), &arguments);

@@ -68,11 +68,14 @@ fn releases() -> Vec<PathBuf> {
 }
 
 /// The lists of what a program offers, by the names of their files.
-async fn offers(program: &dyn Fn() -> Command) -> Vec<(&'static str, BTreeSet<String>)> {
+async fn offers(
+    program: &dyn Fn() -> Command,
+    promised_commands: &str,
+) -> Vec<(&'static str, BTreeSet<String>)> {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start_by(program(), dir.path(), NODES, SETTINGS);
     vec![
-        ("commands.txt", commands::commands(program)),
+        ("commands.txt", commands::commands(program, promised_commands)),
         ("configuration.txt", commands::configuration(program)),
         ("grpc.txt", descriptors::services(cluster.grpc(0)).await),
         ("http.txt", http_api::routes(cluster.http(0))),
@@ -82,7 +85,10 @@ async fn offers(program: &dyn Fn() -> Command) -> Vec<(&'static str, BTreeSet<St
 
 #[tokio::test]
 async fn what_a_release_offered_is_still_there() {
-    let offers = offers(&quorate).await;
+    let commands = releases()
+        .into_iter()
+        .map(|release| std::fs::read_to_string(release.join("commands.txt")).unwrap());
+    let offers = offers(&quorate, &commands.collect::<Vec<_>>().join("\n")).await;
     let mut missing = Vec::new();
     for release in releases() {
         for (file, today) in &offers {
@@ -153,7 +159,7 @@ async fn record_a_release() {
     let (program, release) = (wanted("QUORATE_BIN"), folder().join(wanted("QUORATE_RELEASE")));
     std::fs::create_dir_all(&release).unwrap();
     let program = || archive::without_host_name(&program);
-    for (file, lines) in offers(&program).await {
+    for (file, lines) in offers(&program, "").await {
         let lines: Vec<String> = lines.into_iter().collect();
         std::fs::write(release.join(file), lines.join("\n") + "\n").unwrap();
     }

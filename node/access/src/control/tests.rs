@@ -21,6 +21,7 @@ fn control(needed: Needed) -> AccessControl {
         cluster: Some("c".into()),
         clock: Arc::new(Time(Mutex::new(NOW_MS))),
         tokens: ArcSwapOption::empty(),
+        dev_token: None,
         users: ArcSwap::default(),
         passwords: Passwords::new(NOBODY_HERE),
         provider: OnceLock::new(),
@@ -193,4 +194,47 @@ async fn users_log_in_with_their_passwords() {
     }
     control.set_users(Users::new());
     assert_eq!(ask("ann:secret", READ).await, Err(ErrorCode::Unauthenticated));
+}
+
+#[test]
+fn a_refusal_names_the_tenant_that_was_meant() {
+    for (scopes, wanted, needed) in [
+        (&["read@a"][..], None, "rules@a"),
+        (&["read@a", "write@a"], None, "rules@a"),
+        (&["read@a"], Some("b"), "rules@b"),
+        (&["read@a", "read@b"], None, "rules@default"),
+        (&["read@*"], None, "rules@default"),
+    ] {
+        let login = Login {
+            who: "token t".into(),
+            scopes: scopes.iter().map(|scope| scope.parse().unwrap()).collect(),
+        };
+        let refused = login
+            .grant(Need::Tenant(Role::Rules), wanted, None)
+            .err()
+            .unwrap();
+        assert_eq!(
+            refused.message,
+            format!("token t may not do this: it needs {needed}")
+        );
+    }
+}
+
+#[test]
+fn the_token_of_a_development_cluster_closes_nothing_and_changes_nothing() {
+    let mut control = control(Needed::OnceThereIsOne);
+    control.dev_token = Some(crate::hash_secret("secret"));
+    assert!(control.is_open());
+    control.set_tokens(token(&["admin@*"], NOW_MS + 1).1);
+    assert_eq!(ask(&control, WRITE, &[bearer("secret")]), Ok("default".into()));
+    assert_eq!(
+        ask(&control, READ, &[bearer("other")]),
+        Err(ErrorCode::Unauthenticated)
+    );
+    for need in [Need::Cluster(Role::Admin), Need::Tenant(Role::Rules)] {
+        assert_eq!(
+            ask(&control, need, &[bearer("secret")]),
+            Err(ErrorCode::Forbidden)
+        );
+    }
 }

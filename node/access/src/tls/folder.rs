@@ -61,6 +61,10 @@ pub(super) struct Loaded {
     pub(super) client: Arc<ClientConfig>,
     /// Whose certificates count.
     pub(super) trusted: Arc<dyn ClientCertVerifier>,
+    /// The same for the nodes that are called.
+    pub(super) trusted_servers: Arc<WebPkiServerVerifier>,
+    /// The certificate, and those between it and an authority.
+    pub(super) chain: Vec<CertificateDer<'static>>,
     /// Cancelled when other files are in force.
     pub(super) replaced: CancellationToken,
     /// Whom the certificate is for.
@@ -120,6 +124,8 @@ impl Loaded {
             grpc: secured.server(b"h2").with_context(unfit)?,
             client: secured.client().with_context(unfit)?,
             trusted: secured.clients().with_context(unfit)?,
+            trusted_servers: secured.servers().with_context(unfit)?,
+            chain: secured.chain,
             replaced: CancellationToken::new(),
             holder,
             expires,
@@ -158,15 +164,19 @@ impl Secured {
         Ok(Arc::new(config))
     }
 
-    fn client(&self) -> anyhow::Result<Arc<ClientConfig>> {
+    fn servers(&self) -> anyhow::Result<Arc<WebPkiServerVerifier>> {
         let servers = WebPkiServerVerifier::builder_with_provider(self.roots.clone(), self.provider.clone())
             .with_crls(self.revoked.iter().cloned())
             .only_check_end_entity_revocation()
             .allow_unknown_revocation_status()
             .build()?;
+        Ok(servers)
+    }
+
+    fn client(&self) -> anyhow::Result<Arc<ClientConfig>> {
         let mut config = ClientConfig::builder_with_provider(self.provider.clone())
             .with_safe_default_protocol_versions()?
-            .with_webpki_verifier(servers)
+            .with_webpki_verifier(self.servers()?)
             .with_client_auth_cert(self.chain.clone(), self.key.clone_key())?;
         config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(Arc::new(config))

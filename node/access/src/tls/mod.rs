@@ -1,5 +1,6 @@
 //! How connections are secured: whose certificates count, and whether others are taken.
 
+mod check;
 mod expiry;
 mod folder;
 mod holder;
@@ -97,6 +98,19 @@ impl Tls {
             plain: config.insecure,
             refusals: Arc::default(),
         })
+    }
+
+    /// Judges this node's certificate as other nodes will, and as clients will that call it by these hosts. Returns
+    /// warnings.
+    ///
+    /// # Errors
+    /// If other nodes would refuse it.
+    pub fn check(&self, hosts: &[&str], now_ms: i64) -> anyhow::Result<Vec<String>> {
+        let Some(own) = &self.certificates else {
+            return Ok(Vec::new());
+        };
+        check::judge(&own.current.load(), hosts, now_ms / 1_000)
+            .with_context(|| format!("certificates_dir {}", own.folder.display()))
     }
 
     /// Nothing is encrypted.

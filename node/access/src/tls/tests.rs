@@ -190,3 +190,25 @@ fn a_certificate_of_another_node_is_named() {
     let error = format!("{:#}", Tls::open(&config).err().unwrap());
     assert!(error.contains("for node 2, and node_id is 1"), "{error}");
 }
+
+#[test]
+fn a_certificate_is_judged_as_others_will() {
+    const DAY_MS: i64 = 86_400_000;
+    let folders = Folders(tempfile::tempdir().unwrap());
+    let (mut authority, folder) = (Authority::new("c").unwrap(), folders.of("node"));
+    let issued = authority.node(1, &["host-1".to_owned()], 40).unwrap();
+    authority.save_issued(&issued, &folder).unwrap();
+    let now_ms = quorate_api::Clock::now_ms(&quorate_api::SystemClock);
+    let said = |host, days: i64| match open(&folder, 1).check(&[host], now_ms + days * DAY_MS) {
+        Ok(warnings) => warnings.join("\n"),
+        Err(error) => format!("error: {error:#}"),
+    };
+    assert_eq!(said("host-1", 0), "");
+    assert!(said("10.0.0.1", 0).starts_with("tls.crt isn't for 10.0.0.1"));
+    assert!(said("host-1", 20).starts_with("a certificate in tls.crt expires within 2"));
+    assert!(said("host-1", 41).contains(": tls.crt has expired"));
+    assert!(said("host-1", -1).contains(": tls.crt isn't valid yet"));
+    let foreign = folders.issue(&mut Authority::new("c").unwrap(), 1);
+    std::fs::copy(foreign.join("ca.crt"), folder.join("ca.crt")).unwrap();
+    assert!(said("host-1", 0).contains(": tls.crt isn't signed by an authority in ca.crt"));
+}

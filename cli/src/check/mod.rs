@@ -1,0 +1,137 @@
+//! `quorate config`: is a node's configuration right? And `quorate check`, which has all checks with the verb first.
+
+mod machine;
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use quorate_config::{self as config, Config, Loaded, Sources};
+
+pub use self::machine::CheckData;
+use crate::print;
+use crate::table::counted;
+
+/// `quorate config …`
+#[derive(Debug, Subcommand)]
+pub enum ConfigCommand {
+    /// Report every mistake in a configuration file with its line, then check the certificates, folders and files that
+    /// it names. Nothing is changed.
+    Check(ConfigArgs),
+    /// Print a configuration file with every key, its default and its meaning.
+    Example,
+}
+
+/// `quorate check …`
+#[derive(Debug, Subcommand)]
+pub enum CheckCommand {
+    /// The same as `config check`.
+    Config(ConfigArgs),
+    /// The same as `config example`.
+    Example,
+    /// The same as `scrape check`.
+    Scrape {
+        /// The file.
+        file: PathBuf,
+    },
+    /// The same as `cleaning check`.
+    Cleaning(crate::cleaning::CheckArgs),
+    /// The same as `rules check`.
+    Rules(crate::rules::CheckArgs),
+    /// The same as `alerts config check`.
+    Alerts {
+        /// The file.
+        file: PathBuf,
+    },
+}
+
+/// Flags of `quorate config check`.
+#[derive(Debug, Args)]
+pub struct ConfigArgs {
+    /// The file. It alone is judged, without the environment.
+    file: PathBuf,
+    /// Don't look at what the file names, as for the file of another machine.
+    #[arg(long)]
+    syntax_only: bool,
+}
+
+/// Runs `quorate config`.
+pub(crate) fn run_config(command: ConfigCommand, check_data: CheckData) -> anyhow::Result<()> {
+    match command {
+        ConfigCommand::Check(args) => check_config(&args, check_data),
+        ConfigCommand::Example => print::text(config::example()),
+    }
+}
+
+/// Runs `quorate check`.
+pub(crate) fn run(command: CheckCommand, check_data: CheckData) -> anyhow::Result<()> {
+    match command {
+        CheckCommand::Config(args) => check_config(&args, check_data),
+        CheckCommand::Example => print::text(config::example()),
+        CheckCommand::Scrape { file } => crate::scrape::check(&file),
+        CheckCommand::Cleaning(args) => crate::cleaning::check(&args),
+        CheckCommand::Rules(args) => crate::rules::check(&args),
+        CheckCommand::Alerts { file } => crate::alerts::check_config(&file),
+    }
+}
+
+fn check_config(args: &ConfigArgs, check_data: CheckData) -> anyhow::Result<()> {
+    let text = config::read_file(&args.file)?;
+    let name = args.file.display().to_string();
+    let sources = Sources {
+        file: Some((&name, &text)),
+        ..Sources::default()
+    };
+    let loaded = config::load(&sources).map_err(|mistakes| anyhow::anyhow!(config::report(&mistakes)))?;
+    if !args.syntax_only {
+        machine::check(&loaded, check_data)?;
+    }
+    print::text(summary(&loaded))
+}
+
+/// What the configuration amounts to.
+fn summary(loaded: &Loaded) -> String {
+    let config: &Config = &loaded.config;
+    let mut out = String::from("the configuration is right\n");
+    let nodes: Vec<String> = config
+        .cluster_nodes()
+        .iter()
+        .map(|node| format!("{} at {}", node.id, node.grpc))
+        .collect();
+    let lines = [
+        (
+            "node",
+            format!("{}, data in {}", config.node_id, config.data_dir.display()),
+        ),
+        (
+            "HTTP",
+            format!("{}, for others {}", config.http_listen, config.advertised_http()),
+        ),
+        (
+            "gRPC",
+            format!("{}, for others {}", config.grpc_listen, config.advertised_grpc()),
+        ),
+        ("cluster", nodes.join(", ")),
+        (
+            "shards",
+            format!(
+                "{}, each on {}",
+                config.shards,
+                counted(config.replication_factor.into(), "node")
+            ),
+        ),
+        (
+            "set here",
+            format!(
+                "{}, the others have their defaults",
+                counted(loaded.origins.len() as u64, "key")
+            ),
+        ),
+    ];
+    for (name, value) in lines {
+        out.push_str(&format!("  {name}: {value}\n"));
+    }
+    for warning in &loaded.warnings {
+        out.push_str(&format!("warning: {warning}\n"));
+    }
+    out
+}

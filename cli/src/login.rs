@@ -1,0 +1,184 @@
+//! Which credential a command logs in with, when it is given several.
+//!
+//! A flag beats a variable. Of two flags or two variables one is chosen, and a warning says which.
+
+use std::path::PathBuf;
+
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, Command, FromArgMatches};
+use quorate_client::TlsConfig;
+
+/// Flags and variables with credentials.
+#[derive(Debug, Clone, Args)]
+pub(super) struct LoginArgs {
+    #[command(flatten)]
+    sources: Sources,
+    /// A folder with the authorities of the cluster's certificates (ca.crt), and with a certificate and its key
+    /// (tls.crt, tls.key) if that is the login. `cert init` writes one for the administrator.
+    #[arg(long, env = "QUORATE_CERTIFICATES_DIR", value_name = "DIR")]
+    certificates_dir: Option<PathBuf>,
+    /// A file with a token to log in with. Or set QUORATE_TOKEN to the token itself. A credential that a flag names
+    /// beats one from the environment.
+    #[arg(long, env = "QUORATE_TOKEN_FILE", value_name = "FILE")]
+    token_file: Option<PathBuf>,
+}
+
+/// Where the values of arguments came from. It has to be the first field: clap forgets that of a value which it has
+/// handed out.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Sources(Vec<(String, ValueSource)>);
+
+impl Sources {
+    /// Of the argument with this name.
+    pub(super) fn of(&self, name: &str) -> Option<ValueSource> {
+        let found = self.0.iter().find(|(id, _)| id == name);
+        found.map(|(_, source)| *source)
+    }
+}
+
+impl FromArgMatches for Sources {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let sources = matches
+            .ids()
+            .filter_map(|id| Some((id.to_string(), matches.value_source(id.as_str())?)));
+        Ok(Sources(sources.collect()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl Args for Sources {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}
+
+/// A token, or where it is.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) enum Token {
+    File(PathBuf),
+    Text(String),
+}
+
+/// What a command presents.
+pub(super) struct Login {
+    pub(super) tls: Option<TlsConfig>,
+    pub(super) token: Option<Token>,
+    /// The credentials that were given and don't count.
+    pub(super) warnings: Vec<String>,
+}
+
+impl LoginArgs {
+    /// Whether connections are encrypted.
+    pub(super) fn has_certificates(&self) -> bool {
+        self.certificates_dir.is_some()
+    }
+
+    /// Whether the command line itself names the folder of certificates.
+    pub(super) fn names_certificates(&self) -> bool {
+        self.sources.of("certificates_dir") == Some(ValueSource::CommandLine)
+    }
+
+    /// Whether the command line itself names a token.
+    pub(super) fn names_token(&self) -> bool {
+        self.sources.of("token_file") == Some(ValueSource::CommandLine)
+    }
+
+    /// Chooses among the flags and the environment.
+    pub(super) fn choose(&self) -> Login {
+        let text = std::env::var("QUORATE_TOKEN").ok();
+        self.choose_with(text.filter(|text| !text.trim().is_empty()))
+    }
+
+    fn choose_with(&self, text: Option<String>) -> Login {
+        let has_text = text.is_some();
+        let mut token = self.token_file.clone().map(Token::File).or(text.map(Token::Text));
+        let token_is_first = self.names_token() && !self.names_certificates();
+        let folder = self.certificates_dir.as_ref();
+        // A node that is shown a certificate and a token looks at the token only if the certificate has no roles.
+        let own = folder.filter(|folder| !token_is_first && folder.join("tls.crt").exists());
+        let mut warnings = Vec::new();
+        match own {
+            Some(_) if self.names_certificates() && !self.names_token() => {
+                token = token.filter(|token| !matches!(token, Token::File(file) if !file.exists()));
+            }
+            Some(folder) if token.is_some() => {
+                let (source, advice) = match (self.names_token(), &self.token_file) {
+                    (true, _) => ("--token-file", "name the folder by QUORATE_CERTIFICATES_DIR"),
+                    (false, Some(_)) => ("QUORATE_TOKEN_FILE", "name it by --token-file"),
+                    (false, None) => ("QUORATE_TOKEN", "name it by --token-file"),
+                };
+                warnings.push(format!(
+                    "the certificate in {} is the login, not the token of {source}; to use the token, {advice}, or use \
+                     a folder with ca.crt alone",
+                    folder.display()
+                ));
+            }
+            _ if has_text && self.token_file.is_some() && !self.names_token() => warnings.push(
+                "the token of QUORATE_TOKEN_FILE is the login, not QUORATE_TOKEN; unset one of them".into(),
+            ),
+            _ => {}
+        }
+        let tls = folder.map(|folder| TlsConfig {
+            ca_file: Some(folder.join("ca.crt")),
+            cert_file: own.map(|folder| folder.join("tls.crt")),
+            key_file: own.map(|folder| folder.join("tls.key")),
+            ..TlsConfig::default()
+        });
+        Login { tls, token, warnings }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ValueSource::{CommandLine as Flag, EnvVariable as Variable};
+
+    use super::*;
+
+    #[test]
+    fn a_flag_beats_a_variable_and_equals_are_named() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("tls.crt");
+        std::fs::write(&file, "").unwrap();
+        for (certificate, token_file, has_text, login, is_named) in [
+            (Some(Variable), Some(Flag), true, "file", false),
+            (Some(Flag), Some(Variable), true, "certificate", false),
+            (Some(Flag), None, true, "certificate", false),
+            (None, Some(Flag), true, "file", false),
+            (None, None, true, "text", false),
+            (Some(Variable), None, false, "certificate", false),
+            (Some(Flag), Some(Flag), false, "certificate", true),
+            (Some(Variable), Some(Variable), false, "certificate", true),
+            (Some(Variable), None, true, "certificate", true),
+            (None, Some(Variable), true, "file", true),
+        ] {
+            let sources = [("certificates_dir", certificate), ("token_file", token_file)].into_iter();
+            let sources = sources.filter_map(|(id, source)| Some((id.to_owned(), source?)));
+            let args = LoginArgs {
+                sources: Sources(sources.collect()),
+                certificates_dir: certificate.map(|_| folder.path().to_owned()),
+                token_file: token_file.map(|_| file.clone()),
+            };
+            let chosen = args.choose_with(has_text.then(|| "text".into()));
+            assert_eq!(chosen.tls.is_some(), certificate.is_some());
+            let found = match (chosen.tls.and_then(|tls| tls.cert_file), chosen.token) {
+                (Some(_), _) => "certificate",
+                (None, Some(Token::File(_))) => "file",
+                (None, Some(Token::Text(_))) => "text",
+                (None, None) => "nothing",
+            };
+            assert_eq!(
+                (found, !chosen.warnings.is_empty()),
+                (login, is_named),
+                "{args:?}"
+            );
+        }
+    }
+}
