@@ -226,7 +226,7 @@ function LoginForm({ said }: { said: string }) {
           </>
         )}
         <p class="faint">
-          An administrator makes a token with <code>quorate access token create NAME --role 'read@*'</code>.
+          An administrator makes a token with <code>quorate access token add NAME --role 'read@*'</code>.
           Silences need the role <code>rules</code> too. The login lasts until this tab is closed.
         </p>
         <div class="buttons">
