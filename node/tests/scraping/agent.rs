@@ -17,7 +17,12 @@ impl Drop for Agent {
 fn what_a_killed_agent_has_buffered_arrives() {
     let server = serve(|path, _| match path {
         "/metrics" => (200, "text/plain", "page 1".into()),
-        _ => (503, "text/plain", String::new()),
+        // As a proxy does that wants HTTPS. It is no refusal of the samples.
+        _ => (
+            400,
+            "text/plain",
+            "Client sent an HTTP request to an HTTPS server.".into(),
+        ),
     });
     let node = Node::start(&[]);
     node.write("jobs.yml", &format!("alerting: {{alertmanagers: [{{api_version: v1}}]}}\nscrape_configs: [{{job_name: j, scrape_interval: 1s, static_configs: [{{targets: ['{server}']}}]}}]"));

@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
-use quorate_outgoing::{Client, Request};
+use quorate_outgoing::{Client, Request, Response};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Between two rounds over all nodes.
 const PAUSE: Duration = Duration::from_secs(2);
 const MAX_ANSWER_BYTES: usize = 1 << 20;
+/// A request without samples, in snappy.
+const EMPTY_WRITE: &[u8] = &[0];
 
 /// Where an agent's samples go.
 #[derive(Debug)]
@@ -38,12 +40,9 @@ impl Receivers {
                     ),
                     Err(error) => error.to_string(),
                 };
-                if answer.is_ok_and(|answer| {
-                    matches!(
-                        answer.status,
-                        StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE
-                    )
-                }) {
+                if let Ok(answer) = &answer
+                    && self.refuses_samples(answer).await
+                {
                     tracing::warn!(error, "samples were refused");
                     return false;
                 }
@@ -55,6 +54,25 @@ impl Receivers {
             has_warned = true;
             tokio::time::sleep(PAUSE).await;
         }
+    }
+
+    /// Whether a node has judged the samples. A proxy or a wrong port says 400 and 413 too, and another address may
+    /// take them. A node answers in plain text, names the limit that it has, and takes an empty request.
+    async fn refuses_samples(&self, answer: &Response) -> bool {
+        let is_refusal = match answer.status {
+            StatusCode::BAD_REQUEST => true,
+            StatusCode::PAYLOAD_TOO_LARGE => {
+                let text = String::from_utf8_lossy(&answer.body);
+                text.contains("max_") || text.contains("a body of at most")
+            }
+            _ => false,
+        };
+        let kind = answer.headers.get("content-type").map(HeaderValue::as_bytes);
+        if !is_refusal || !kind.is_some_and(|kind| kind.starts_with(b"text/plain")) {
+            return false;
+        }
+        let empty = self.client.send(self.request(EMPTY_WRITE)).await;
+        empty.is_ok_and(|answer| answer.status.is_success())
     }
 
     fn request(&self, body: &[u8]) -> Request {
