@@ -184,9 +184,12 @@ impl Client {
         let mut last = None;
         for attempts in 1..=self.options.max_attempts {
             let pick = self.endpoints.pick(&tried);
+            let began = Instant::now();
             let outcome = self.attempt(&pick, patience, deadline, &attempt).await;
             self.endpoints.report(&pick, outcome.as_ref().err());
-            let error = match outcome {
+            let error = match outcome
+                .inspect_err(|error| self.endpoints.note_failure(&pick, error, began.elapsed()))
+            {
                 Ok(reply) => return Ok(reply),
                 Err(error) if !error.is_retryable() || attempts == self.options.max_attempts => {
                     return Err(error);

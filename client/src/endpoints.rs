@@ -1,21 +1,32 @@
 //! The connections of a client and which of them is asked next.
 
 use crate::balance::{BackoffOptions, Balancer, Pick, Policy};
+use crate::encoded::EncodedCodec;
 use crate::error::ClientError;
+use bytes::Bytes;
 use quorate_outgoing::Dialer;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::error::Error as _;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
+use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Uri};
 
 /// HTTP/2 pings find a peer that stopped without closing its connection.
-const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
+/// An endpoint whose connection takes this long to fail gets no calls until it answers a health check.
+const SLOW_FAILURE: Duration = Duration::from_secs(1);
+const HEALTH_CHECK: &str = "/grpc.health.v1.Health/Check";
+const HEALTH_CHECK_PAUSE: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
 pub(crate) struct Endpoint {
     /// `host:port`.
     pub(crate) name: Arc<str>,
     pub(crate) channel: Channel,
+    /// It is frozen or cut off: finding that out again would cost a call seconds.
+    is_silent: Arc<AtomicBool>,
 }
 
 #[derive(Debug)]
@@ -75,10 +86,25 @@ impl Endpoints {
     pub(crate) fn pick(&self, tried: &[usize]) -> Pick<usize> {
         let now_ms = self.now_ms();
         let mut balancer = self.lock();
-        let untried = balancer.pick_among(now_ms, |target| !tried.contains(target));
-        untried
+        let is_untried = |target: &usize| !tried.contains(target);
+        let answers = |target: &usize| !self.list[*target].is_silent.load(Relaxed);
+        balancer
+            .pick_among(now_ms, |target| is_untried(target) && answers(target))
+            .or_else(|| balancer.pick_among(now_ms, is_untried))
             .or_else(|| balancer.pick(now_ms))
             .expect("a client has at least one endpoint")
+    }
+
+    /// Takes note of how long a failed attempt took.
+    pub(crate) fn note_failure(&self, pick: &Pick<usize>, error: &ClientError, took: Duration) {
+        let endpoint = self.get(pick);
+        let is_silent = matches!(error, ClientError::Transport { .. }) && took >= SLOW_FAILURE;
+        if is_silent && self.list.len() > 1 && !endpoint.is_silent.swap(true, Relaxed) {
+            tokio::spawn(await_answer(
+                endpoint.channel.clone(),
+                Arc::downgrade(&endpoint.is_silent),
+            ));
+        }
     }
 
     /// Tells the balancer how the attempt went.
@@ -99,6 +125,32 @@ impl Endpoints {
     fn lock(&self) -> MutexGuard<'_, Balancer<usize>> {
         // The balancer's state is valid after any panic: at worst a credit is missing.
         self.balancer.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Checks the health of a silent endpoint until it gives any answer, or the client is dropped.
+async fn await_answer(channel: Channel, is_silent: Weak<AtomicBool>) {
+    let mut grpc = tonic::client::Grpc::new(channel);
+    while is_silent.strong_count() > 0 {
+        let check = async {
+            grpc.ready().await.ok()?;
+            let (request, path) = (
+                tonic::Request::new(Bytes::new()),
+                PathAndQuery::from_static(HEALTH_CHECK),
+            );
+            let answer = grpc.unary(request, path, EncodedCodec::<()>::default()).await;
+            // Only the failure of a connection has a source.
+            answer
+                .err()
+                .is_none_or(|status| status.source().is_none())
+                .then_some(())
+        };
+        if let Ok(Some(())) = tokio::time::timeout(KEEP_ALIVE_TIMEOUT, check).await {
+            return is_silent
+                .upgrade()
+                .map_or((), |is_silent| is_silent.store(false, Relaxed));
+        }
+        tokio::time::sleep(HEALTH_CHECK_PAUSE).await;
     }
 }
 
@@ -141,5 +193,6 @@ fn open_lazily(
     Ok(Endpoint {
         name: Arc::from(authority),
         channel,
+        is_silent: Arc::default(),
     })
 }

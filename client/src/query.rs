@@ -158,7 +158,8 @@ impl Client {
         .await
     }
 
-    /// As [`Client::range`], series by series as they arrive. Retried only until the first message came.
+    /// As [`Client::range`], series by series as they arrive; one of more than 2 MiB comes in pieces. Retried only
+    /// until the first message came.
     pub async fn range_stream(
         &self,
         query: &str,

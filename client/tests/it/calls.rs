@@ -124,6 +124,37 @@ async fn an_endpoint_that_hangs_is_given_up_for_another() {
 }
 
 #[tokio::test]
+async fn a_frozen_endpoint_gets_no_call_until_it_answers_again() {
+    // The kernel takes its connections, and nothing reads them.
+    let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let (address, alive) = (frozen.local_addr().unwrap().to_string(), Fake::start([]));
+    let backoff = quorate_client::balance::BackoffOptions {
+        initial_ms: 1,
+        max_ms: 1,
+        ..Default::default()
+    };
+    let client = Client::builder()
+        .endpoints([&address, &alive.address])
+        .backoff(backoff);
+    let client = client
+        .attempt_timeout(Duration::from_secs(1))
+        .max_attempts(1)
+        .connect()
+        .unwrap();
+    client.write(one_sample()).await.unwrap_err();
+    for _ in 0..200 {
+        client.write(one_sample()).await.unwrap();
+    }
+    drop(frozen);
+    let back = Fake::start_at(&address, []);
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while back.arrivals().is_empty() {
+        assert!(Instant::now() < deadline, "the endpoint is never asked again");
+        client.write(one_sample()).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn an_overloaded_endpoint_is_passed_over_without_a_pause() {
     let (full, free) = (
         Fake::start([Step::Fail(ErrorCode::Overloaded, Some(60_000))]),
