@@ -19,7 +19,9 @@ fn need(path: &str) -> Option<Need> {
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;
     Some(match (service, method) {
         ("quorate.v1.Write", _) | (crate::otlp::SERVICE, "Export") => Need::Tenant(Role::Write),
-        ("quorate.v1.Query", _) | ("quorate.v1.Cluster", "Cardinality") => Need::Tenant(Role::Read),
+        ("quorate.v1.Query" | "quorate.v1.StreamingQuery", _) | ("quorate.v1.Cluster", "Cardinality") => {
+            Need::Tenant(Role::Read)
+        }
         ("quorate.v1.Cluster", "DeleteSeries") => Need::Tenant(Role::Admin),
         ("quorate.v1.Cluster", "Status" | "Checksum" | "GetLimits") => Need::Cluster(Role::Read),
         (
@@ -44,7 +46,9 @@ fn need(path: &str) -> Option<Need> {
         // Jobs use the network and the files of the nodes, which belong to no tenant.
         ("quorate.v1.Scrape", "ApplyScrapeConfig") => Need::Cluster(Role::Admin),
         ("grpc.health.v1.Health", _) => Need::Nothing,
-        ("grpc.reflection.v1.ServerReflection", _) => Need::Login,
+        ("grpc.reflection.v1.ServerReflection" | "grpc.reflection.v1alpha.ServerReflection", _) => {
+            Need::Login
+        }
         // Only nodes get as far as here.
         ("quorate.internal.v1.Raft" | "quorate.internal.v1.Peer", _) => Need::Nothing,
         _ => return None,

@@ -1,4 +1,4 @@
-//! The gRPC frontend: the public services Write, Query, Cluster, Alerts, Scrape and Cleaning, and that of OpenTelemetry.
+//! The gRPC frontend: the public services Write, Query, StreamingQuery, Cluster, Alerts, Scrape and Cleaning, and that of OpenTelemetry.
 //!
 //! The node behind them is reached through the traits in [`quorate_api`] alone.
 
@@ -13,8 +13,11 @@ mod health;
 mod histogram;
 mod labels;
 mod otlp;
+mod pieces;
 mod query;
 mod scrape;
+mod stream_order;
+mod streaming_query;
 mod write;
 
 use std::sync::{Arc, OnceLock};
@@ -29,8 +32,10 @@ use quorate_proto::v1::cleaning_server::{Cleaning, CleaningServer};
 use quorate_proto::v1::cluster_server::{Cluster, ClusterServer};
 use quorate_proto::v1::query_server::{Query, QueryServer};
 use quorate_proto::v1::scrape_server::{Scrape, ScrapeServer};
+use quorate_proto::v1::streaming_query_server::{StreamingQuery, StreamingQueryServer};
 use quorate_proto::v1::write_server::{Write, WriteServer};
 use quorate_query::Features;
+use tonic::codec::CompressionEncoding::Gzip;
 
 pub use admission::{Admission, Admitted};
 pub use gate::{Inside, PublicGate};
@@ -60,7 +65,7 @@ pub struct Frontend {
 impl Frontend {
     /// `quorate.v1.Write`.
     pub fn write(&self) -> WriteServer<impl Write + use<>> {
-        WriteServer::new(write::WriteService(self.clone()))
+        WriteServer::new(write::WriteService(self.clone())).accept_compressed(Gzip)
     }
 
     /// OpenTelemetry's `MetricsService`.
@@ -70,28 +75,35 @@ impl Frontend {
 
     /// `quorate.v1.Query`.
     pub fn query(&self) -> QueryServer<impl Query + use<>> {
-        QueryServer::new(query::QueryService(self.clone()))
+        QueryServer::new(query::QueryService(self.clone())).accept_compressed(Gzip)
+    }
+
+    /// `quorate.v1.StreamingQuery`.
+    pub fn streaming_query(&self) -> StreamingQueryServer<impl StreamingQuery + use<>> {
+        StreamingQueryServer::new(streaming_query::Streaming(query::QueryService(self.clone())))
+            .accept_compressed(Gzip)
     }
 
     /// `quorate.v1.Cluster`.
     pub fn cluster(&self) -> ClusterServer<impl Cluster + use<>> {
-        ClusterServer::new(cluster::ClusterService(self.clone()))
+        ClusterServer::new(cluster::ClusterService(self.clone())).accept_compressed(Gzip)
     }
 
     /// `quorate.v1.Alerts`.
     pub fn alerts(&self) -> AlertsServer<impl Alerts + use<>> {
         AlertsServer::new(alerts::AlertsService(self.clone()))
+            .accept_compressed(Gzip)
             .max_decoding_message_size(alerts::MAX_REQUEST_BYTES)
     }
 
     /// `quorate.v1.Cleaning`.
     pub fn cleaning(&self) -> CleaningServer<impl Cleaning + use<>> {
-        CleaningServer::new(cleaning::CleaningService(self.clone()))
+        CleaningServer::new(cleaning::CleaningService(self.clone())).accept_compressed(Gzip)
     }
 
     /// `quorate.v1.Scrape`.
     pub fn scrape(&self) -> ScrapeServer<impl Scrape + use<>> {
-        ScrapeServer::new(scrape::ScrapeService(self.clone()))
+        ScrapeServer::new(scrape::ScrapeService(self.clone())).accept_compressed(Gzip)
     }
 
     fn apis(&self) -> Result<&Apis, ApiError> {

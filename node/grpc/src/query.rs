@@ -3,12 +3,12 @@
 use std::pin::Pin;
 use std::time::Duration;
 
-use futures_util::{Stream, StreamExt as _};
+use futures_util::{Stream, StreamExt as _, stream};
 use quorate_api::histogram_message::message;
 use quorate_api::parsing::parse_for_selectors;
 use quorate_api::{
-    Answer, Caller, ExemplarParams, InstantParams, MetaParams, MetadataParams, QueryApi, RangeParams,
-    RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport, SAMPLES_PER_PART, off_worker,
+    Caller, ExemplarParams, InstantParams, MetaParams, MetadataParams, QueryApi, RangeParams, RawParams,
+    RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport, off_worker,
 };
 use quorate_proto::v1::query_server::Query;
 use quorate_proto::v1::{self, instant_response};
@@ -16,25 +16,22 @@ use quorate_proto::{ErrorCode, status};
 use quorate_query::parse_selector;
 use quorate_query::value::{MatrixSeries, Value};
 use quorate_series::Exemplar;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::caller::caller;
 use super::labels::labels;
+use super::pieces::{cut, pack};
 use super::{Frontend, Inside, histogram};
 
 /// Longest query when the request sets no time; the node's own limit caps it further.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
 /// Messages with at least this many series are put together where nobody waits: some milliseconds.
 const MANY_SERIES: usize = 1_000;
-/// Messages of a stream that wait for a slow client.
-const STREAM_QUEUE: usize = 4;
 
 /// The service.
 pub(super) struct QueryService(pub(super) Frontend);
 
-type Messages<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+pub(super) type Messages<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 impl QueryService {
     fn enter<T>(
@@ -154,14 +151,22 @@ impl Query for QueryService {
             lookback_ms: lookback(request.lookback_ms)?,
             read,
         };
-        let answer = queries.range(caller, params).await?;
-        let (out, messages) = mpsc::channel(STREAM_QUEUE);
-        tokio::spawn(async move {
-            let _inside = inside;
-            // A client that goes away needs no more messages.
-            let _ = send_matrix(answer, request.limit, &out).await;
-        });
-        Ok(Response::new(Box::pin(ReceiverStream::new(messages))))
+        let mut answer = queries.range(caller, params).await?;
+        let mut series = match answer.value {
+            Value::Matrix(series) => series,
+            _ => Vec::new(),
+        };
+        truncate(&mut series, request.limit, &mut answer.warnings);
+        let last = v1::RangeResponse {
+            series: Vec::new(),
+            warnings: answer.warnings,
+            infos: answer.infos,
+            report: Some(report(&answer.report)),
+        };
+        let parts = pack(series.into_iter().map(histogram::split).flat_map(cut));
+        Ok(in_messages(inside, last, parts, |message, series| {
+            message.series = series
+        }))
     }
 
     async fn series(
@@ -247,16 +252,18 @@ impl Query for QueryService {
         let params = RawParams {
             matchers: vec![matchers],
             start_ms: request.start_ms,
-            end_ms: request.end_ms,
+            end_ms: end_or_all(request.end_ms),
             read,
         };
-        let messages = queries.raw_stream(caller, params).map(move |part| {
+        let messages = queries.raw_stream(caller, params).flat_map(move |part| {
             // Inside until the client has taken the last message, or has gone.
             let _inside = &inside;
-            let part = part?;
-            Ok(off_worker(part.series.len() >= MANY_SERIES, || {
-                read_response(part)
-            }))
+            stream::iter(match part {
+                Ok(part) => off_worker(part.series.len() >= MANY_SERIES, || {
+                    read_responses(part).map(Ok).collect()
+                }),
+                Err(error) => vec![Err(error.into())],
+            })
         });
         Ok(Response::new(Box::pin(messages)))
     }
@@ -323,7 +330,7 @@ impl Query for QueryService {
     }
 }
 
-fn read_response(part: RawPart) -> v1::ReadResponse {
+fn read_responses(part: RawPart) -> impl Iterator<Item = v1::ReadResponse> {
     let series = part
         .series
         .into_iter()
@@ -333,34 +340,31 @@ fn read_response(part: RawPart) -> v1::ReadResponse {
             values: samples.values,
             histograms: samples.histograms,
         });
-    v1::ReadResponse {
-        series: series.map(histogram::split).collect(),
-        report: part.report.as_ref().map(report),
-    }
+    pack(series.map(histogram::split).flat_map(cut)).map(move |(series, is_last)| v1::ReadResponse {
+        series,
+        report: part.report.as_ref().filter(|_| is_last).map(report),
+    })
 }
 
-async fn send_matrix(
-    mut answer: Answer<Value>,
-    limit: u64,
-    out: &mpsc::Sender<Result<v1::RangeResponse, Status>>,
-) -> Result<(), mpsc::error::SendError<Result<v1::RangeResponse, Status>>> {
-    let mut message = v1::RangeResponse::default();
-    if let Value::Matrix(mut all) = answer.value {
-        truncate(&mut all, limit, &mut answer.warnings);
-        let mut samples = 0;
-        for series in all {
-            samples += series.timestamps_ms.len();
-            message.series.push(histogram::split(series));
-            if samples >= SAMPLES_PER_PART {
-                samples = 0;
-                out.send(Ok(std::mem::take(&mut message))).await?;
-            }
-        }
-    }
-    message.warnings = answer.warnings;
-    message.infos = answer.infos;
-    message.report = Some(report(&answer.report));
-    out.send(Ok(message)).await
+/// A stream with a message for each part, which `put` puts into it. The last message is `last`, and the others are
+/// empty otherwise. The request counts as running until the client has taken them, or has gone.
+pub(super) fn in_messages<M: Default + Send + 'static, P: 'static>(
+    inside: Inside,
+    mut last: M,
+    parts: impl Iterator<Item = (P, bool)> + Send + 'static,
+    put: fn(&mut M, P),
+) -> Response<Messages<M>> {
+    let messages = parts.map(move |(part, is_last)| {
+        let _inside = &inside;
+        let mut message = if is_last {
+            std::mem::take(&mut last)
+        } else {
+            M::default()
+        };
+        put(&mut message, part);
+        Ok(message)
+    });
+    Response::new(Box::pin(stream::iter(messages)))
 }
 
 fn meta_params(

@@ -10,12 +10,13 @@ use quorate_ingest::{Batch, DecodeError, DecodeLimits, MetadataRef};
 use quorate_proto::RETRY_AFTER_MS;
 use quorate_proto::v1::write_server::Write;
 use quorate_proto::v1::{Error, Receipt, Rejection, WriteRequest, WriteResponse};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::caller::{admitted, caller};
 use super::gate::stopping;
+use super::stream_order::StreamOrder;
 use super::{Frontend, histogram};
 
 /// Messages of one stream that are worked on at a time; more wait in the stream.
@@ -50,14 +51,28 @@ impl Write for WriteService {
         let (out, responses) = mpsc::channel(STREAM_IN_FLIGHT);
         tokio::spawn(async move {
             let _inside = inside;
+            let (mut order, answered) = (StreamOrder::default(), watch::Sender::new(0));
+            let in_turn = |message: Result<WriteRequest, Status>| {
+                let mut answered = answered.subscribe();
+                let turn = message
+                    .as_ref()
+                    .map_or(0, |message| order.next(message, *answered.borrow()));
+                let answer = answer(&frontend, &standing, message);
+                async move {
+                    // The sender outlives all messages.
+                    let _ = answered.wait_for(|answered| *answered >= turn).await;
+                    answer.await
+                }
+            };
             let mut answers = std::pin::pin!(
                 messages
                     // A stopping node takes no more messages; those before are answered.
                     .take_until(frontend.gate.closing())
-                    .map(|message| answer(&frontend, &standing, message))
+                    .map(in_turn)
                     .buffered(STREAM_IN_FLIGHT)
             );
             while let Some(answer) = answers.next().await {
+                answered.send_modify(|answered| *answered += 1);
                 let last = answer.is_err();
                 if out.send(answer).await.is_err() || last {
                     return;

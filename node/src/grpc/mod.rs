@@ -19,6 +19,7 @@ use quorate_proto::{ErrorCode, FILE_DESCRIPTOR_SET, status};
 use quorate_replica::RaftLog;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
+use tonic::codec::CompressionEncoding::Gzip;
 use tonic::service::Routes;
 
 pub use peer::ForPeers;
@@ -59,11 +60,14 @@ impl Cells {
 /// Serves every service on `port` until cancelled.
 pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> anyhow::Result<()> {
     let (reporter, health_service) = tonic_health::server::health_reporter();
-    let reflection = tonic_reflection::server::Builder::configure()
-        .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)
-        .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
-        .build_v1()
-        .context("gRPC reflection")?;
+    let reflection = || {
+        tonic_reflection::server::Builder::configure()
+            .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)
+            .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+    };
+    let reflection_v1 = reflection().build_v1().context("gRPC reflection")?;
+    // Python's client asks no other version.
+    let reflection_v1alpha = reflection().build_v1alpha().context("gRPC reflection")?;
     let raft = RaftService {
         peers: cells.peers.clone(),
         log: cells.log.clone(),
@@ -74,12 +78,14 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     let public = cells.public;
-    let routes = Routes::new(health_service)
-        .add_service(reflection)
+    let routes = Routes::new(health_service.accept_compressed(Gzip))
+        .add_service(reflection_v1.accept_compressed(Gzip))
+        .add_service(reflection_v1alpha.accept_compressed(Gzip))
         .add_service(peer)
         .add_service(public.write().max_decoding_message_size(MAX_MESSAGE_BYTES))
         .add_service(public.otlp())
         .add_service(public.query())
+        .add_service(public.streaming_query())
         .add_service(public.cluster())
         .add_service(public.alerts())
         .add_service(public.scrape())

@@ -1,0 +1,203 @@
+//! What a client of the gRPC services meets with its library's defaults.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod support;
+
+use std::process::Command;
+
+use futures_util::{StreamExt as _, stream};
+use quorate_proto::v1::query_client::QueryClient;
+use quorate_proto::v1::streaming_query_client::StreamingQueryClient;
+use quorate_proto::v1::write_client::WriteClient;
+use quorate_proto::v1::{self, Sample, instant_response};
+use support::{Cluster, now_ms, packages, remote_write, series};
+use tonic::codec::CompressionEncoding;
+use tonic::transport::Channel;
+use tonic::{Response, Status, Streaming};
+use tonic_reflection::pb::v1alpha as reflection;
+
+async fn connect(cluster: &Cluster, node: usize) -> Channel {
+    let channel = Channel::from_shared(format!("http://{}", cluster.grpc(node))).unwrap();
+    channel.connect().await.unwrap()
+}
+
+/// The items of all messages. The report must be on the last one only, and one message must not be enough.
+async fn count<M>(answer: Result<Response<Streaming<M>>, Status>, look: fn(M) -> (usize, bool)) -> usize {
+    let messages = answer.unwrap().into_inner().map(|message| look(message.unwrap()));
+    let (counts, reports): (Vec<usize>, Vec<bool>) = messages.unzip().await;
+    assert!(counts.len() > 1);
+    assert_eq!(reports.iter().position(|has| *has), Some(counts.len() - 1));
+    counts.iter().sum()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_beyond_4_mib_come_in_messages_that_a_default_client_takes() {
+    const SERIES: usize = 5_000;
+    const SAMPLES: usize = 400_000;
+    let dir = tempfile::tempdir().unwrap();
+    let (cluster, now) = (Cluster::start(dir.path(), 1), now_ms());
+    let sample = |ago: usize| Sample {
+        timestamp: now - ago as i64,
+        value: 1.0,
+    };
+    let wide = |at| {
+        series(
+            &[("__name__", "wide"), ("id", &format!("{at:01000}"))],
+            vec![sample(0)],
+            vec![],
+        )
+    };
+    let long = series(
+        &[("__name__", "long")],
+        (0..SAMPLES).rev().map(sample).collect(),
+        vec![],
+    );
+    let (status, text) = remote_write(cluster.http(0), (0..SERIES).map(wide).chain([long]).collect());
+    assert_eq!(status, 204, "{text}");
+    let channel = connect(&cluster, 0).await;
+    let mut query = QueryClient::new(channel.clone());
+    let mut streaming = StreamingQueryClient::new(channel).send_compressed(CompressionEncoding::Gzip);
+
+    let range = query.range(v1::RangeRequest {
+        query: "wide".into(),
+        start_ms: now,
+        end_ms: now,
+        step_ms: 1,
+        ..Default::default()
+    });
+    assert_eq!(
+        count(range.await, |m| (m.series.len(), m.report.is_some())).await,
+        SERIES
+    );
+    let samples = |series: &[v1::MatrixSeries]| series.iter().map(|one| one.timestamps.len()).sum::<usize>();
+    let read = query.read(v1::ReadRequest {
+        r#match: "{__name__=~'wide|long'}".into(),
+        ..Default::default()
+    });
+    let read = read
+        .await
+        .unwrap()
+        .into_inner()
+        .map(|m| samples(&m.unwrap().series));
+    assert_eq!(
+        read.collect::<Vec<_>>().await.iter().sum::<usize>(),
+        SERIES + SAMPLES
+    );
+    for (query, expected) in [("wide", SERIES), ("long[1h]", SAMPLES)] {
+        let instant = streaming.instant(v1::InstantRequest {
+            query: query.into(),
+            time_ms: Some(now),
+            ..Default::default()
+        });
+        let look = |m: v1::InstantResponse| match m.value.unwrap() {
+            instant_response::Value::Vector(vector) => (vector.samples.len(), m.report.is_some()),
+            instant_response::Value::Matrix(matrix) => {
+                (matrix.series[0].timestamps.len(), m.report.is_some())
+            }
+            other => panic!("{other:?}"),
+        };
+        assert_eq!(count(instant.await, look).await, expected);
+    }
+    let found = streaming.series(v1::SeriesRequest {
+        r#match: vec!["wide".into()],
+        ..Default::default()
+    });
+    assert_eq!(
+        count(found.await, |m| (m.series.len(), m.report.is_some())).await,
+        SERIES
+    );
+    let values = streaming.label_values(v1::LabelValuesRequest {
+        name: "id".into(),
+        ..Default::default()
+    });
+    assert_eq!(
+        count(values.await, |m| (m.values.len(), m.report.is_some())).await,
+        SERIES
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_stores_the_hours_of_a_series_in_their_order() {
+    let dir = tempfile::tempdir().unwrap();
+    let (cluster, now) = (Cluster::start(dir.path(), 3), now_ms());
+    let mut client = WriteClient::new(connect(&cluster, 0).await).send_compressed(CompressionEncoding::Gzip);
+    for tank in 0..12 {
+        let message = move |hour: i64| {
+            let sample = Sample {
+                timestamp: now - (20 - hour) * 3_600_000,
+                value: 1.0,
+            };
+            let labels = [("__name__", "litres"), ("instance", &format!("tank-{tank}"))];
+            v1::WriteRequest {
+                timeseries: vec![series(&labels, vec![sample], vec![])],
+                ..Default::default()
+            }
+        };
+        let answers = client.write_stream(stream::iter((0..20).map(message))).await;
+        let answers: Vec<_> = answers.unwrap().into_inner().map(Result::unwrap).collect().await;
+        assert_eq!(answers.len(), 20);
+        assert!(
+            answers.iter().all(|answer| answer.rejections.is_empty()),
+            "{answers:?}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_older_version_of_reflection_lists_the_services() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start(dir.path(), 1);
+    let mut client =
+        reflection::server_reflection_client::ServerReflectionClient::new(connect(&cluster, 0).await);
+    let list = reflection::ServerReflectionRequest {
+        message_request: Some(
+            reflection::server_reflection_request::MessageRequest::ListServices(String::new()),
+        ),
+        ..Default::default()
+    };
+    let answers = client.server_reflection_info(stream::iter([list])).await;
+    let answer = answers.unwrap().into_inner().message().await.unwrap();
+    assert!(format!("{answer:?}").contains("quorate.v1.StreamingQuery"));
+}
+
+#[test]
+fn the_python_example_works_beside_an_address_that_does_not_answer() {
+    let Some(packages) = packages::python("clients/grpc.txt") else {
+        return;
+    };
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start(dir.path(), 1);
+    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+    let python = |arguments: &[&str]| {
+        let path = std::env::join_paths([packages.as_path(), dir.path()]).unwrap();
+        let mut command = Command::new("python3");
+        let output = command
+            .args(arguments)
+            .current_dir(&dir)
+            .env("PYTHONPATH", path)
+            .output()
+            .unwrap();
+        assert!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let include = format!("-I{root}/proto/proto");
+    let protoc = [
+        "-m",
+        "grpc_tools.protoc",
+        &include,
+        "--python_out=.",
+        "--grpc_python_out=.",
+    ];
+    python(&[&protoc[..], &["quorate/v1/write.proto", "quorate/v1/query.proto"]].concat());
+    let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let addresses = format!("{},{}", frozen.local_addr().unwrap(), cluster.grpc(0));
+    assert_eq!(
+        python(&[&format!("{root}/examples/python/grpc_client.py"), &addresses]),
+        "stored 3\nnow {'__name__': 'room_celsius', 'room': 'lab'} 21.5\nrange (23.5, 22.5, 21.5)\n"
+    );
+}
