@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 use quorate_cli::print;
-use quorate_cluster::DataDir;
+use quorate_cluster::{Identity, IdentityError};
 use quorate_config::{Config, ServerArgs};
 
 use crate::{node, offline, server};
@@ -54,14 +54,12 @@ fn workers() -> usize {
 /// For `config check`: fails if a node would refuse the data directory as another node's or another cluster's.
 fn check_data(config: &Config, certified: Option<&str>) -> anyhow::Result<()> {
     let dir = &config.data_dir;
-    // Opening it would make a missing lock file, and reading would restore a lost identity. A check changes nothing.
-    let has_identity = dir.join("IDENTITY").metadata().is_ok_and(|file| file.len() > 0);
-    let is_whole = has_identity && dir.join("LOCK").is_file();
-    // If a node runs there, or the folder is another user's, nothing can be said.
-    let Some(Ok(opened)) = is_whole.then(|| DataDir::open(dir)) else {
-        return Ok(());
+    let identity = match Identity::read(dir, config.node_id) {
+        // If the folder is another user's, nothing can be said.
+        Err(IdentityError::Io { .. }) => None,
+        identity => identity?,
     };
-    if let (Some(identity), Some(certified)) = (opened.identity(config.node_id)?, certified) {
+    if let (Some(identity), Some(certified)) = (identity, certified) {
         let (dir, own) = (dir.display(), identity.cluster_id);
         anyhow::ensure!(
             own == certified,

@@ -126,6 +126,36 @@ pub struct Identity {
 }
 
 impl Identity {
+    /// What a data directory is bound to, by its identity or else by the copy. It needs no lock, and changes nothing.
+    pub fn read(dir: &Path, configured_node: u64) -> Result<Option<Identity>, IdentityError> {
+        // A damaged copy is written again when the database is opened.
+        let copy = read(dir, COPY_FILE)?.and_then(|bytes| decode(&bytes).ok());
+        let copy = copy.filter(|_| !mutant!("founds_over_data"));
+        let (stored, dir) = (read(dir, IDENTITY_FILE)?, dir.to_path_buf());
+        let identity = match (&stored, &copy) {
+            (_, Some(copy)) if stored.as_ref().is_none_or(Vec::is_empty) => copy.clone(),
+            (Some(bytes), _) => decode(bytes).map_err(|what| IdentityError::Corrupt {
+                dir: dir.clone(),
+                what,
+            })?,
+            (None, _) => return Ok(None),
+        };
+        if identity.node_id != configured_node {
+            return Err(IdentityError::OtherNode {
+                dir,
+                found: identity.node_id,
+                configured: configured_node,
+            });
+        }
+        let is_same = |copy: Identity| {
+            identity.is_of(&copy.cluster_id, &copy.origin) && identity.meta_replica == copy.meta_replica
+        };
+        if !copy.is_none_or(is_same) {
+            return Err(IdentityError::OtherDatabase { dir });
+        }
+        Ok(Some(identity))
+    }
+
     /// Whether the directory is of this founding.
     pub fn is_of(&self, cluster_id: &str, origin: &str) -> bool {
         self.cluster_id == cluster_id && self.origin == origin
@@ -177,39 +207,14 @@ impl DataDir {
     /// What the directory is bound to; `None` when it is new. An identity that was deleted or emptied is restored from
     /// its copy.
     pub fn identity(&self, configured_node: u64) -> Result<Option<Identity>, IdentityError> {
-        // A damaged copy is written again when the database is opened.
-        let copy = self.read(COPY_FILE)?.and_then(|bytes| decode(&bytes).ok());
-        let copy = copy.filter(|_| !mutant!("founds_over_data"));
-        let stored = self.read(IDENTITY_FILE)?;
-        let is_lost = stored.as_ref().is_none_or(Vec::is_empty);
-        let identity = match (stored, &copy) {
-            (_, Some(copy)) if is_lost => copy.clone(),
-            (Some(bytes), _) => decode(&bytes).map_err(|what| IdentityError::Corrupt {
-                dir: self.dir.clone(),
-                what,
-            })?,
-            (None, _) => return Ok(None),
-        };
-        if identity.node_id != configured_node {
-            return Err(IdentityError::OtherNode {
-                dir: self.dir.clone(),
-                found: identity.node_id,
-                configured: configured_node,
-            });
-        }
-        let is_same = |copy: Identity| {
-            identity.is_of(&copy.cluster_id, &copy.origin) && identity.meta_replica == copy.meta_replica
-        };
-        if !copy.is_none_or(is_same) {
-            return Err(IdentityError::OtherDatabase {
-                dir: self.dir.clone(),
-            });
-        }
-        if is_lost {
+        let identity = Identity::read(&self.dir, configured_node)?;
+        if let Some(identity) = &identity
+            && self.read(IDENTITY_FILE)?.is_none_or(|bytes| bytes.is_empty())
+        {
             tracing::warn!("{IDENTITY_FILE} was missing or empty; it is restored from {COPY_FILE}");
-            self.bind(&identity)?;
+            self.bind(identity)?;
         }
-        Ok(Some(identity))
+        Ok(identity)
     }
 
     /// Replaces the identity durably, and its copy once there is a database.
@@ -237,14 +242,7 @@ impl DataDir {
 
     /// A small file of the directory; `None` if it doesn't exist.
     pub(crate) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, IdentityError> {
-        let mut bytes = Vec::new();
-        let read =
-            File::open(self.dir.join(name)).and_then(|f| f.take(MAX_FILE_BYTES).read_to_end(&mut bytes));
-        match read {
-            Ok(_) => Ok(Some(bytes)),
-            Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
-            Err(e) => Err(failed(&self.dir, format!("read {name}"), e)),
-        }
+        read(&self.dir, name)
     }
 
     /// Replaces a small file durably: it is written aside, synced and renamed, and then its folder is synced.
@@ -263,6 +261,15 @@ impl DataDir {
             File::open(folder)?.sync_all()
         };
         replace().map_err(|e| failed(&self.dir, format!("write {name}"), e))
+    }
+}
+
+fn read(dir: &Path, name: &str) -> Result<Option<Vec<u8>>, IdentityError> {
+    let mut bytes = Vec::new();
+    match File::open(dir.join(name)).and_then(|file| file.take(MAX_FILE_BYTES).read_to_end(&mut bytes)) {
+        Ok(_) => Ok(Some(bytes)),
+        Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
+        Err(e) => Err(failed(dir, format!("read {name}"), e)),
     }
 }
 

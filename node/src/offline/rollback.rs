@@ -7,7 +7,6 @@ use clap::Args;
 use quorate_cli::print;
 use quorate_cluster::{DataDir, accept_rollback};
 
-/// The node's data directory.
 #[derive(Debug, Args)]
 pub(crate) struct RollbackArgs {
     /// The data directory of the node that was refused. The node must not run.
