@@ -30,8 +30,9 @@ pub(crate) fn explain(error: &Error, text: &str, otherwise: &str) -> SyntaxError
         },
         other => of_value(other).unwrap_or(otherwise).to_owned(),
     };
-    let before = usize::try_from(explained.line.saturating_sub(2)).unwrap_or(usize::MAX);
-    let near: Vec<&str> = text.lines().skip(before).take(2).collect();
+    let number = usize::try_from(explained.line).unwrap_or(usize::MAX);
+    // The line of the mistake, behind the one above it.
+    let near: Vec<&str> = text.lines().take(number).skip(number.saturating_sub(2)).collect();
     if near.last().is_some_and(|line| line.starts_with("```")) {
         "this line is Markdown, and no YAML; remove the lines with ```".clone_into(&mut explained.message);
     } else if near.iter().any(|line| line.contains(NO_BREAK_SPACE)) {
@@ -202,6 +203,7 @@ mod tests {
     fn typed_reading_tells_syntax_from_shape() {
         let message = |text| deserialize::<Vec<u8>>(text, "numbers").unwrap_err().message;
         assert_eq!(message("[1, 2"), "this [ is never closed");
+        assert!(message("```yaml\n- 1\n```").contains("Markdown"));
         assert_eq!(message("a: 1"), "expected numbers");
     }
 }
