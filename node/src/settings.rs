@@ -21,6 +21,10 @@ const ENTRIES_IN_FLIGHT: usize = 4;
 const BUDGET_BYTES_PER_CACHED_SERIES: u64 = 512;
 /// Parts that wait for a shard's batcher.
 const QUEUED_PARTS: usize = 4_096;
+/// A request may have a series, and a sample, for so many of its `write.max_decompressed_bytes`. By default, the
+/// largest body can then be all short lines of text, or all samples of remote write.
+const REQUEST_BYTES_PER_SERIES: usize = 64;
+const REQUEST_BYTES_PER_SAMPLE: usize = 32;
 
 /// The nodes of the configuration, by id.
 pub(crate) fn nodes(config: &Config) -> Vec<NodeInfo> {
@@ -178,11 +182,16 @@ pub(crate) fn write_options(config: &Config, memory_budget_bytes: u64) -> WriteO
         0 => memory_budget_bytes / BUDGET_BYTES_PER_CACHED_SERIES,
         given => given,
     };
+    let (bytes, least) = (config.write.max_decompressed_bytes.bytes(), DecodeLimits::DEFAULT);
     WriteOptions {
         cached_series: usize::try_from(cached_series).unwrap_or(usize::MAX),
         request_limits: DecodeLimits {
-            max_decompressed_bytes: config.write.max_decompressed_bytes.bytes(),
-            ..DecodeLimits::DEFAULT
+            max_decompressed_bytes: bytes,
+            max_series_per_request: least.max_series_per_request.max(bytes / REQUEST_BYTES_PER_SERIES),
+            max_samples_per_request: least
+                .max_samples_per_request
+                .max(bytes / REQUEST_BYTES_PER_SAMPLE),
+            ..least
         },
         starts: config.write.start_timestamps,
     }

@@ -85,6 +85,13 @@ impl Charge {
         }
     }
 
+    /// Adds memory that the request holds already. The charge stops at three quarters of the budget: a request that
+    /// needs more would else be told to retry for ever.
+    pub fn grow_by_held(&mut self, bytes: usize) -> Result<(), ApiError> {
+        let most = self.budget.limit - self.budget.limit / 4;
+        self.grow(most.saturating_sub(self.bytes).min(bytes as u64))
+    }
+
     /// Bytes charged.
     pub fn bytes(&self) -> u64 {
         self.bytes
@@ -100,6 +107,16 @@ impl Drop for Charge {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_request_that_holds_more_than_the_budget_gets_its_turn() {
+        let budget = BytesInFlight::new(100);
+        let (mut large, other) = (budget.charge(10).unwrap(), budget.charge(26).unwrap());
+        assert!(large.grow_by_held(500).unwrap_err().code.retryable());
+        drop(other);
+        large.grow_by_held(500).unwrap();
+        assert_eq!(budget.used(), 75);
+    }
 
     #[test]
     fn charges_are_bounded_and_given_back() {

@@ -105,9 +105,17 @@ pub struct WriteOutcome {
     pub report: WriteReport,
     /// Where they were committed.
     pub receipts: Vec<Receipt>,
-    /// Set when some part is not resolved; sending all again is harmless. The code is retryable, or `TooLarge` if
-    /// relabelling has made the batch too large.
+    /// Set when some part is not resolved; sending all again is harmless. The code is retryable.
     pub failure: Option<ApiError>,
+}
+
+impl WriteOutcome {
+    /// Adds what became of another part of the write. The first failure stays.
+    pub fn add(&mut self, part: WriteOutcome) {
+        self.report.add(part.report);
+        self.receipts.extend(part.receipts);
+        self.failure = self.failure.take().or(part.failure);
+    }
 }
 
 /// The limit, by its name in `quorate cluster limits`, that a reason of refusal comes from.

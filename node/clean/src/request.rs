@@ -7,7 +7,7 @@ use quorate_api::{
     ApiError, BytesInFlight, Caller, INPUTS_SUFFIX, LentBatch, Refused, WriteOutcome, WriteReport,
 };
 use quorate_fault::mutant;
-use quorate_ingest::{Batch, SeriesRef};
+use quorate_ingest::{Batch, MAX_REQUEST_BYTES, SeriesRef};
 use quorate_proto::ErrorCode;
 use quorate_series::{Labels, show_time_ms};
 
@@ -22,7 +22,7 @@ use crate::stored::{self, Sample};
 
 /// A sample further in the future says nothing of how far its server is.
 const AHEAD_MS: i64 = 60_000;
-/// How many times the largest request may grow by its new labels.
+/// New labels may make a request larger. At so many times the largest request, the rest goes into another write.
 const GROWTH: usize = 4;
 
 pub(crate) struct Request<'a> {
@@ -35,12 +35,14 @@ pub(crate) struct Request<'a> {
     pub fates: Vec<Arc<Fate>>,
 }
 
-/// What is left of a request.
+/// What is left of a request, or of as much as goes into one write.
 struct Sorted {
     plain: LentBatch,
     inputs: LentBatch,
     /// Of what is in neither.
     report: WriteReport,
+    /// The position of the first series that is still to be sorted.
+    next: usize,
 }
 
 /// Floats, and native histograms as NaN.
@@ -81,13 +83,24 @@ impl Request<'_> {
                 false => ApiError::new(ErrorCode::Overloaded, error.message),
             })?;
         }
+        let (mut outcome, mut next) = (WriteOutcome::default(), 0);
+        while next < self.fates.len() && outcome.failure.is_none() {
+            let sorted = self.sort(&left_out, next)?;
+            next = sorted.next;
+            outcome.add(self.store_sorted(sorted).await);
+        }
+        Ok(outcome)
+    }
+
+    async fn store_sorted(&self, sorted: Sorted) -> WriteOutcome {
         let Sorted {
             plain,
             inputs,
             report,
-        } = self.sort(&left_out)?;
+            ..
+        } = sorted;
         let (mut outcome, aside) = tokio::join!(
-            node.write.store(protocol, caller, &plain),
+            self.node.write.store(self.protocol, self.caller, &plain),
             self.store_inputs(&inputs)
         );
         outcome.report.add(report);
@@ -99,7 +112,7 @@ impl Request<'_> {
         }
         outcome.receipts.extend(aside.receipts);
         outcome.failure = outcome.failure.or(aside.failure);
-        Ok(outcome)
+        outcome
     }
 
     fn keeps_input(&self) -> bool {
@@ -202,20 +215,27 @@ impl Request<'_> {
         Ok(())
     }
 
-    fn sort(&self, left_out: &[Option<LeftOut>]) -> Result<Sorted, ApiError> {
+    /// Sorts the series from the position `from` on, until there are enough for one write.
+    fn sort(&self, left_out: &[Option<LeftOut>], from: usize) -> Result<Sorted, ApiError> {
         let Request {
             node, caller, batch, ..
         } = *self;
         let mut limits = node.write.decode_limits(&caller.tenant);
-        limits.max_decompressed_bytes = limits.max_decompressed_bytes.saturating_mul(GROWTH);
+        let enough_bytes = limits
+            .max_decompressed_bytes
+            .saturating_mul(GROWTH)
+            .min(MAX_REQUEST_BYTES / 4);
+        limits.max_decompressed_bytes = MAX_REQUEST_BYTES;
         let aggregation = self.cleaning.aggregation.as_ref();
         let open_ms = aggregation.map_or(Ok(i64::MIN), |aggregation| {
             aggregation.open_ms(&*node.ground, &caller.tenant)
         })?;
         let (mut plain, mut inputs, mut report) =
             (node.write.batch()?, node.write.batch()?, WriteReport::default());
-        let (mut dropped, mut late) = (0, None);
-        for ((position, (series, fate)), left_out) in (0..).zip(self.series()).zip(left_out) {
+        let (mut dropped, mut late, mut next, mut bytes) = (0, None, from, 0);
+        while let Some(series) = batch.get(next).filter(|_| bytes <= enough_bytes) {
+            let (position, fate, left_out) = (next as u32, &*self.fates[next], &left_out[next]);
+            next += 1;
             let left_out = left_out.as_ref().filter(|_| !fate.is_dropped);
             let wanted = |time_ms| left_out.is_some_and(|times| !times.contains(time_ms));
             if !left_out.is_some_and(LeftOut::is_empty) {
@@ -233,6 +253,7 @@ impl Request<'_> {
                 continue;
             }
             let (source, raw_labels) = ((batch, position), fate.raw_labels.as_deref());
+            bytes += raw_labels.unwrap_or(series.raw_labels()).len();
             if let Some(aggregation) = aggregation.filter(|_| is_input(series, fate)) {
                 inputs.copy_series(
                     source,
@@ -260,7 +281,9 @@ impl Request<'_> {
             }
             plain.copy_series(source, raw_labels, wanted, &limits)?;
         }
-        plain.copy_rest(batch);
+        if from == 0 {
+            plain.copy_rest(batch);
+        }
         node.metrics.dropped.inc_by(dropped);
         node.metrics.deduplicated.inc_by(report.duplicates - dropped);
         node.metrics
@@ -271,6 +294,7 @@ impl Request<'_> {
             plain,
             inputs,
             report,
+            next,
         })
     }
 

@@ -216,7 +216,7 @@ section! {
         /// How long a client may take to send a request's body, and a second more for each KiB that has come. Then it
         /// gets 503.
         pub read_body_timeout: Duration = Duration::from_secs(10),
-        /// Size at which a leader closes a batch and proposes it.
+        /// Size at which a leader closes a batch and proposes it. Beyond 2000KiB it closes it anyway.
         pub batch_bytes: ByteSize = ByteSize(256 << 10),
         /// How often leaders close their batches and propose them, all shards together. A round costs the
         /// same for many samples as for few, so a batch waits up to this long for company. One of 1 KiB or more

@@ -80,7 +80,7 @@ async fn export(frontend: &Frontend, request: Request<Bytes>) -> Result<Response
     frontend
         .metrics
         .count_skipped(Format::Otlp.protocol(), decoded.skipped);
-    charge.grow(batch.retained_bytes() as u64)?;
+    charge.grow_by_held(batch.retained_bytes())?;
     let outcome = api.store(Format::Otlp.protocol(), &caller, &batch).await;
     match outcome.failure {
         Some(failure) => Err(failure.into()),

@@ -75,7 +75,7 @@ pub(super) async fn receive(
         decoder.decode(&body, &limits, &mut batch, &mut charge)
     })?;
     drop(body);
-    charge.grow(batch.retained_bytes() as u64)?;
+    charge.grow_by_held(batch.retained_bytes())?;
     let protocol = decoder.protocol();
     let until = if decoder.sender_resends() {
         Instant::now()

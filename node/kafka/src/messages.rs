@@ -14,22 +14,12 @@ pub(crate) struct Tally {
     pub skipped_values: u64,
     pub unreadable: u64,
     pub first_unreadable: Option<String>,
-    /// Of the last readable message.
-    pub last_offset: i64,
-}
-
-impl Tally {
-    pub(crate) fn readable(&self) -> u64 {
-        self.messages - self.unreadable
-    }
 }
 
 pub(crate) struct Gatherer<'a> {
     pub format: MessageFormat,
     pub context: Context<'a>,
     pub budget: &'a BytesInFlight,
-    /// Most readable messages in `all`.
-    pub max_messages: u64,
     pub all: &'a mut Batch,
     pub one: Batch,
     pub tally: &'a mut Tally,
@@ -75,9 +65,6 @@ impl RecordReader for Gatherer<'_> {
         if value.is_empty() {
             return Ok(true);
         }
-        if self.tally.readable() >= self.max_messages {
-            return Ok(false);
-        }
         match self.decode(time_ms, value) {
             Ok(skipped) => {
                 if !self.all.append(&self.one) {
@@ -92,10 +79,7 @@ impl RecordReader for Gatherer<'_> {
                     .cloned()
                 {
                     Some(refused) => self.unreadable(offset, 1, &refused.first.detail),
-                    None => {
-                        self.tally.messages += 1;
-                        self.tally.last_offset = offset;
-                    }
+                    None => self.tally.messages += 1,
                 }
             }
             Err(error) if error.code.retryable() => return Err(error),

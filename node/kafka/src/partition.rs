@@ -13,7 +13,6 @@ use quorate_fault::mutant;
 use quorate_ingest::Batch;
 use quorate_ingest::push::{Context, Naming};
 use quorate_metrics::Metrics;
-use quorate_proto::ErrorCode;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
@@ -53,8 +52,6 @@ pub(crate) struct Partition {
     /// The last offset that was stored, and when.
     committed: (i64, Instant),
     pause: Duration,
-    /// In one write. It halves when relabelling makes a write too large, and doubles after any other.
-    max_messages: u64,
 }
 
 impl Partition {
@@ -67,7 +64,6 @@ impl Partition {
             revision: None,
             committed: (0, Instant::now()),
             pause: PAUSE,
-            max_messages: u64::MAX,
         }
     }
 
@@ -221,7 +217,6 @@ impl Partition {
                 format: self.topic.format,
                 context,
                 budget,
-                max_messages: self.max_messages,
                 all: &mut batch,
                 one: Batch::new(),
                 tally: &mut tally,
@@ -237,28 +232,17 @@ impl Partition {
             self.offset.next = next;
             self.commit(self.revision).await?;
         }
-        let _charge = budget
-            .charge(batch.retained_bytes() as u64)
+        let mut charge = budget.charge(0).map_err(io::Error::other)?;
+        charge
+            .grow_by_held(batch.retained_bytes())
             .map_err(io::Error::other)?;
         let caller = Caller {
             tenant: self.topic.tenant.as_str().into(),
             deadline: Instant::now() + shared.config.write.request_timeout,
         };
         let outcome = shared.write.store(PROTOCOL, &caller, &batch).await;
-        match outcome.failure {
-            None => self.max_messages = self.max_messages.saturating_mul(2),
-            Some(failure) if failure.code != ErrorCode::TooLarge => return Err(io::Error::other(failure)),
-            Some(_) if tally.readable() > 1 => {
-                self.max_messages = tally.readable() / 2;
-                return Ok(true);
-            }
-            Some(failure) => {
-                tally.unreadable = tally.messages;
-                self.log(
-                    "a message of Kafka is too large after relabelling, and is passed over",
-                    format!("offset {}: {}", tally.last_offset, failure.message),
-                );
-            }
+        if let Some(failure) = outcome.failure {
+            return Err(io::Error::other(failure));
         }
         self.offset.next = next;
         shared.of_node.count_skipped(PROTOCOL, tally.skipped_values);

@@ -150,10 +150,8 @@ impl Door {
                     decoded,
                 ));
             }
-            let _charge = self
-                .metrics
-                .bytes_in_flight()
-                .charge(batch.retained_bytes() as u64)?;
+            let mut charge = self.metrics.bytes_in_flight().charge(0)?;
+            charge.grow_by_held(batch.retained_bytes())?;
             let outcome = self.write.store(name(protocol), &caller, &batch).await;
             outcome.failure.map_or(Ok((outcome.report, decoded)), Err)
         };

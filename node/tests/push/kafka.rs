@@ -167,15 +167,7 @@ fn what_relabelling_makes_too_large_is_stored_in_smaller_writes() {
         (metric(&cluster, 0, "quorate_kafka_messages_total") == [201.0]).then_some(())
     });
     assert_eq!(value(cluster.http(0), "count(small)", 200.0), 200.0);
-    assert_eq!(
-        metric(&cluster, 0, "quorate_kafka_unreadable_messages_total"),
-        [1.0]
-    );
-    wait_for("the line in the log", || {
-        std::fs::read_to_string(dir.path().join("node-1/log"))
-            .unwrap()
-            .find("offset 100: ")
-    });
+    assert_eq!(value(cluster.http(0), "count(large)", 100.0), 100.0);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod kafka;
+mod large;
 mod pushgateway;
 mod script;
 #[path = "../support/mod.rs"]

@@ -26,6 +26,8 @@ use tokio::time::Instant;
 
 /// An entry of this size, about 200 samples, doesn't wait for the tick.
 const LARGE_ENTRY_BYTES: usize = 1 << 10;
+/// No entry of several parts is larger, whatever is configured. The log takes 4 MiB in one, and 8 MiB in flight.
+const MAX_BATCH_BYTES: usize = 2_000 << 10;
 /// From one tick to the next.
 const STEPS: u32 = 5;
 
@@ -135,7 +137,10 @@ impl Batcher {
         let (queue, parts) = mpsc::channel(limits.queue);
         let task = Task {
             replica,
-            limits,
+            limits: BatchLimits {
+                bytes: limits.bytes.min(MAX_BATCH_BYTES),
+                ..limits
+            },
             gate: gate.clone(),
             parts,
             gathered: VecDeque::new(),

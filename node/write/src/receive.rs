@@ -168,13 +168,13 @@ impl WritePath {
         for refused in &mut outcome.report.rejections {
             name_label_limit(refused, tenant);
         }
-        let starts: Vec<bool> = placed.parts.iter().map(|part| part.starts).collect();
-        let parts = placed
-            .parts
+        let queues = queues_of(placed.parts);
+        let starts: Vec<bool> = queues.iter().map(|parts| parts[0].starts).collect();
+        let queues = queues
             .into_iter()
-            .map(|part| self.resolve(&view, &placer, batch, part, origin, deadline));
+            .map(|parts| self.resolve(&view, &placer, batch, parts, origin, deadline));
         let (mut learnt, mut companions) = (Learnt::new(), Learnt::new());
-        let resolved = futures_util::future::join_all(parts).await;
+        let resolved = futures_util::future::join_all(queues).await;
         for ((part, given), of_starts) in resolved.into_iter().zip(starts) {
             if of_starts {
                 let refused = part.report.rejections.iter().map(|refused| refused.samples);
@@ -182,7 +182,7 @@ impl WritePath {
                 outcome.failure = outcome.failure.take().or(part.failure);
                 companions.extend(given);
             } else {
-                add(&mut outcome, part);
+                outcome.add(part);
                 learnt.extend(given);
             }
         }
@@ -201,19 +201,27 @@ impl WritePath {
         outcome
     }
 
-    /// Commits one part; series whose ids the shard does not know are sent again with labels.
+    /// Commits the parts of one shard in their order, up to the first that fails. Series whose ids the shard does not
+    /// know are sent again with labels, before the next part.
     async fn resolve(
         &self,
         view: &View,
         placer: &Placer<'_>,
         batch: &Batch,
-        mut part: ShardPart,
+        parts: Vec<ShardPart>,
         origin: Origin,
         deadline: Instant,
     ) -> (WriteOutcome, Learnt) {
         let (mut outcome, mut learnt) = (WriteOutcome::default(), Learnt::new());
-        for _ in 0..LABEL_ROUNDS {
+        // The next part is the last, with the rounds that led to it.
+        let mut waiting: Vec<_> = parts.into_iter().rev().map(|part| (part, 0)).collect();
+        while let Some((part, rounds)) = waiting.pop() {
             let (shard, samples) = (part.shard, part.builder.samples());
+            if rounds == LABEL_ROUNDS {
+                let what = format!("shard {shard} asked for labels {LABEL_ROUNDS} times; retry");
+                outcome.failure = Some(ApiError::new(ErrorCode::Overloaded, what));
+                break;
+            }
             let committed = match self
                 .commit(view, shard, part.builder.finish(), origin, deadline)
                 .await
@@ -258,28 +266,30 @@ impl WritePath {
                     rejection.first
                 });
             }
+            // They ascend.
             let unknown = &committed.outcome.unknown_ids;
             if unknown.is_empty() && !more_quota {
-                return (outcome, learnt);
+                continue;
             }
             let again: Vec<Placed> = part
                 .series
                 .iter()
                 .filter(|s| match s.name {
-                    Name::Known(id) => unknown.contains(&id),
+                    Name::Known(id) => unknown.binary_search(&id).is_ok(),
                     Name::New(ordinal) => more_quota && !registered(&committed.outcome.new_ids, ordinal),
                 })
                 .copied()
                 .collect();
             again.iter().for_each(|s| self.cache.remove(s.key));
-            part = match part.starts {
-                true => placer.starts_with_labels(batch, shard, &again),
-                false => placer.with_labels(batch, shard, &again),
-            };
+            let with_labels = off_worker(samples >= LARGE_BATCH_SAMPLES as u64, || {
+                if part.starts {
+                    placer.starts_with_labels(batch, shard, &again)
+                } else {
+                    placer.with_labels(batch, shard, &again)
+                }
+            });
+            waiting.extend(with_labels.into_iter().rev().map(|part| (part, rounds + 1)));
         }
-        let shard = part.shard;
-        let what = format!("shard {shard} asked for labels {LABEL_ROUNDS} times; retry");
-        outcome.failure = Some(ApiError::new(ErrorCode::Overloaded, what));
         (outcome, learnt)
     }
 
@@ -361,6 +371,19 @@ impl WritePath {
     }
 }
 
+/// The parts by shard, each shard's in their order. Those with start timestamps are apart.
+fn queues_of(parts: Vec<ShardPart>) -> Vec<Vec<ShardPart>> {
+    let mut queues: Vec<Vec<ShardPart>> = Vec::with_capacity(parts.len());
+    for part in parts {
+        let is_its = |first: &ShardPart| (first.shard, first.starts) == (part.shard, part.starts);
+        match queues.iter_mut().find(|queue| is_its(&queue[0])) {
+            Some(queue) => queue.push(part),
+            None => queues.push(vec![part]),
+        }
+    }
+    queues
+}
+
 /// Whether a series that came with labels has an id now.
 fn registered(new_ids: &[u64], ordinal: u32) -> bool {
     new_ids.get(ordinal as usize).is_some_and(|id| *id != u64::MAX)
@@ -392,10 +415,4 @@ fn learn<'a>(
         let id = *outcome.new_ids.get(ordinal as usize)?;
         (id != u64::MAX).then_some((one.position, one.key, KnownSeries { shard, id }))
     })
-}
-
-fn add(outcome: &mut WriteOutcome, part: WriteOutcome) {
-    outcome.report.add(part.report);
-    outcome.receipts.extend(part.receipts);
-    outcome.failure = outcome.failure.take().or(part.failure);
 }

@@ -207,35 +207,7 @@ impl Pushgateway {
         Ok(())
     }
 
-    /// In several writes, if the tenant's cleaning finds one too large.
     async fn store(&self, caller: &Caller, batch: &Batch) -> Result<WriteReport, ApiError> {
-        let mut max_series = match self.store_whole(caller, batch).await {
-            Err(error) if error.code == ErrorCode::TooLarge && batch.len() > 1 => batch.len() / 2,
-            stored => return stored,
-        };
-        let (mut part, mut report, mut from) = (Batch::new(), WriteReport::default(), 0);
-        while from < batch.len() {
-            part.clear();
-            for position in from..batch.len().min(from + max_series) {
-                part.copy_series((batch, position as u32), None, |_| true, &WIDEST_LIMITS)?;
-            }
-            if from == 0 {
-                part.copy_rest(batch);
-            }
-            match self.store_whole(caller, &part).await {
-                Err(error) if error.code == ErrorCode::TooLarge && part.len() > 1 => {
-                    max_series = part.len() / 2
-                }
-                stored => {
-                    report.add(stored?);
-                    from += part.len();
-                }
-            }
-        }
-        Ok(report)
-    }
-
-    async fn store_whole(&self, caller: &Caller, batch: &Batch) -> Result<WriteReport, ApiError> {
         let attempt = || async {
             let outcome = self.write.store(PROTOCOL, caller, batch).await;
             outcome.failure.map_or(Ok(outcome.report), Err)

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, Caller, WriteApi, WriteReport, off_worker};
-use quorate_ingest::{BucketSpan, HistogramRef, WireCount};
+use quorate_ingest::{BucketSpan, DecodeLimits, HistogramRef, MAX_REQUEST_BYTES, WireCount};
 use quorate_series::histogram::{Histogram, Span};
 
 use crate::ground::{Recorder, Refusal, Sample};
@@ -15,8 +15,6 @@ use crate::ground::{Recorder, Refusal, Sample};
 const PROTOCOL: &str = "rules";
 /// Most samples of one write.
 const MAX_SAMPLES: usize = 10_000;
-/// Most bytes of labels and buckets in one write, so that it fits an entry even if it is all for one shard.
-const MAX_BYTES: usize = 2 << 20;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The shards of the cluster.
@@ -29,12 +27,14 @@ impl Recorder for Shards {
         samples: Vec<&'a Sample>,
     ) -> BoxFuture<'a, Result<Option<Refusal>, ApiError>> {
         async move {
-            let limits = self.0.decode_limits(tenant);
+            // The limit on the bytes of a request is for senders. These samples are in memory already.
+            let limits = DecodeLimits {
+                max_decompressed_bytes: MAX_REQUEST_BYTES,
+                ..self.0.decode_limits(tenant)
+            };
             let most = limits.max_series_per_request.min(limits.max_samples_per_request);
-            let (mut report, mut rest) = (WriteReport::default(), samples.as_slice());
-            while !rest.is_empty() {
-                let samples;
-                (samples, rest) = rest.split_at(fitting(rest, most.clamp(1, MAX_SAMPLES)));
+            let mut report = WriteReport::default();
+            for samples in samples.chunks(most.clamp(1, MAX_SAMPLES)) {
                 let mut batch = self.0.batch()?;
                 off_worker(samples.len() > MAX_SAMPLES / 10, || {
                     for (time_ms, sample) in samples {
@@ -67,21 +67,6 @@ impl Recorder for Shards {
         }
         .boxed()
     }
-}
-
-/// How many of the first samples go into one write: at least one.
-fn fitting(samples: &[&Sample], most: usize) -> usize {
-    let mut bytes = 0;
-    let fits = samples.iter().take(most).take_while(|(_, sample)| {
-        let buckets = sample.histogram.as_ref().map_or(0, |histogram| {
-            histogram.positive_buckets.len()
-                + histogram.negative_buckets.len()
-                + histogram.custom_values.len()
-        });
-        bytes += sample.labels.as_bytes().len() + buckets * size_of::<f64>();
-        bytes <= MAX_BYTES
-    });
-    fits.count().max(1)
 }
 
 /// Gives a histogram in the form of the way in.

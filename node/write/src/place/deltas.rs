@@ -2,13 +2,13 @@
 
 use quorate_api::ApiError;
 use quorate_cluster::level;
-use quorate_ingest::{Batch, InvalidReason, SeriesError, SeriesRef};
+use quorate_ingest::{Batch, InvalidReason};
 use quorate_proto::ErrorCode;
-use quorate_storage::{DELTA_LABEL, Delta, DeltaSeries, PartBuilder, delta_companion_labels};
+use quorate_storage::{DELTA_LABEL, Delta, DeltaSeries, delta_companion_labels};
 
-use super::extras::{add_exemplars, exemplars_of};
-use super::histogram::histograms_of;
-use super::{Name, Placed, Placer};
+use super::extras::add_exemplars;
+use super::split::Parts;
+use super::{BadLabels, Name, Placer, Source, companion_bytes};
 
 /// Makes the key of a companion in the series cache out of that of its series.
 pub(super) const COMPANION: u128 = 0x4465_6c74_6173_206f_6e65_2062_7920_6f6e;
@@ -23,43 +23,50 @@ pub(crate) fn check_level(batch: &Batch, format_level: u32) -> Result<(), ApiErr
 }
 
 impl Placer<'_> {
-    /// Adds the deltas of a series to a part: by the `ids` of series and companion, or else by their labels.
+    /// Adds a piece of deltas to a part: by the `ids` of series and companion, or else by their labels.
     pub(super) fn add_deltas(
         &self,
-        (position, series): (u32, &SeriesRef<'_>),
+        source: &Source<'_>,
         ids: Option<(u64, u64)>,
-        builder: &mut PartBuilder,
-    ) -> Result<[Placed; 2], SeriesError> {
-        let (both, names) = match ids.map(<[u64; 2]>::from) {
-            Some(ids) => (DeltaSeries::Known(ids), ids.map(Name::Known)),
+        shard: u32,
+        parts: &mut Parts<'_>,
+    ) -> Result<(), BadLabels> {
+        let (part, both, names) = match ids.map(<[u64; 2]>::from) {
+            Some(ids) => (
+                parts.for_piece(shard, 0),
+                DeltaSeries::Known(ids),
+                ids.map(Name::Known),
+            ),
             None => {
                 let mut canonical = Vec::new();
-                let labels = series.canonicalize(self.limits, &mut canonical)?;
+                let labels = source.series.canonicalize(self.limits, &mut canonical)?;
                 if labels.get(DELTA_LABEL.0).is_some() {
-                    return Err(SeriesError {
-                        reason: InvalidReason::DuplicateLabelName,
-                        detail: format!(
-                            "deltas of {} have the reserved label {}",
-                            labels.metric(),
-                            DELTA_LABEL.0
-                        ),
-                    });
+                    let detail = format!(
+                        "deltas of {} have the reserved label {}",
+                        labels.metric(),
+                        DELTA_LABEL.0
+                    );
+                    return Err(BadLabels(InvalidReason::DuplicateLabelName.as_str(), detail));
                 }
+                source.check_labels(companion_bytes(labels.as_bytes(), DELTA_LABEL))?;
                 let companion = delta_companion_labels(labels.as_bytes());
-                let ordinals = [labels.as_bytes(), companion.as_bytes()].map(|labels| builder.series(labels));
-                (DeltaSeries::New(ordinals), ordinals.map(Name::New))
+                let both = [labels.as_bytes(), companion.as_bytes()];
+                let part = parts.for_piece(shard, both[0].len() + both[1].len());
+                let ordinals = both.map(|labels| part.builder.series(labels));
+                (part, DeltaSeries::New(ordinals), ordinals.map(Name::New))
             }
         };
-        for (timestamp_ms, value) in series.timestamps().iter().zip(series.values()) {
-            builder.delta(both, *timestamp_ms, Delta::Float(*value));
+        for (timestamp_ms, value) in source.content.numbers() {
+            part.builder.delta(both, timestamp_ms, Delta::Float(value));
         }
-        // What is refused was counted when the request was placed.
-        for (timestamp_ms, histogram) in histograms_of(series, &mut Vec::new()) {
-            builder.delta(both, timestamp_ms, Delta::Histogram(&histogram));
+        for (timestamp_ms, histogram) in &source.content.histograms {
+            part.builder
+                .delta(both, *timestamp_ms, Delta::Histogram(histogram));
         }
-        add_exemplars(&exemplars_of(series, &mut 0), names[0], builder);
-        let key = self.hasher.hash(series.raw_labels()) ^ self.hasher.hash(self.tenant.as_bytes());
-        Ok([(key, names[0]), (key ^ COMPANION, names[1])].map(|(key, name)| Placed { position, key, name }))
+        add_exemplars(&source.content.exemplars, names[0], &mut part.builder);
+        part.series.push(source.placed(source.key, names[0]));
+        part.series.push(source.placed(source.key ^ COMPANION, names[1]));
+        Ok(())
     }
 }
 
@@ -102,7 +109,11 @@ mod tests {
         assert_eq!([known[0].name, known[1].name], [7, 8].map(Name::Known));
         for asked in [&known[..], &known[..1], &known[1..]] {
             assert_eq!(
-                placer.with_labels(&batch, shard, asked).builder.finish(),
+                placer
+                    .with_labels(&batch, shard, asked)
+                    .remove(0)
+                    .builder
+                    .finish(),
                 by_labels
             );
         }

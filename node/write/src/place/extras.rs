@@ -2,6 +2,8 @@
 //!
 //! An exemplar goes to the shard of its series. Metadata goes to the shard that the name of its metric family gives.
 
+use std::ops::Range;
+
 use quorate_ingest::{MetadataRef, SeriesRef};
 use quorate_series::{Exemplar, Labels, Metadata, MetricType};
 use quorate_storage::{MAX_METADATA_BYTES, PartBuilder};
@@ -20,10 +22,10 @@ pub struct InvalidExtras {
     pub metadata: u64,
 }
 
-/// The exemplars of a series that can be stored; the others are added to `invalid`.
-pub(super) fn exemplars_of(series: &SeriesRef<'_>, invalid: &mut u64) -> Vec<Exemplar> {
+/// Those of `these` exemplars of a series that can be stored; the others are added to `invalid`.
+pub(super) fn exemplars_of(series: &SeriesRef<'_>, these: Range<usize>, invalid: &mut u64) -> Vec<Exemplar> {
     let mut found = Vec::new();
-    for exemplar in series.exemplars() {
+    for exemplar in series.exemplars().take(these.end).skip(these.start) {
         match labels_of(exemplar.labels()) {
             Some(labels) => found.push(Exemplar {
                 timestamp_ms: exemplar.timestamp_ms,

@@ -1,5 +1,7 @@
 //! From the fields of a native histogram as they were sent to the histogram that is stored.
 
+use std::ops::Range;
+
 use quorate_api::Refused;
 use quorate_ingest::{HistogramRef, SeriesRef, WireCount};
 use quorate_series::{
@@ -43,9 +45,13 @@ impl BadHistogram {
     }
 }
 
-/// The valid histograms of a series, with their times; others are added to `refused`.
-pub(super) fn histograms_of(series: &SeriesRef<'_>, refused: &mut Vec<Refused>) -> Vec<(i64, Histogram)> {
-    let sent = series.histograms();
+/// The valid ones of `these` histograms of a series, with their times; others are added to `refused`.
+pub(super) fn histograms_of(
+    series: &SeriesRef<'_>,
+    these: Range<usize>,
+    refused: &mut Vec<Refused>,
+) -> Vec<(i64, Histogram)> {
+    let sent = series.histograms().take(these.end).skip(these.start);
     let mut valid = Vec::with_capacity(sent.len());
     for histogram in sent {
         match to_stored(&histogram) {
@@ -69,7 +75,8 @@ fn name_of(series: &SeriesRef<'_>) -> String {
     }
 }
 
-fn to_stored(sent: &HistogramRef<'_>) -> Result<Histogram, BadHistogram> {
+/// Its buckets, spans and custom bounds.
+pub(super) fn cells_of(sent: &HistogramRef<'_>) -> usize {
     let cells = [
         sent.positive_spans.len(),
         sent.negative_spans.len(),
@@ -77,7 +84,11 @@ fn to_stored(sent: &HistogramRef<'_>) -> Result<Histogram, BadHistogram> {
         sent.negative_deltas.len().max(sent.negative_counts.len()),
         sent.custom_values.len(),
     ];
-    let cells: usize = cells.iter().sum();
+    cells.iter().sum()
+}
+
+fn to_stored(sent: &HistogramRef<'_>) -> Result<Histogram, BadHistogram> {
+    let cells = cells_of(sent);
     if cells > MAX_HISTOGRAM_CELLS {
         return Err(BadHistogram::TooLarge(cells));
     }
@@ -292,7 +303,7 @@ mod tests {
         }
         batch.push_histogram(&sent(), &limits).unwrap();
         let mut refused = Vec::new();
-        let kept = histograms_of(&batch.get(0).unwrap(), &mut refused);
+        let kept = histograms_of(&batch.get(0).unwrap(), 0..usize::MAX, &mut refused);
         assert_eq!(kept.len(), 1);
         let counts: Vec<_> = refused.iter().map(|r| (r.reason, r.samples)).collect();
         let expected = [

@@ -1,24 +1,30 @@
-//! Sorts a request's series into one part for each shard: known series as ids, others with labels.
+//! Sorts a request's series into parts for their shards: known series as ids, others with labels.
 
+mod content;
 pub(crate) mod deltas;
 mod extras;
 mod histogram;
+mod split;
 mod starts;
 
 use std::collections::HashSet;
 use std::time::Instant;
 
 use quorate_api::Refused;
-use quorate_ingest::{Batch, CacheHasher, CanonicalLabels, DecodeLimits, MetadataRef, SeriesError};
+use quorate_ingest::{
+    Batch, CacheHasher, CanonicalLabels, DecodeLimits, MetadataRef, SeriesError, SeriesRef,
+};
 use quorate_replica::Shards;
 use quorate_ring::{Ring, shard_key};
+use quorate_series::labels::MAX_LABELS_BYTES;
 use quorate_storage::{PartBuilder, labels_for_placement};
 
 use super::described::DescribedFamilies;
-use super::series_cache::{KnownSeries, SeriesCache};
+use super::series_cache::{KnownSeries, LookUp, SeriesCache};
+use content::Content;
 pub use extras::InvalidExtras;
-use extras::{add_exemplars, exemplars_of, metadata_of};
-use histogram::histograms_of;
+use extras::metadata_of;
+use split::{Parts, Piece};
 
 /// What placing needs to know of the node.
 pub struct Placer<'a> {
@@ -40,7 +46,7 @@ pub struct Placer<'a> {
     pub tenant: &'a str,
 }
 
-/// A series of the request and its place in a part.
+/// A series of the request, or a piece of it, and its place in a part.
 #[derive(Debug, Clone, Copy)]
 pub struct Placed {
     /// Its position in the request.
@@ -49,6 +55,8 @@ pub struct Placed {
     pub key: u128,
     /// How the part names it.
     pub name: Name,
+    /// Which of its items the part has.
+    piece: Piece,
 }
 
 /// How a part names a series.
@@ -60,7 +68,7 @@ pub enum Name {
     New(u32),
 }
 
-/// The part of a request that one shard gets.
+/// What one shard gets of a request, as far as it fits into an entry of the log.
 pub struct ShardPart {
     /// The shard.
     pub shard: u32,
@@ -75,7 +83,7 @@ pub struct ShardPart {
 /// A request, placed.
 #[derive(Default)]
 pub struct PlacedRequest {
-    /// One for each shard touched, and one for each with start timestamps.
+    /// Those of one shard have to be committed in this order. Start timestamps have parts and an order of their own.
     pub parts: Vec<ShardPart>,
     /// What is refused before any shard sees it.
     pub refused: Vec<Refused>,
@@ -87,12 +95,30 @@ pub struct PlacedRequest {
     pub invalid: InvalidExtras,
 }
 
+/// A piece of a series on its way into a part.
+struct Source<'a> {
+    position: u32,
+    key: u128,
+    series: SeriesRef<'a>,
+    is_delta: bool,
+    piece: Piece,
+    content: Content<'a>,
+}
+
+/// Why the labels of a series are refused: the reason, and the text for its sender.
+struct BadLabels(&'static str, String);
+
+impl From<SeriesError> for BadLabels {
+    fn from(error: SeriesError) -> BadLabels {
+        BadLabels(error.reason.as_str(), error.detail)
+    }
+}
+
 impl Placer<'_> {
     /// Places every series of `batch`.
     pub fn place(&self, batch: &Batch) -> PlacedRequest {
         let mut request = PlacedRequest::default();
-        // Shards are few and numbered from 1: position + 1 in `parts`, 0 for none yet.
-        let mut part_of: Vec<usize> = Vec::new();
+        let mut parts = Parts::new(self.tenant, self.ring.epoch(), false);
         let mut cached = self.cache.look_up();
         let salt = self.hasher.hash(self.tenant.as_bytes());
         let mut canonical = Vec::new();
@@ -111,87 +137,79 @@ impl Placer<'_> {
                 && series.has_only_floats()
                 && !batch.is_delta(position)
             {
-                let (part, name) = (
-                    self.part(&mut request.parts, &mut part_of, shard),
-                    Name::Known(id),
-                );
+                let (part, name, piece) = (parts.for_sample(shard), Name::Known(id), Piece::SINGLE);
                 part.builder.known(id, *timestamp_ms, *value);
-                part.series.push(Placed { position, key, name });
+                part.series.push(Placed {
+                    position,
+                    key,
+                    name,
+                    piece,
+                });
                 continue;
             }
-            let histograms = histograms_of(&series, &mut request.refused);
-            // Senders may send exemplars apart from samples, as Prometheus does.
-            let exemplars = exemplars_of(&series, &mut request.invalid.exemplars);
-            let samples = (series.timestamps().len() + histograms.len()) as u64;
-            if samples == 0 && exemplars.is_empty() {
-                continue;
-            }
-            let (shard, id) = match known {
-                Some(known) => (known.shard, Some(known.id)),
-                None => match self.look_up(&series, &mut canonical) {
-                    Ok((shard, id)) => {
-                        if let Some(id) = id {
-                            cached.learn(key, KnownSeries { shard, id });
+            for piece in Piece::all(&series) {
+                let source = Source {
+                    position,
+                    key,
+                    series,
+                    is_delta: batch.is_delta(position),
+                    piece,
+                    content: Content::of(&series, piece, &mut request),
+                };
+                let (samples, exemplars) = (source.content.samples(), source.content.exemplars.len() as u64);
+                // Senders may send exemplars apart from samples, as Prometheus does.
+                if samples + exemplars == 0 {
+                    continue;
+                }
+                match self.add(&source, known, &mut cached, &mut canonical, &mut parts) {
+                    Ok(()) => request.exemplars += exemplars,
+                    Err(BadLabels(reason, detail)) => {
+                        request.invalid.exemplars += exemplars;
+                        if samples > 0 {
+                            refuse(&mut request.refused, reason, samples, || detail);
                         }
-                        (shard, id)
                     }
-                    Err(e) => {
-                        request.invalid.exemplars += exemplars.len() as u64;
-                        if samples == 0 {
-                            continue;
-                        }
-                        refuse(&mut request.refused, e.reason.as_str(), samples, || e.detail);
-                        continue;
-                    }
-                },
-            };
-            let part = self.part(&mut request.parts, &mut part_of, shard);
-            if batch.is_delta(position) {
-                let ids = id.zip(cached.get(key ^ deltas::COMPANION).map(|known| known.id));
-                match self.add_deltas((position, &series), ids, &mut part.builder) {
-                    Ok(both) => part.series.extend(both),
-                    Err(e) => refuse(&mut request.refused, e.reason.as_str(), samples, || e.detail),
                 }
-                continue;
             }
-            let samples = series.timestamps().iter().zip(series.values());
-            let name = match id {
-                Some(id) => {
-                    samples.for_each(|(ts, value)| part.builder.known(id, *ts, *value));
-                    for (ts, histogram) in &histograms {
-                        part.builder.known_histogram(id, *ts, histogram);
-                    }
-                    Name::Known(id)
-                }
-                None => {
-                    let ordinal = part.builder.series(&canonical);
-                    samples.for_each(|(ts, value)| part.builder.sample(ordinal, *ts, *value));
-                    for (ts, histogram) in &histograms {
-                        part.builder.histogram(ordinal, *ts, histogram);
-                    }
-                    Name::New(ordinal)
-                }
-            };
-            add_exemplars(&exemplars, name, &mut part.builder);
-            request.exemplars += exemplars.len() as u64;
-            part.series.push(Placed { position, key, name });
         }
         let learnt = cached.finish();
         self.cache.insert(learnt);
-        self.place_metadata(batch, salt, &mut request, &mut part_of);
-        self.place_starts(batch, salt, &mut request);
+        self.place_metadata(batch, salt, &mut request, &mut parts);
+        request.parts = parts.all;
+        request.parts.extend(self.place_starts(batch, salt));
         request
+    }
+
+    /// Adds a piece to a part of its shard, by id if the cache or the local replica has one.
+    fn add(
+        &self,
+        source: &Source<'_>,
+        known: Option<KnownSeries>,
+        cached: &mut LookUp<'_>,
+        canonical: &mut Vec<u8>,
+        parts: &mut Parts<'_>,
+    ) -> Result<(), BadLabels> {
+        let (shard, id) = match known {
+            Some(known) => (known.shard, Some(known.id)),
+            None => self.look_up(&source.series, canonical)?,
+        };
+        if let (None, Some(id)) = (known, id) {
+            cached.learn(source.key, KnownSeries { shard, id });
+        }
+        if source.is_delta {
+            let companion = cached.get(source.key ^ deltas::COMPANION).map(|known| known.id);
+            return self.add_deltas(source, id.zip(companion), shard, parts);
+        }
+        match id {
+            Some(id) => source.add_to(parts.for_piece(shard, 0), Name::Known(id)),
+            None => source.add_with(canonical, shard, parts)?,
+        }
+        Ok(())
     }
 
     /// Sends metadata to the shards of the families' names, unless this node's replica knows it. What comes with every
     /// request is looked at once in a while.
-    fn place_metadata(
-        &self,
-        batch: &Batch,
-        salt: u128,
-        request: &mut PlacedRequest,
-        part_of: &mut Vec<usize>,
-    ) {
+    fn place_metadata(&self, batch: &Batch, salt: u128, request: &mut PlacedRequest, parts: &mut Parts<'_>) {
         let mut due: Vec<MetadataRef<'_>> = batch.metadata().collect();
         if batch.metadata_repeats() && !due.is_empty() {
             let lately = self.described.at(Instant::now());
@@ -212,61 +230,45 @@ impl Placer<'_> {
             if known.is_some_and(|known| known.get(family) == Some(&metadata)) {
                 continue;
             }
-            self.part(&mut request.parts, part_of, shard)
-                .builder
-                .metadata(family, &metadata);
+            parts.for_piece(shard, 0).builder.metadata(family, &metadata);
         }
     }
 
-    /// A part that carries the labels of `series`, because the shard does not know their ids.
-    pub(super) fn with_labels(&self, batch: &Batch, shard: u32, series: &[Placed]) -> ShardPart {
-        let mut builder = PartBuilder::new(self.tenant, self.ring.epoch());
-        let mut canonical = Vec::new();
-        let mut placed: Vec<Placed> = Vec::with_capacity(series.len());
-        for one in series {
-            let Some(source) = batch.get(one.position as usize) else {
+    /// Parts that carry the labels of `series`, because the shard does not know their ids.
+    pub(super) fn with_labels(&self, batch: &Batch, shard: u32, series: &[Placed]) -> Vec<ShardPart> {
+        let mut parts = Parts::new(self.tenant, self.ring.epoch(), false);
+        // What is refused was counted when the request was placed.
+        let (mut canonical, mut uncounted) = (Vec::new(), PlacedRequest::default());
+        // Both a series of deltas and its companion may have been asked for.
+        for asked in series.chunk_by(|one, next| (one.position, one.piece) == (next.position, next.piece)) {
+            let Placed { position, piece, .. } = asked[0];
+            let Some(series) = batch.get(position as usize) else {
                 continue;
+            };
+            let source = Source {
+                position,
+                key: self.hasher.hash(series.raw_labels()) ^ self.hasher.hash(self.tenant.as_bytes()),
+                series,
+                is_delta: batch.is_delta(position),
+                piece,
+                content: Content::of(&series, piece, &mut uncounted),
             };
             // These labels were valid when the id was learnt, so they still are, unless limits shrank;
             // then the shard keeps what it has and the series stays out.
-            if source.canonicalize(self.limits, &mut canonical).is_err() {
-                continue;
+            if source.is_delta {
+                let _ = self.add_deltas(&source, None, shard, &mut parts);
+            } else if series.canonicalize(self.limits, &mut canonical).is_ok() {
+                let _ = source.add_with(&canonical, shard, &mut parts);
             }
-            if batch.is_delta(one.position) {
-                // Both the series and its companion may have been asked for.
-                if placed.last().is_none_or(|last| last.position != one.position) {
-                    let both = self.add_deltas((one.position, &source), None, &mut builder);
-                    placed.extend(both.into_iter().flatten());
-                }
-                continue;
-            }
-            let ordinal = builder.series(&canonical);
-            for (ts, value) in source.timestamps().iter().zip(source.values()) {
-                builder.sample(ordinal, *ts, *value);
-            }
-            // What is refused was counted when the request was placed.
-            for (ts, histogram) in histograms_of(&source, &mut Vec::new()) {
-                builder.histogram(ordinal, ts, &histogram);
-            }
-            add_exemplars(&exemplars_of(&source, &mut 0), Name::New(ordinal), &mut builder);
-            placed.push(Placed {
-                name: Name::New(ordinal),
-                ..*one
-            });
         }
-        ShardPart {
-            shard,
-            builder,
-            series: placed,
-            starts: false,
-        }
+        parts.all
     }
 
     /// The shard of a series that the cache lacks and, when the local replica has applied its
     /// registration, its id. `canonical` holds its labels afterwards.
     fn look_up(
         &self,
-        series: &quorate_ingest::SeriesRef<'_>,
+        series: &SeriesRef<'_>,
         canonical: &mut Vec<u8>,
     ) -> Result<(u32, Option<u64>), SeriesError> {
         let labels = series.canonicalize(self.limits, canonical)?;
@@ -294,30 +296,49 @@ impl Placer<'_> {
         );
         ring.shard_of_key(hash)
     }
+}
 
-    #[inline]
-    pub(super) fn part<'p>(
-        &self,
-        parts: &'p mut Vec<ShardPart>,
-        part_of: &mut Vec<usize>,
-        shard: u32,
-    ) -> &'p mut ShardPart {
-        let slot = shard as usize;
-        if part_of.len() <= slot {
-            part_of.resize(slot + 1, 0);
-        }
-        if part_of[slot] == 0 {
-            let builder = PartBuilder::new(self.tenant, self.ring.epoch());
-            parts.push(ShardPart {
-                shard,
-                builder,
-                series: Vec::new(),
-                starts: false,
-            });
-            part_of[slot] = parts.len();
-        }
-        &mut parts[part_of[slot] - 1]
+impl Source<'_> {
+    /// Adds the piece with the `canonical` labels of its series.
+    fn add_with(&self, canonical: &[u8], shard: u32, parts: &mut Parts<'_>) -> Result<(), BadLabels> {
+        self.check_labels(canonical.len())?;
+        let part = parts.for_piece(shard, canonical.len());
+        let ordinal = part.builder.series(canonical);
+        self.add_to(part, Name::New(ordinal));
+        Ok(())
     }
+
+    fn add_to(&self, part: &mut ShardPart, name: Name) {
+        self.content.add_to(&mut part.builder, name);
+        part.series.push(self.placed(self.key, name));
+    }
+
+    fn placed(&self, key: u128, name: Name) -> Placed {
+        Placed {
+            position: self.position,
+            key,
+            name,
+            piece: self.piece,
+        }
+    }
+
+    /// A shard can't apply a larger label set, however high the tenant's limits are.
+    fn check_labels(&self, bytes: usize) -> Result<(), BadLabels> {
+        if bytes <= MAX_LABELS_BYTES {
+            return Ok(());
+        }
+        let detail = format!(
+            "the labels of series {} of the request take {bytes} bytes, and at most {MAX_LABELS_BYTES} can be \
+             stored; shorten them",
+            self.position + 1
+        );
+        Err(BadLabels("labels_too_large", detail))
+    }
+}
+
+/// The bytes of the labels of a companion: the `canonical` ones of its series, and its own short label.
+fn companion_bytes(canonical: &[u8], (name, value): (&str, &str)) -> usize {
+    canonical.len() + name.len() + value.len() + 2
 }
 
 /// Adds to the refusals of a request.
@@ -338,196 +359,4 @@ pub(super) fn refuse(
 }
 
 #[cfg(test)]
-pub(super) mod tests {
-    use super::*;
-    use std::collections::BTreeMap;
-    use std::sync::Arc;
-
-    use quorate_ring::ShardWeight;
-    use quorate_series::Labels;
-    use quorate_storage::check_part;
-
-    const SHARDS: u32 = 8;
-
-    pub(crate) struct Bench {
-        ring: Ring,
-        shards: Arc<Shards>,
-        pub(crate) cache: SeriesCache,
-        hasher: CacheHasher,
-        described: DescribedFamilies,
-        limits: DecodeLimits,
-    }
-
-    impl Bench {
-        pub(crate) fn new() -> Bench {
-            let weights: Vec<_> = (1..=SHARDS)
-                .map(|shard| ShardWeight { shard, weight: 1.0 })
-                .collect();
-            Bench {
-                ring: Ring::build(1, 8, &weights).unwrap(),
-                shards: Arc::default(),
-                cache: SeriesCache::new(1_000),
-                hasher: CacheHasher::new(7),
-                described: DescribedFamilies::new(Instant::now()),
-                limits: DecodeLimits::DEFAULT,
-            }
-        }
-
-        pub(crate) fn placer<'a>(&'a self, tenant: &'a str) -> Placer<'a> {
-            let Bench {
-                ring,
-                shards,
-                cache,
-                hasher,
-                described,
-                limits,
-            } = self;
-            Placer {
-                ring,
-                shards,
-                cache,
-                hasher,
-                described,
-                starts: true,
-                limits,
-                tenant,
-            }
-        }
-    }
-
-    fn batch(series: &[Vec<(&str, &str)>]) -> Batch {
-        let mut batch = Batch::default();
-        for labels in series {
-            batch
-                .push_series(
-                    labels.iter().copied(),
-                    [(1, 1.0), (2, 2.0)],
-                    &DecodeLimits::DEFAULT,
-                )
-                .unwrap();
-        }
-        batch
-    }
-
-    #[test]
-    fn every_series_goes_to_the_shard_of_its_key() {
-        let bench = Bench::new();
-        let names: Vec<String> = (0..100).map(|n| format!("m{n}")).collect();
-        // The order of labels as they came is kept in the request, not in the key.
-        let series: Vec<_> = names
-            .iter()
-            .map(|n| vec![("job", "a"), ("__name__", n.as_str())])
-            .collect();
-        let placed = bench.placer("t").place(&batch(&series));
-        assert!(placed.refused.is_empty());
-        let mut seen = 0;
-        for part in placed.parts {
-            for one in &part.series {
-                let metric = names[one.position as usize].as_str();
-                let labels = Labels::from_pairs([("__name__", metric), ("job", "a")]).unwrap();
-                let key = shard_key("t", Some("a"), None, metric, labels.as_bytes(), 8);
-                assert_eq!(bench.ring.shard_of_key(key), part.shard);
-                seen += 1;
-            }
-            let (samples, bytes) = (part.series.len() as u64 * 2, part.builder.finish());
-            let info = check_part(&bytes).unwrap();
-            assert_eq!((info.samples, info.ring_epoch), (samples, 1));
-        }
-        assert_eq!(seen, names.len());
-    }
-
-    #[test]
-    fn known_series_travel_as_ids_until_their_labels_are_asked_for() {
-        let bench = Bench::new();
-        let request = batch(&[vec![("__name__", "up")]]);
-        let placer = bench.placer("t");
-        let first = placer.place(&request).parts.remove(0);
-        assert_eq!(first.series[0].name, Name::New(0));
-        let known = KnownSeries {
-            shard: first.shard,
-            id: 42,
-        };
-        bench.cache.insert([(first.series[0].key, known)]);
-        let second = placer.place(&request).parts.remove(0);
-        assert_eq!(
-            (second.shard, second.series[0].name),
-            (first.shard, Name::Known(42))
-        );
-        assert!(second.builder.finish().len() < first.builder.finish().len());
-        let again = placer.with_labels(&request, second.shard, &second.series);
-        assert_eq!(again.series[0].name, Name::New(0));
-        assert_eq!(again.builder.samples(), 2);
-    }
-
-    #[test]
-    fn tenants_do_not_share_ids() {
-        let bench = Bench::new();
-        let request = batch(&[vec![("__name__", "up")]]);
-        let part = bench.placer("t").place(&request).parts.remove(0);
-        let known = KnownSeries {
-            shard: part.shard,
-            id: 42,
-        };
-        bench.cache.insert([(part.series[0].key, known)]);
-        let other = bench.placer("u").place(&request).parts.remove(0);
-        assert_eq!(other.series[0].name, Name::New(0));
-    }
-
-    #[test]
-    fn exemplars_without_samples_go_to_their_series_and_bad_ones_are_no_error() {
-        use super::extras::tests::{exemplar, family, request, series};
-        let bench = Bench::new();
-        let placer = bench.placer("t");
-        let good = exemplar(&[("trace_id", "a")], 5);
-        let too_long = exemplar(&[("trace_id", &"x".repeat(200))], 6);
-        let nothing_else = series(&[("__name__", "down")], std::slice::from_ref(&too_long));
-        let batch = request(
-            &[
-                series(&[("__name__", "up")], &[good.clone(), too_long]),
-                series(&[("job", "without a name")], &[good]),
-                nothing_else,
-            ],
-            &[family("up", "Whether it is up."), family("", "?")],
-        );
-        let placed = placer.place(&batch);
-        assert!(placed.refused.is_empty(), "{:?}", placed.refused);
-        assert_eq!((placed.invalid.exemplars, placed.invalid.metadata), (3, 1));
-        let of_family = bench.ring.shard_of_family("t", "up");
-        let mut shards: Vec<u32> = placed.parts.iter().map(|part| part.shard).collect();
-        let named: Vec<&ShardPart> = placed.parts.iter().filter(|p| !p.series.is_empty()).collect();
-        assert_eq!((named.len(), named[0].series[0].position), (1, 0));
-        let (first, key) = (named[0].shard, named[0].series[0].key);
-        shards.retain(|shard| *shard != first);
-        assert!(shards == [of_family] || (shards.is_empty() && first == of_family));
-        for part in placed.parts {
-            let info = check_part(&part.builder.finish()).unwrap();
-            assert_eq!(info.samples, 0);
-        }
-        let known = KnownSeries { shard: first, id: 42 };
-        bench.cache.insert([(key, known)]);
-        let again = placer.place(&batch).parts;
-        let again = again.iter().find(|part| part.shard == first).unwrap();
-        assert_eq!(again.series[0].name, Name::Known(42));
-        let with_labels = placer.with_labels(&batch, first, &again.series);
-        assert!(!with_labels.builder.is_empty());
-    }
-
-    #[test]
-    fn bad_series_are_refused_by_reason_and_the_rest_is_kept() {
-        let bench = Bench::new();
-        let series = vec![
-            vec![("__name__", "good")],
-            vec![("job", "a")],
-            vec![("job", "b")],
-            vec![("__name__", "x"), ("a", "1"), ("a", "2")],
-        ];
-        let placed = bench.placer("t").place(&batch(&series));
-        let kept: usize = placed.parts.iter().map(|p| p.series.len()).sum();
-        assert_eq!(kept, 1);
-        let refused: BTreeMap<_, _> = placed.refused.iter().map(|r| (r.reason, r.samples)).collect();
-        assert_eq!(
-            refused,
-            BTreeMap::from([("missing_metric_name", 4), ("duplicate_label_name", 2)])
-        );
-    }
-}
+pub(super) mod tests;

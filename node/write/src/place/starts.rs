@@ -5,21 +5,23 @@
 
 use quorate_ingest::{Batch, SeriesRef, Start};
 use quorate_series::Labels;
-use quorate_storage::{PartBuilder, START_TIMESTAMP_LABEL, companion_labels};
+use quorate_series::labels::MAX_LABELS_BYTES;
+use quorate_storage::{START_TIMESTAMP_LABEL, companion_labels};
 
-use super::{Name, Placed, PlacedRequest, Placer, ShardPart};
+use super::split::{PIECE_SAMPLES, Parts, Piece};
+use super::{Name, Placed, Placer, ShardPart, companion_bytes};
 use crate::series_cache::KnownSeries;
 
 /// Makes the key of a companion in the series cache out of that of its series.
 const COMPANION: u128 = 0x5374_6172_7420_7469_6d65_7374_616d_7073;
 
 impl Placer<'_> {
-    /// Adds parts with the start timestamps of `batch`, if they are to be stored.
-    pub(super) fn place_starts(&self, batch: &Batch, salt: u128, request: &mut PlacedRequest) {
+    /// Parts with the start timestamps of `batch`, if they are to be stored.
+    pub(super) fn place_starts(&self, batch: &Batch, salt: u128) -> Vec<ShardPart> {
         if !self.starts {
-            return;
+            return Vec::new();
         }
-        let mut part_of = Vec::new();
+        let mut parts = Parts::new(self.tenant, self.ring.epoch(), true);
         let mut cached = self.cache.look_up();
         for (series, starts) in with_series(batch) {
             let key = self.hasher.hash(series.raw_labels()) ^ salt ^ COMPANION;
@@ -36,38 +38,33 @@ impl Placer<'_> {
                     (shard, id.ok_or(companion))
                 }
             };
-            let part = self.part(&mut request.parts, &mut part_of, shard);
-            part.starts = true;
-            let name = match name {
-                Ok(id) => Name::Known(id),
-                Err(companion) => Name::New(part.builder.series(companion.as_bytes())),
-            };
-            add_starts(starts, name, &mut part.builder);
-            let position = starts[0].series;
-            part.series.push(Placed { position, key, name });
+            for from in (0..starts.len()).step_by(PIECE_SAMPLES) {
+                let piece = Piece::of(from..starts.len().min(from + PIECE_SAMPLES));
+                add_starts(starts, piece, (key, name.as_ref().copied()), shard, &mut parts);
+            }
         }
         let learnt = cached.finish();
         self.cache.insert(learnt);
+        parts.all
     }
 
     /// Start timestamps with the labels of companions, because the shard does not know their ids.
-    pub(crate) fn starts_with_labels(&self, batch: &Batch, shard: u32, companions: &[Placed]) -> ShardPart {
-        let mut part = ShardPart {
-            shard,
-            builder: PartBuilder::new(self.tenant, self.ring.epoch()),
-            series: Vec::with_capacity(companions.len()),
-            starts: true,
-        };
+    pub(crate) fn starts_with_labels(
+        &self,
+        batch: &Batch,
+        shard: u32,
+        companions: &[Placed],
+    ) -> Vec<ShardPart> {
+        let mut parts = Parts::new(self.tenant, self.ring.epoch(), true);
         for one in companions {
             let series = batch.get(one.position as usize);
             let Some((_, companion)) = series.and_then(|series| self.companion_of(&series)) else {
                 continue;
             };
-            let name = Name::New(part.builder.series(companion.as_bytes()));
-            add_starts(batch.starts_of(one.position), name, &mut part.builder);
-            part.series.push(Placed { name, ..*one });
+            let starts = batch.starts_of(one.position);
+            add_starts(starts, one.piece, (one.key, Err(&companion)), shard, &mut parts);
         }
-        part
+        parts.all
     }
 
     /// The labels of a series' companion, and the shard of both. `None` if the series is refused, or a companion itself.
@@ -77,7 +74,8 @@ impl Placer<'_> {
         let shard = self.shard_of(&labels);
         let labels = Labels::from_canonical(labels.as_bytes()).ok()?;
         let is_companion = labels.get(START_TIMESTAMP_LABEL.0).is_some();
-        (!is_companion).then(|| (shard, companion_labels(&labels)))
+        let fits = companion_bytes(labels.as_bytes(), START_TIMESTAMP_LABEL) <= MAX_LABELS_BYTES;
+        (fits && !is_companion).then(|| (shard, companion_labels(&labels)))
     }
 }
 
@@ -89,19 +87,39 @@ fn with_series(batch: &Batch) -> impl Iterator<Item = (SeriesRef<'_>, &[Start])>
     })
 }
 
-fn add_starts(starts: &[Start], name: Name, builder: &mut PartBuilder) {
-    for start in starts {
+/// Adds a piece of the `starts` of a series. Its companion has a key in the cache, and an id or else labels.
+fn add_starts(
+    starts: &[Start],
+    piece: Piece,
+    (key, companion): (u128, Result<u64, &Labels>),
+    shard: u32,
+    parts: &mut Parts<'_>,
+) {
+    let part = parts.for_piece(shard, companion.err().map_or(0, |labels| labels.as_bytes().len()));
+    let name = match companion {
+        Ok(id) => Name::Known(id),
+        Err(labels) => Name::New(part.builder.series(labels.as_bytes())),
+    };
+    for start in &starts[piece.among(0, starts.len())] {
         let (timestamp_ms, value) = (start.timestamp_ms, start.start_ms as f64);
         match name {
-            Name::Known(id) => builder.known(id, timestamp_ms, value),
-            Name::New(ordinal) => builder.sample(ordinal, timestamp_ms, value),
+            Name::Known(id) => part.builder.known(id, timestamp_ms, value),
+            Name::New(ordinal) => part.builder.sample(ordinal, timestamp_ms, value),
         }
     }
+    let position = starts[0].series;
+    part.series.push(Placed {
+        position,
+        key,
+        name,
+        piece,
+    });
 }
 
 #[cfg(test)]
 mod tests {
     use quorate_ingest::{DecodeLimits, decode_snappy_write_request_2};
+    use quorate_storage::PartBuilder;
 
     use super::*;
     use crate::place::tests::Bench;
@@ -163,7 +181,7 @@ mod tests {
         let again = placer.place(&batch).parts.into_iter().find(|part| part.starts);
         let again = again.unwrap();
         assert_eq!(again.series[0].name, Name::Known(42));
-        let with_labels = placer.starts_with_labels(&batch, shard, &again.series);
+        let with_labels = placer.starts_with_labels(&batch, shard, &again.series).remove(0);
         assert!(with_labels.starts);
         assert_eq!(with_labels.builder.finish(), expected());
     }

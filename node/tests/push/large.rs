@@ -1,0 +1,308 @@
+//! The largest request that a node takes, all for one shard, is stored whole by each protocol (ACK-6).
+
+use prost::Message as _;
+use quorate_proto::v1::write_client::WriteClient;
+use quorate_proto::v1::{Sample, TimeSeries, WriteRequest};
+use tonic::transport::Channel;
+
+use crate::support::{Cluster, agent, compressed, data, now_ms, series};
+
+/// The default of `write.max_request_bytes`.
+const REQUEST_BYTES: usize = 32 << 20;
+/// Lines take turns among so many series, so each series is in every part.
+const SERIES: usize = 16;
+const PROTOBUF: (&str, &str) = ("content-type", "application/x-protobuf");
+const JSON: (&str, &str) = ("content-type", "application/json");
+const SNAPPY: (&str, &str) = ("content-encoding", "snappy");
+
+/// Path, what comes before the lines, a line, what stands between two, and what comes after them. In a line, `NAME` is
+/// the metric, `PAD` a label's value, and `SECONDS` the time. With long values, there are few samples to wait for.
+const TEXTS: [[&str; 5]; 12] = [
+    [
+        "/api/v1/import/prometheus",
+        "",
+        r#"NAME{job="j",pad="PAD"} 1 SECONDS000"#,
+        "\n",
+        "\n",
+    ],
+    [
+        "/write?precision=s",
+        "",
+        "NAME,job=j,pad=PAD value=1 SECONDS",
+        "\n",
+        "\n",
+    ],
+    [
+        "/api/v2/write?precision=s",
+        "",
+        "NAME,job=j,pad=PAD value=1 SECONDS",
+        "\n",
+        "\n",
+    ],
+    [
+        "/api/v1/import/graphite",
+        "",
+        "NAME;job=j;pad=PAD 1 SECONDS",
+        "\n",
+        "\n",
+    ],
+    [
+        "/api/put",
+        "[",
+        r#"{"metric":"NAME","timestamp":SECONDS,"value":1,"tags":{"job":"j","pad":"PAD"}}"#,
+        ",",
+        "]",
+    ],
+    [
+        "/api/v1/import",
+        "",
+        r#"{"metric":{"__name__":"NAME","job":"j","pad":"PAD"},"values":[1],"timestamps":[SECONDS000]}"#,
+        "\n",
+        "\n",
+    ],
+    [
+        "/api/v1/import/xml",
+        "<metrics>",
+        r#"<series name="NAME"><label name="job" value="j"/><label name="pad" value="PAD"/><sample value="1" timestamp="SECONDS000"/></series>"#,
+        "",
+        "</metrics>",
+    ],
+    [
+        "/api/v1/import/events?labels=job,pad",
+        "[",
+        r#"{"NAME":1,"job":"j","pad":"PAD","time":SECONDS}"#,
+        ",",
+        "]",
+    ],
+    [
+        "/api/v1/import/collectd",
+        "[",
+        r#"{"values":[1],"dstypes":["gauge"],"dsnames":["value"],"time":SECONDS,"host":"h","plugin":"NAME","plugin_instance":"PAD","type":"gauge","type_instance":""}"#,
+        ",",
+        "]",
+    ],
+    [
+        "/datadog/api/v1/series",
+        r#"{"series":["#,
+        r#"{"metric":"NAME","points":[[SECONDS,1]],"tags":["job:j","pad:PAD"]}"#,
+        ",",
+        "]}",
+    ],
+    [
+        "/zabbixconnector/api/v1/history",
+        "",
+        r#"{"host":{"host":"h","name":"h"},"item_tags":[{"tag":"job","value":"PAD"}],"name":"NAME","clock":SECONDS,"ns":0,"value":1,"type":0}"#,
+        "\n",
+        "\n",
+    ],
+    [
+        "/v1/metrics",
+        r#"{"resourceMetrics":[{"scopeMetrics":[{"metrics":["#,
+        r#"{"name":"NAME","gauge":{"dataPoints":[{"timeUnixNano":"SECONDS000000000","asDouble":1,"attributes":[{"key":"job","value":{"stringValue":"j"}},{"key":"pad","value":{"stringValue":"PAD"}}]}]}}"#,
+        ",",
+        "]}]}]}",
+    ],
+];
+
+/// Any message whose only field is a list of messages, such as a request of OpenTelemetry.
+#[derive(Clone, PartialEq, prost::Message)]
+struct List {
+    #[prost(bytes = "vec", repeated, tag = "1")]
+    items: Vec<Vec<u8>>,
+}
+
+fn field(tag: u32, bytes: &[u8]) -> Vec<u8> {
+    let mut out = Vec::new();
+    prost::encoding::bytes::encode(tag, &bytes.to_vec(), &mut out);
+    out
+}
+
+/// As many items as fit into a request. Each is made of a label's value and a time in seconds.
+fn filled(item: impl Fn(&str, i64) -> Vec<u8>) -> Vec<Vec<u8>> {
+    let (first_s, pad, mut bytes) = (now_ms() / 1_000 - 3_000, "x".repeat(4_000), 100);
+    let items = (0..).map(|at| item(&format!("{}{pad}", at % SERIES), first_s + (at / SERIES) as i64));
+    let fits = |item: &Vec<u8>| {
+        bytes += item.len() + 3;
+        bytes <= REQUEST_BYTES
+    };
+    items.take_while(fits).collect()
+}
+
+fn padded(name: &str, pad: &str, seconds: i64) -> TimeSeries {
+    let sample = Sample {
+        timestamp: seconds * 1_000,
+        value: 1.0,
+    };
+    series(
+        &[("__name__", name), ("job", "j"), ("pad", pad)],
+        vec![sample],
+        vec![],
+    )
+}
+
+/// `ResourceMetrics` with one point of a gauge, or one delta.
+fn resource(name: &str, is_delta: bool, pad: &str, seconds: i64) -> Vec<u8> {
+    let attribute = |key: &str, value: &str| {
+        field(
+            7,
+            &[field(1, key.as_bytes()), field(2, &field(1, value.as_bytes()))].concat(),
+        )
+    };
+    let mut point = [attribute("job", "j"), attribute("pad", pad)].concat();
+    prost::encoding::fixed64::encode(3, &(seconds as u64 * 1_000_000_000), &mut point);
+    prost::encoding::double::encode(4, &1.0, &mut point);
+    let mut points = field(1, &point);
+    if is_delta {
+        prost::encoding::int32::encode(2, &1, &mut points);
+    }
+    let metric = [
+        field(1, name.as_bytes()),
+        field(if is_delta { 7 } else { 5 }, &points),
+    ];
+    field(2, &field(2, &metric.concat()))
+}
+
+/// Three nodes, so that most parts are forwarded. A part that came out of order would be refused.
+fn start(dir: &tempfile::TempDir) -> Cluster {
+    let settings = [
+        ("QUORATE_LIMITS_OOO_WINDOW", "0s"),
+        ("QUORATE_WRITE_REQUEST_TIMEOUT", "60s"),
+        ("QUORATE_WRITE_BATCH_BYTES", "16MiB"),
+        ("QUORATE_WRITE_START_TIMESTAMPS", "true"),
+    ];
+    Cluster::start_with(dir.path(), 3, &settings)
+}
+
+/// Gives the header by which remote write 2.0 counts samples.
+fn post(address: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Option<usize> {
+    let mut request = agent().post(format!("http://{address}{path}"));
+    for (name, value) in headers {
+        request = request.header(*name, *value);
+    }
+    let mut response = request.send(body).unwrap();
+    let text = response.body_mut().read_to_string().unwrap();
+    assert!(
+        response.status().is_success(),
+        "{path}: {} {text:.500}",
+        response.status()
+    );
+    let written = response
+        .headers()
+        .get("x-prometheus-remote-write-samples-written")?;
+    written.to_str().unwrap().parse().ok()
+}
+
+/// The sum of a function over the series whose names have `name` in them.
+fn total(cluster: &Cluster, function: &str, name: &str) -> usize {
+    let query = format!(r#"sum({function}({{__name__=~".*{name}.*"}}[1h]))"#);
+    let found = data(cluster.http(0), "/api/v1/query", &[("query", &query)]);
+    found["result"][0]["value"][1]
+        .as_str()
+        .map_or(0, |sum| sum.parse().unwrap())
+}
+
+#[tokio::test]
+async fn the_largest_request_of_each_protocol_is_stored_whole() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = start(&dir);
+    let stored = |name: &str| total(&cluster, "count_over_time", name);
+    for (number, [path, before, line, between, after]) in TEXTS.into_iter().enumerate() {
+        let name = format!("text{number:02}");
+        let line = line.replace("NAME", &name);
+        let lines = filled(|pad, s| line.replace("SECONDS", &s.to_string()).replace("PAD", pad).into());
+        let body = [
+            before.as_bytes(),
+            &lines.join(between.as_bytes()),
+            after.as_bytes(),
+        ]
+        .concat();
+        post(cluster.http(number % 3), path, &[JSON], &body);
+        assert_eq!(stored(&name), lines.len(), "{path}");
+    }
+
+    let items = filled(|pad, s| padded("remote", pad, s).encode_to_vec());
+    let (sent, body) = (items.len(), compressed(&List { items }.encode_to_vec()));
+    post(cluster.http(0), "/api/v1/write", &[PROTOBUF, SNAPPY], &body);
+    assert_eq!(stored("remote"), sent);
+
+    let items = filled(|pad, seconds| {
+        let mut point = Vec::new();
+        prost::encoding::double::encode(1, &1.0, &mut point);
+        prost::encoding::int64::encode(2, &seconds, &mut point);
+        let tags = [field(3, b"job:j"), field(3, format!("pad:{pad}").as_bytes())];
+        [field(2, b"datadog"), tags.concat(), field(4, &point)].concat()
+    });
+    let (sent, body) = (items.len(), List { items }.encode_to_vec());
+    post(cluster.http(1), "/api/v2/series", &[PROTOBUF], &body);
+    assert_eq!(stored("datadog"), sent);
+
+    let items = filled(|pad, s| resource("deltas", true, pad, s));
+    let (sent, body) = (items.len(), List { items }.encode_to_vec());
+    for node in [1, 2] {
+        post(cluster.http(node), "/v1/metrics", &[PROTOBUF], &body);
+        assert_eq!(
+            total(&cluster, "max_over_time", "deltas"),
+            sent,
+            "each is added once"
+        );
+    }
+
+    let channel = Channel::from_shared(format!("http://{}", cluster.grpc(2))).unwrap();
+    let channel = channel.connect().await.unwrap();
+    let items = filled(|pad, s| resource("exported", false, pad, s));
+    let (sent, mut client) = (items.len(), tonic::client::Grpc::new(channel.clone()));
+    let path = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
+    let codec = tonic_prost::ProstCodec::<List, List>::default();
+    client.ready().await.unwrap();
+    let exported = client.unary(tonic::Request::new(List { items }), path.parse().unwrap(), codec);
+    exported.await.unwrap();
+    assert_eq!(stored("exported"), sent);
+
+    let items = filled(|pad, s| padded("native", pad, s).encode_to_vec());
+    let request = WriteRequest {
+        timeseries: Vec::from_iter(items.iter().map(|item| TimeSeries::decode(&item[..]).unwrap())),
+        ..WriteRequest::default()
+    };
+    let response = WriteClient::new(channel)
+        .write(request)
+        .await
+        .unwrap()
+        .into_inner();
+    let receipts: u64 = response.receipts.iter().map(|receipt| receipt.samples).sum();
+    assert_eq!([stored("native"), receipts as usize], [items.len(); 2]);
+}
+
+#[test]
+fn the_largest_request_may_be_all_samples_or_all_short_lines() {
+    let dir = tempfile::tempdir().unwrap();
+    let (cluster, first_ms) = (start(&dir), now_ms() - 3_000_000);
+
+    // Remote write 2.0, with one series. Each sample has a start timestamp.
+    let sample = |at: i64| {
+        let mut sample = Vec::new();
+        prost::encoding::double::encode(1, &(at as f64).sqrt(), &mut sample);
+        prost::encoding::int64::encode(2, &(first_ms + at), &mut sample);
+        prost::encoding::int64::encode(3, &(first_ms - 1), &mut sample);
+        field(2, &sample)
+    };
+    let sent = (REQUEST_BYTES - 100) / sample(0).len();
+    let mut series = field(1, &[1, 2]);
+    series.extend((0..sent as i64).flat_map(sample));
+    let symbols = ["", "__name__", "long"].map(|symbol| field(4, symbol.as_bytes()));
+    let body = compressed(&[symbols.concat(), field(5, &series)].concat());
+    let version_2 = (
+        "content-type",
+        "application/x-protobuf;proto=io.prometheus.write.v2.Request",
+    );
+    assert_eq!(
+        post(cluster.http(1), "/api/v1/write", &[version_2, SNAPPY], &body),
+        Some(sent)
+    );
+    assert_eq!(total(&cluster, "count_over_time", "long"), sent);
+
+    let line = |at: i64| format!("short{{job=\"abc\"}} 1 {}\n", first_ms + at);
+    let sent = REQUEST_BYTES / line(0).len();
+    let body = String::from_iter((0..sent as i64).map(line));
+    post(cluster.http(2), "/api/v1/import/prometheus", &[], body.as_bytes());
+    assert_eq!(total(&cluster, "count_over_time", "short"), sent);
+}

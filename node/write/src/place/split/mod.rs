@@ -1,0 +1,134 @@
+//! Keeps every part small enough for an entry of the log, whatever a request holds (ACK-6).
+//!
+//! A long series is cut into *pieces*, and a shard gets another part when its last one is full. The parts of a shard
+//! are committed one after another, so a series keeps its order.
+
+use std::ops::Range;
+
+use quorate_ingest::{HistogramRef, SeriesRef};
+use quorate_storage::{MAX_EXEMPLAR_LABELS_BYTES, MAX_HISTOGRAM_CELLS, PartBuilder};
+
+use super::ShardPart;
+use super::histogram::cells_of;
+
+/// A part of this estimated size takes no more pieces. Its true size is below three times the estimate, so with its
+/// last piece it stays below the 4 MiB of an entry. So does a piece that is alone with two label sets of 1 MiB.
+const PART_BYTES: usize = 1 << 20;
+/// The most that a piece takes without its labels.
+const PIECE_BYTES: usize = 512 << 10;
+/// The most that a number with its time and series takes in a part, also as a delta.
+const SAMPLE_BYTES: usize = 32;
+/// The most that a histogram takes without its buckets, spans and bounds, and that each of these takes.
+const HISTOGRAM_BYTES: usize = 96;
+const CELL_BYTES: usize = 10;
+/// Most numbers in a piece.
+pub(super) const PIECE_SAMPLES: usize = PIECE_BYTES / SAMPLE_BYTES;
+/// So many single samples are added to a part between two looks at its size.
+const UNCHECKED_SAMPLES: usize = 1_024;
+
+/// Which items of a series are in a part. Numbers are counted first, then histograms, then exemplars: a shard applies
+/// them in this order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Piece {
+    from: u32,
+    to: u32,
+}
+
+impl Piece {
+    /// All of a series that has one sample.
+    pub(super) const SINGLE: Piece = Piece { from: 0, to: 1 };
+
+    /// These items. A batch has fewer than 2^32 of them, because it has at most 1 GiB.
+    pub(super) fn of(items: Range<usize>) -> Piece {
+        Piece {
+            from: items.start as u32,
+            to: items.end as u32,
+        }
+    }
+
+    /// The pieces of a series, in order.
+    pub(super) fn all<'a>(series: &SeriesRef<'a>) -> impl Iterator<Item = Piece> + use<'a> {
+        let numbers = std::iter::repeat_n(SAMPLE_BYTES, series.timestamps().len());
+        // Larger histograms and exemplars are left out of the part.
+        let histogram_bytes =
+            |sent: HistogramRef<'_>| HISTOGRAM_BYTES + CELL_BYTES * cells_of(&sent).min(MAX_HISTOGRAM_CELLS);
+        let exemplars = series.exemplars().map(|sent| {
+            let labels = sent.labels().map(|(name, value)| name.len() + value.len() + 4);
+            SAMPLE_BYTES + labels.sum::<usize>().min(MAX_EXEMPLAR_LABELS_BYTES)
+        });
+        let histograms = series.histograms().map(histogram_bytes);
+        let (mut sizes, mut to) = (numbers.chain(histograms).chain(exemplars).peekable(), 0);
+        std::iter::from_fn(move || {
+            let (from, mut bytes) = (to, sizes.next()?);
+            to += 1;
+            while let Some(size) = sizes.next_if(|size| bytes + size <= PIECE_BYTES) {
+                (to, bytes) = (to + 1, bytes + size);
+            }
+            Some(Piece::of(from..to))
+        })
+    }
+
+    /// Which of `count` items it has, if `before` others come first.
+    pub(super) fn among(self, before: usize, count: usize) -> Range<usize> {
+        let place = |item: u32| (item as usize).saturating_sub(before).min(count);
+        place(self.from)..place(self.to)
+    }
+}
+
+/// The parts of a request, in the making. Those of one shard are in the order in which they have to be committed.
+pub(super) struct Parts<'a> {
+    tenant: &'a str,
+    epoch: u64,
+    starts: bool,
+    pub(super) all: Vec<ShardPart>,
+    /// Shards are few and numbered from 1: position + 1 of each one's last part, 0 for none yet.
+    last: Vec<usize>,
+}
+
+impl<'a> Parts<'a> {
+    /// `starts`: whether they are for start timestamps.
+    pub(super) fn new(tenant: &'a str, epoch: u64, starts: bool) -> Parts<'a> {
+        Parts {
+            tenant,
+            epoch,
+            starts,
+            all: Vec::new(),
+            last: Vec::new(),
+        }
+    }
+
+    /// A part of `shard` with room for one sample of a known series.
+    #[inline]
+    pub(super) fn for_sample(&mut self, shard: u32) -> &mut ShardPart {
+        match self.last_of(shard) {
+            Some(at) if !self.all[at].series.len().is_multiple_of(UNCHECKED_SAMPLES) => &mut self.all[at],
+            _ => self.for_piece(shard, 0),
+        }
+    }
+
+    /// A part of `shard` with room for a piece whose labels take `labels_bytes`, or for a family's metadata.
+    pub(super) fn for_piece(&mut self, shard: u32, labels_bytes: usize) -> &mut ShardPart {
+        let has_room = |at: &usize| self.all[*at].builder.size_estimate() + labels_bytes < PART_BYTES;
+        if let Some(at) = self.last_of(shard).filter(has_room) {
+            return &mut self.all[at];
+        }
+        let (slot, at) = (shard as usize, self.all.len());
+        self.last.resize(self.last.len().max(slot + 1), 0);
+        self.last[slot] = at + 1;
+        self.all.push(ShardPart {
+            shard,
+            builder: PartBuilder::new(self.tenant, self.epoch),
+            series: Vec::new(),
+            starts: self.starts,
+        });
+        &mut self.all[at]
+    }
+
+    #[inline]
+    fn last_of(&self, shard: u32) -> Option<usize> {
+        self.last.get(shard as usize)?.checked_sub(1)
+    }
+}
+
+#[cfg(test)]
+mod tests;
