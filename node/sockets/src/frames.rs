@@ -18,7 +18,7 @@ use crate::door::{Door, LARGE_BYTES};
 
 /// As in Graphite.
 const MAX_PICKLE_BYTES: u64 = 1 << 20;
-const MAX_ZABBIX_BYTES: u64 = 16 << 20;
+const MAX_ZABBIX_BYTES: u64 = 64 << 20;
 /// Flags of Zabbix's header.
 const COMPRESSED: u8 = 2;
 const LONG_LENGTHS: u8 = 4;
