@@ -19,6 +19,7 @@ pub mod http;
 pub mod keeping;
 pub mod mutants;
 pub mod nemesis;
+pub mod operator;
 pub mod peers;
 pub mod ports;
 pub mod process;

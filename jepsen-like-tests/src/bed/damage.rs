@@ -13,8 +13,8 @@ use super::{Rot, Tear, Wal};
 /// Bytes that a disk writes at once.
 const SECTOR: u64 = 512;
 /// Bytes of a block of a log, and those before each part of a record.
-const BLOCK: usize = 32 << 10;
-const HEADER: usize = 7;
+pub(crate) const BLOCK: usize = 32 << 10;
+pub(crate) const HEADER: usize = 7;
 /// What a record takes that gets a hole: some sectors.
 const HOLED_BYTES: u64 = 8 << 10;
 /// Bits that rot flips.
@@ -49,7 +49,7 @@ pub(super) fn tear_log_tail(data: &Path, wal: Wal, tear: Tear) -> Result<String>
 /// A record as RocksDB writes it at the place `at` of a log. Logs have blocks of 32 KiB, and before each part of a
 /// record 7 bytes: a checksum, the length in two bytes, and whether it is all of a record, its first part, another,
 /// or its last.
-fn framed(at: u64, payload_bytes: usize) -> Vec<u8> {
+pub(crate) fn framed(at: u64, payload_bytes: usize) -> Vec<u8> {
     // No zeros, which would be missing bytes.
     let payload: Vec<u8> = (0..payload_bytes).map(|place| (place % 251) as u8 + 1).collect();
     let (mut rest, mut record, mut begun) = (&payload[..], Vec::new(), false);

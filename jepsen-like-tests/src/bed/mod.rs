@@ -9,7 +9,7 @@ mod bridge;
 mod capability;
 mod cgroup;
 mod command;
-mod damage;
+pub(crate) mod damage;
 mod disk;
 mod faults;
 mod host;

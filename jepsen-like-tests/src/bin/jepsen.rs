@@ -10,6 +10,7 @@ use clap::{Parser, ValueEnum};
 use quorate_jepsen_like_tests::bed::{Bed, Medium};
 use quorate_jepsen_like_tests::history::FaultKind;
 use quorate_jepsen_like_tests::nemesis::mixes::{self, Mix, ROTATION};
+use quorate_jepsen_like_tests::operator::{self, Scene, SceneOptions};
 use quorate_jepsen_like_tests::run::{CRASH_FILE, RunOptions, Totals, run};
 use quorate_jepsen_like_tests::{process, turn};
 use serde_json::{Value, json};
@@ -28,16 +29,19 @@ struct Args {
     /// Everything random comes from it. Random if left out; printed in any case.
     #[arg(long)]
     seed: Option<u64>,
-    /// `all`, or names separated by commas.
+    /// `all`, or names separated by commas. `operator` is the mix of an operator's mistakes.
     #[arg(long, default_value = "all")]
     mixes: String,
+    /// Instead of mixes, play these scenes of `operator` once each: names separated by commas.
+    #[arg(long, value_delimiter = ',', value_parser = scene_named, conflicts_with_all = ["mixes", "minutes"])]
+    scenes: Vec<Scene>,
     /// What the nodes' disks are made of.
     #[arg(long, value_enum, default_value_t = Where::Disk)]
     medium: Where,
     /// Give nodes and clients certificates: nothing goes without encryption.
     #[arg(long)]
     certificates: bool,
-    /// Load in samples per second.
+    /// Load in samples per second. The scenes of `operator` have a light load of their own.
     #[arg(long, default_value_t = 20_000)]
     rate: u64,
     /// Minutes of one run; a mix has several runs if its share is longer.
@@ -59,6 +63,24 @@ enum Where {
     Memory,
 }
 
+impl From<Where> for Medium {
+    fn from(place: Where) -> Medium {
+        match place {
+            Where::Disk => Medium::Disk,
+            Where::Memory => Medium::Memory,
+        }
+    }
+}
+
+/// What `--mixes` names.
+#[derive(Debug, Clone, Copy)]
+enum Chosen {
+    /// Faults that share one cluster and one history.
+    Faults(Mix),
+    /// Scenes, each on a cluster of its own.
+    Operator,
+}
+
 fn main() -> ExitCode {
     match torment(&Args::parse()) {
         Ok(true) => ExitCode::SUCCESS,
@@ -77,6 +99,20 @@ fn torment(args: &Args) -> Result<bool> {
     }
     let binary = args.binary.clone().map_or_else(process::quorate_binary, Ok)?;
     let seed = args.seed.unwrap_or_else(rand::random);
+    let scene_options = |seed, out_dir| SceneOptions {
+        seed,
+        binary: binary.clone(),
+        medium: args.medium.into(),
+        certificates: args.certificates,
+        environment: Vec::new(),
+        out_dir,
+    };
+    let mut totals = Totals::default();
+    if !args.scenes.is_empty() {
+        let options = scene_options(seed, std::path::absolute(&args.out)?);
+        play_scenes(args.scenes.iter().copied(), &options, &mut totals)?;
+        return Ok(totals.is_good());
+    }
     let mixes = chosen(&args.mixes)?;
     let total = Duration::from_secs(60 * args.minutes);
     let one = Duration::from_secs(60 * args.run_minutes).min(total / mixes.len() as u32);
@@ -87,21 +123,37 @@ fn torment(args: &Args) -> Result<bool> {
         args.minutes
     );
 
-    let mut totals = Totals::default();
+    // Each run of `operator` goes on where the last one ended, so that every scene has its turn.
+    let mut scenes = Scene::round(seed).into_iter().cycle();
     for (number, mix) in (0u64..).zip(mixes.iter().cycle()) {
         if number >= mixes.len() as u64 && started.elapsed() + one / 2 >= total {
             break;
         }
-        let out_dir = std::path::absolute(&args.out)?.join(format!("{seed}-{number:03}-{}", mix.name));
+        let out_dir =
+            |name| anyhow::Ok(std::path::absolute(&args.out)?.join(format!("{seed}-{number:03}-{name}")));
+        let Chosen::Faults(mix) = mix else {
+            // Alone, it has all the time.
+            let end = if mixes.len() == 1 {
+                started + total
+            } else {
+                Instant::now() + one
+            };
+            let mut begun = 0;
+            let in_time = std::iter::from_fn(|| {
+                begun += 1;
+                (begun <= Scene::KINDS || Instant::now() < end).then(|| scenes.next())?
+            });
+            let options = scene_options(seed.wrapping_add(1_000 * number), out_dir(operator::NAME)?);
+            play_scenes(in_time, &options, &mut totals)?;
+            continue;
+        };
+        let out_dir = out_dir(mix.name)?;
         let crashes = mix.kinds.contains(&FaultKind::CrashPoint);
         let options = RunOptions {
             seed: seed.wrapping_add(number),
             duration: one.saturating_sub(AFTERMATH).max(MIN_FAULTS),
             mix: *mix,
-            medium: match args.medium {
-                Where::Disk => Medium::Disk,
-                Where::Memory => Medium::Memory,
-            },
+            medium: args.medium.into(),
             rate: args.rate,
             certificates: args.certificates,
             // Only that one has places to crash at.
@@ -149,14 +201,42 @@ fn one_run(options: &RunOptions, totals: &mut Totals) {
     }
 }
 
-fn chosen(names: &str) -> Result<Vec<Mix>> {
+fn play_scenes(
+    scenes: impl Iterator<Item = Scene> + Send,
+    options: &SceneOptions,
+    totals: &mut Totals,
+) -> Result<()> {
+    let _turn = turn::take()?;
+    operator::play_all(scenes, options, |result| {
+        println!("{result}");
+        totals.add_scene(&result);
+    });
+    Ok(())
+}
+
+fn scene_named(name: &str) -> Result<Scene> {
+    Scene::named(name).with_context(|| {
+        let known: Vec<String> = Scene::all().map(|scene| scene.to_string()).collect();
+        format!("no such scene; there are {}", known.join(", "))
+    })
+}
+
+fn chosen(names: &str) -> Result<Vec<Chosen>> {
     if names == "all" {
-        return Ok(ROTATION.to_vec());
+        return Ok(ROTATION
+            .map(Chosen::Faults)
+            .into_iter()
+            .chain([Chosen::Operator])
+            .collect());
     }
     let known = || ROTATION.map(|mix| mix.name).join(", ");
-    let find =
-        |name: &str| mixes::by_name(name).with_context(|| format!("no mix {name:?}; there are {}", known()));
-    let mixes: Vec<Mix> = names.split(',').map(find).collect::<Result<_>>()?;
+    let find = |name: &str| match name {
+        operator::NAME => Ok(Chosen::Operator),
+        _ => mixes::by_name(name)
+            .map(Chosen::Faults)
+            .with_context(|| format!("no mix {name:?}; there are {}, {}", known(), operator::NAME)),
+    };
+    let mixes: Vec<Chosen> = names.split(',').map(find).collect::<Result<_>>()?;
     ensure!(!mixes.is_empty(), "no mix");
     Ok(mixes)
 }

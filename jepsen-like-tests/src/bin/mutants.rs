@@ -6,7 +6,8 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use quorate_jepsen_like_tests::mutants::{
-    self, MUTANTS, Mutant, SCENARIOS, SIMULATED, Simulated, TESTED, Tested, Trial, WATCHED,
+    self, MUTANTS, Mutant, OPERATED, Operated, SCENARIOS, SIMULATED, Simulated, TESTED, Tested, Trial,
+    WATCHED,
 };
 
 const USAGE: &str = "mutants [--only NAME]... [--repeat N] [--clean N] [--seed N] [--list]
@@ -19,6 +20,7 @@ const USAGE: &str = "mutants [--only NAME]... [--repeat N] [--clean N] [--seed N
 struct Arguments {
     only: Vec<&'static Mutant>,
     simulated: Vec<&'static Simulated>,
+    operated: Vec<&'static Operated>,
     tested: Vec<&'static Tested>,
     repeat: u64,
     clean: u64,
@@ -30,8 +32,8 @@ async fn main() -> Result<ExitCode> {
     let Some(arguments) = arguments()? else {
         return Ok(ExitCode::SUCCESS);
     };
-    if let Some(missing) =
-        quorate_jepsen_like_tests::bed::Bed::missing().filter(|_| !arguments.only.is_empty())
+    if let Some(missing) = quorate_jepsen_like_tests::bed::Bed::missing()
+        .filter(|_| !arguments.only.is_empty() || !arguments.operated.is_empty())
     {
         bail!("mutants need a bed, and this machine can't make one: {missing}");
     }
@@ -41,6 +43,7 @@ async fn main() -> Result<ExitCode> {
             let simulation = mutants::program(mutants::SIMULATION)?;
             simulate(&arguments.simulated, &simulation).await
                 + run_mutants(&arguments, &program).await
+                + run_operated(&arguments, &program).await
                 + run_tests(&arguments.tested, &program).await
         }
         _ => run_clean(&arguments, &program).await,
@@ -60,6 +63,7 @@ fn arguments() -> Result<Option<Arguments>> {
     let mut parsed = Arguments {
         only: Vec::new(),
         simulated: Vec::new(),
+        operated: Vec::new(),
         tested: Vec::new(),
         repeat: 1,
         clean: 0,
@@ -77,11 +81,13 @@ fn arguments() -> Result<Option<Arguments>> {
                 let name = value()?;
                 let (played, simulated) = (mutants::find(&name), mutants::find_simulated(&name));
                 let tested = TESTED.iter().find(|(mutant, ..)| *mutant == name);
+                let operated = OPERATED.iter().find(|(mutant, ..)| *mutant == name);
                 ensure!(
-                    played.is_some() || simulated.is_some() || tested.is_some(),
+                    played.is_some() || operated.is_some() || simulated.is_some() || tested.is_some(),
                     "no mutant {name}"
                 );
                 parsed.tested.extend(tested);
+                parsed.operated.extend(operated);
                 parsed.only.extend(played);
                 parsed.simulated.extend(simulated);
             }
@@ -94,6 +100,9 @@ fn arguments() -> Result<Option<Arguments>> {
                 }
                 for bug in SIMULATED.iter().chain(&WATCHED) {
                     println!("{:28} {:22} simulation", bug.name, bug.expected.join("|"));
+                }
+                for (name, scene, expected) in OPERATED {
+                    println!("{name:28} {:22} {scene}", expected.join("|"));
                 }
                 for (name, file, test) in TESTED {
                     println!("{name:28} {test} in {file}");
@@ -108,7 +117,12 @@ fn arguments() -> Result<Option<Arguments>> {
         }
     }
     ensure!(parsed.repeat > 0, "--repeat 0 would prove nothing");
-    if parsed.only.is_empty() && parsed.simulated.is_empty() && parsed.tested.is_empty() {
+    if parsed.only.is_empty()
+        && parsed.simulated.is_empty()
+        && parsed.tested.is_empty()
+        && parsed.operated.is_empty()
+    {
+        parsed.operated = OPERATED.iter().collect();
         parsed.tested = TESTED.iter().collect();
         parsed.only = MUTANTS.iter().collect();
         parsed.simulated = SIMULATED.iter().chain(&WATCHED).collect();
@@ -138,20 +152,38 @@ async fn simulate(bugs: &[&Simulated], program: &Path) -> u64 {
     wrong
 }
 
+/// Runs bugs through an operator's mistakes; returns how many runs were wrong.
+async fn run_operated(arguments: &Arguments, program: &Path) -> u64 {
+    let mut wrong = 0;
+    for bug @ (name, scene, expected) in &arguments.operated {
+        for round in 0..arguments.repeat {
+            let trial = mutants::operate(bug, program, arguments.seed + round).await;
+            let missed = why_missed_at_all(&trial, expected);
+            wrong += u64::from(missed.is_some());
+            print(name, scene, &trial, ("caught", "MISSED"), missed.as_deref());
+        }
+    }
+    wrong
+}
+
 /// Runs bugs through their tests; returns how many runs were wrong.
 async fn run_tests(bugs: &[&Tested], program: &Path) -> u64 {
     let mut wrong = 0;
     for bug @ (name, _, test) in bugs {
         let trial = mutants::run_test(bug, program).await;
-        // No time limit: a test that waits for something fails only at its own deadline.
-        let missed = match &trial {
-            Ok(trial) => trial.missed(&[test]),
-            Err(error) => Some(format!("no verdict: {error:#}")),
-        };
+        let missed = why_missed_at_all(&trial, &[test]);
         wrong += u64::from(missed.is_some());
         print(name, "test", &trial, ("caught", "MISSED"), missed.as_deref());
     }
     wrong
+}
+
+/// Without a time limit: a test or a scene that waits for something fails only at its own deadline.
+fn why_missed_at_all(trial: &Result<Trial>, expected: &[&str]) -> Option<String> {
+    match trial {
+        Ok(trial) => trial.missed(expected),
+        Err(error) => Some(format!("no verdict: {error:#}")),
+    }
 }
 
 fn why_missed(trial: &Result<Trial>, expected: &[&str]) -> Option<String> {

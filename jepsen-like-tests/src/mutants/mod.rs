@@ -3,6 +3,7 @@
 //!
 //! Scenarios are of real nodes. The bugs of the log and the store are run in the simulation as well.
 
+mod operated;
 mod play;
 mod simulated;
 mod stage;
@@ -15,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 
+pub use operated::{OPERATED, Operated, operate};
 pub use simulated::{SIMULATED, Simulated, WATCHED, find_simulated, simulate};
 pub use table::{MUTANTS, Mutant, SCENARIOS, Scenario, TESTED, Tested, find};
 pub use tested::run_test;

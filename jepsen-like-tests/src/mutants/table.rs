@@ -287,7 +287,7 @@ pub const TESTED: &[Tested] = &[
 
 #[cfg(test)]
 mod tests {
-    use super::super::find_simulated;
+    use super::super::{OPERATED, find_simulated};
     use super::*;
 
     #[test]
@@ -304,7 +304,11 @@ mod tests {
             // This test plants its bugs itself.
             let tested =
                 tested || read("jepsen-like-tests/tests/certificates.rs").contains(&format!("{name:?}"));
-            assert!(simulated || tested || find(name).is_some(), "nothing runs {name}");
+            let operated = OPERATED.iter().any(|(mutant, ..)| *mutant == name);
+            assert!(
+                simulated || operated || tested || find(name).is_some(),
+                "nothing runs {name}"
+            );
             planted += 1;
         }
         assert!(planted >= MUTANTS.len(), "only {planted} were found in the code");

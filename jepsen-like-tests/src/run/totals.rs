@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::outcome::RunResult;
 use crate::failover::STALL_MS;
 use crate::history::FaultKind;
+use crate::operator::{Scene, SceneResult};
 use crate::report::quantile;
 
 /// Sums over runs.
@@ -31,6 +32,12 @@ pub struct Totals {
     pub failover_ms: Vec<f64>,
     /// How often a shard stood still although its leader stayed, in runs with no other faults than such kills.
     pub clean_stalls: usize,
+    /// How often each scene of an operator's mistake was played. Each counts as a run.
+    pub scenes: BTreeMap<String, u64>,
+    /// Samples that such mistakes destroyed with their majority, as the nodes reported.
+    pub lost_reported: u64,
+    /// Samples that were newer than the images of all nodes.
+    pub lost_unknowable: u64,
 }
 
 impl Totals {
@@ -55,6 +62,19 @@ impl Totals {
         times.extend(&result.failover_ms);
         times.extend(std::iter::repeat_n(f64::INFINITY, result.failover_unfinished));
         times.sort_by(f64::total_cmp);
+    }
+
+    /// Adds a scene.
+    pub fn add_scene(&mut self, result: &SceneResult) {
+        self.runs += 1;
+        self.unfinished += u64::from(result.trouble.is_some());
+        self.acked += result.acked;
+        self.lost_reported += result.lost_reported;
+        self.lost_unknowable += result.lost_unknowable;
+        *self.scenes.entry(result.scene.to_string()).or_default() += 1;
+        for (checker, (count, _)) in &result.violations {
+            *self.violations.entry((*checker).to_owned()).or_default() += count;
+        }
     }
 
     /// Whether nothing was wrong.
@@ -99,6 +119,9 @@ impl Totals {
             "unfinished": self.unfinished,
             "acked": self.acked,
             "fired": self.fired,
+            "scenes": self.scenes,
+            "lost_reported": self.lost_reported,
+            "lost_unknowable": self.lost_unknowable,
             "violations": self.violations,
             "failover_alone": figures(&self.clean_failover_ms),
             "failover_among_faults": figures(&self.failover_ms),
@@ -145,12 +168,25 @@ impl fmt::Display for Totals {
         for (kind, count) in &self.fired {
             writeln!(f, "  {count:>6} {}", kind.name())?;
         }
-        writeln!(
-            f,
-            "first acknowledgement after a leader's death, p50 / p99 / max: alone {}; among other faults {}",
-            figures(&self.clean_failover_ms),
-            figures(&self.failover_ms)
-        )?;
+        if !self.scenes.is_empty() {
+            writeln!(
+                f,
+                "{} mistakes of an operator, {} of {} scenes: {} samples lost with their majority and reported, {} newer than every image",
+                self.scenes.values().sum::<u64>(),
+                self.scenes.len(),
+                Scene::all().count(),
+                self.lost_reported,
+                self.lost_unknowable
+            )?;
+        }
+        if self.faults() > 0 {
+            writeln!(
+                f,
+                "first acknowledgement after a leader's death, p50 / p99 / max: alone {}; among other faults {}",
+                figures(&self.clean_failover_ms),
+                figures(&self.failover_ms)
+            )?;
+        }
         if !self.clean_failover_ms.is_empty() {
             writeln!(
                 f,
@@ -159,6 +195,7 @@ impl fmt::Display for Totals {
             )?;
         }
         match self.violations.is_empty() {
+            true if self.faults() == 0 => write!(f, "no violation"),
             true => write!(
                 f,
                 "no violation; with 95 % confidence {} of such faults lose a sample (3/n)",

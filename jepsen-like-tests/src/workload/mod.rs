@@ -86,14 +86,24 @@ const SIDES: [Side; 3] = [
 #[derive(Debug)]
 pub struct Workload {
     load: Load,
-    probes: Probes,
+    probes: Option<Probes>,
     stop: watch::Sender<bool>,
     tasks: JoinSet<()>,
 }
 
 /// Starts every kind of writer and reader. The cluster must take writes: a series is looked for in each shard.
 pub async fn start_all(nodes: &[Node], options: WorkloadOptions, recorder: &Recorder) -> Result<Workload> {
-    let probes = Probes::start(nodes, options.shards, recorder).await?;
+    let probes = Some(Probes::start(nodes, options.shards, recorder).await?);
+    let others = start_without_probes(nodes, options, recorder)?;
+    Ok(Workload { probes, ..others })
+}
+
+/// As [`start_all`], for runs that measure no outages. Probes send most of the requests.
+pub fn start_without_probes(
+    nodes: &[Node],
+    options: WorkloadOptions,
+    recorder: &Recorder,
+) -> Result<Workload> {
     let mut rng = StdRng::seed_from_u64(options.seed);
     let (stop, stopped) = watch::channel(false);
     let mut tasks = JoinSet::new();
@@ -141,7 +151,7 @@ pub async fn start_all(nodes: &[Node], options: WorkloadOptions, recorder: &Reco
     let load = Load::start(nodes, load, recorder)?;
     Ok(Workload {
         load,
-        probes,
+        probes: None,
         stop,
         tasks,
     })
@@ -163,7 +173,13 @@ impl Workload {
             }
             Ok(())
         };
-        let (load, probes, others) = tokio::join!(load.stop(), probes.stop(), others);
+        let probes = async {
+            match probes {
+                Some(probes) => probes.stop().await,
+                None => Ok(()),
+            }
+        };
+        let (load, probes, others) = tokio::join!(load.stop(), probes, others);
         load.and(probes).and(others)
     }
 }

@@ -1,0 +1,213 @@
+//! After a mistake: what the nodes say and answer, the operator's repair, and what they answer then.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::SceneResult;
+use super::mistakes::Mistake;
+use super::stage::{NODES, PATIENCE, Stage};
+use crate::checker::{Allowance, Breach, Reading, Span, check_mistake};
+use crate::history::{Outcomes, State};
+use crate::values::Kind;
+use crate::{process, readback, wait};
+
+/// How a node ends that refuses to go on. Any other end is a crash.
+const REFUSAL: &str = "exit status: 1";
+/// Characters of a report that are kept.
+const REPORT_CHARS: usize = 300;
+
+/// Judges a mistake and repairs it. An error means that there is no verdict.
+pub(super) fn judge(stage: &mut Stage, mistake: &Mistake, result: &mut SceneResult) -> Result<()> {
+    let mut readings = Vec::new();
+    let mut waiting = look(stage, &mut readings)?;
+    note_reports(stage, &waiting, result)?;
+    // A service manager starts a node again, which must not be enough to get it back in.
+    let ended = stage.ended();
+    if !ended.is_empty() {
+        stage.start(&ended)?;
+        waiting = look(stage, &mut readings)?;
+        note_reports(stage, &waiting, result)?;
+    }
+    readings.extend(stage.stop_readers());
+    let (ended, serving) = (stage.ended(), serving(stage, &waiting));
+
+    let mut allowance = mistake.allowance;
+    if let (Some((node, kept_us)), Some(span)) = (mistake.only_copy, &mut allowance.if_reported)
+        && !result.reports.is_empty()
+        && !ended.contains(&node)
+    {
+        // A node that goes on has given up nothing of which it had the only copy.
+        span.from_us = kept_us;
+    }
+    check(stage, &readings, allowance, result);
+
+    for id in ended.iter().filter(|id| !mistake.may_stop.contains(id)) {
+        let log = process::tail(&stage.bed.log(*id)?);
+        result.blame(
+            "crashed",
+            format!("node {id} ended though its data is sound: {log}"),
+        );
+    }
+    let is_out = |id: &u64| ended.contains(id) || (!serving.is_empty() && !serving.contains(id));
+    let out: Vec<u64> = mistake.may_stop.iter().copied().filter(is_out).collect();
+    if out.len() > 1 && !mistake.is_rollback {
+        // A majority has lost files. The nodes have said so, and only a backup helps.
+        return Ok(());
+    }
+    if out.is_empty() && serving.len() < NODES.len() {
+        result.blame("stuck", format!("the cluster doesn't come back: {waiting:?}"));
+        return Ok(());
+    }
+    match repair(stage, &out) {
+        Ok(()) => judge_repaired(stage, allowance, result),
+        Err(error) => {
+            result.blame("stuck", format!("the repair of {out:?} doesn't help: {error:#}"));
+            Ok(())
+        }
+    }
+}
+
+/// Lets the nodes settle, writes through each that serves, and reads everything. Returns the nodes that wait.
+fn look(stage: &mut Stage, readings: &mut Vec<Reading>) -> Result<Vec<(u64, String)>> {
+    let waiting = settle(stage);
+    let ids = serving(stage, &waiting);
+    ids.iter().try_for_each(|id| stage.write_again_through(*id))?;
+    // Twice, so that each node is read after every other one. A node may still end, and then doesn't answer.
+    readings.extend(ids.iter().chain(&ids).filter_map(|id| stage.read(*id, None).ok()));
+    Ok(if waiting.is_empty() {
+        settle(stage)
+    } else {
+        waiting
+    })
+}
+
+/// The nodes that run and don't wait, if they are a majority.
+fn serving(stage: &Stage, waiting: &[(u64, String)]) -> Vec<u64> {
+    let serves = |id: &u64| stage.bed.is_running(*id) && waiting.iter().all(|(own, _)| own != id);
+    let ids: Vec<u64> = NODES.into_iter().filter(serves).collect();
+    if ids.len() < 2 { Vec::new() } else { ids }
+}
+
+/// Waits until each node has ended, or is ready and answers. Returns those that do neither in time, with the reason.
+fn settle(stage: &Stage) -> Vec<(u64, String)> {
+    let mut waiting = Vec::new();
+    let _late = wait::until("the nodes to settle", PATIENCE, || {
+        waiting.clear();
+        for id in NODES.into_iter().filter(|id| stage.bed.is_running(*id)) {
+            let serves = stage.node(id)?.await_ready(Duration::ZERO);
+            if let Err(error) = serves.and_then(|()| stage.read(id, Some(Kind::Whole))) {
+                waiting.push((id, format!("{error:#}")));
+            }
+        }
+        let ended = stage.ended();
+        waiting.retain(|(id, _)| !ended.contains(id));
+        ensure!(waiting.is_empty() || ended.len() >= 2, "some wait");
+        Ok(())
+    });
+    stage.note(format_args!("ended: {:?}; waiting: {waiting:?}", stage.ended()));
+    waiting
+}
+
+/// Notes how nodes report a mistake: by an error in the log, by their end, or by not getting ready.
+fn note_reports(stage: &Stage, waiting: &[(u64, String)], result: &mut SceneResult) -> Result<()> {
+    for id in NODES {
+        let log = stage.logged(id)?;
+        let exit = stage.bed.exit_of(id);
+        if let Some(exit) = exit.as_ref().filter(|exit| *exit != REFUSAL) {
+            let log = process::tail(&stage.bed.log(id)?);
+            result.blame("crashed", format!("node {id}: {exit}: {log}"));
+            continue;
+        }
+        let error = stage.first_error(id);
+        let last_words = exit.and(log.lines().last());
+        let is_ready = || {
+            stage
+                .node(id)
+                .is_ok_and(|node| node.await_ready(Duration::ZERO).is_ok())
+        };
+        let unready = waiting.iter().find(|(own, _)| *own == id && !is_ready());
+        if let Some(report) = error
+            .as_deref()
+            .or(last_words)
+            .or(unready.map(|(_, why)| why.as_str()))
+        {
+            result
+                .reports
+                .entry(id)
+                .or_insert_with(|| report.chars().take(REPORT_CHARS).collect());
+        }
+    }
+    Ok(())
+}
+
+fn check(stage: &Stage, readings: &[Reading], allowance: Allowance, result: &mut SceneResult) {
+    let outcomes = Outcomes::of(&stage.recorder.operations());
+    let aftermath = check_mistake(&outcomes, readings, allowance, !result.reports.is_empty());
+    stage.note(format_args!("{} readings, {allowance:?}", readings.len()));
+    result.acked = outcomes.samples(State::Acked);
+    result.lost_reported = result.lost_reported.max(aftermath.lost_reported);
+    result.lost_unknowable = result.lost_unknowable.max(aftermath.lost_unknowable);
+    let mut breaches = aftermath.breaches;
+    breaches.sort_by_key(Breach::checker);
+    for of_rule in breaches.chunk_by(|left, right| left.checker() == right.checker()) {
+        result.blame_times(of_rule[0].checker(), of_rule.len() as u64, &of_rule[0]);
+    }
+}
+
+/// Does what the nodes advise. Of the nodes that are out, the last gets an empty disk. The others are needed for a
+/// majority, so their old data is accepted.
+fn repair(stage: &mut Stage, out: &[u64]) -> Result<()> {
+    if let Some((last, needed)) = out.split_last() {
+        out.iter().try_for_each(|id| stage.bed.kill(*id))?;
+        for id in needed {
+            stage.run_on_data("accept-rollback", &stage.data(*id)?)?;
+            stage.start(&[*id])?;
+        }
+        stage.replace_disk(*last)?;
+    }
+    stage.await_complete()?;
+    stage.write_for_a_while()
+}
+
+/// A repaired cluster is whole, and loses nothing more.
+fn judge_repaired(stage: &mut Stage, mut allowance: Allowance, result: &mut SceneResult) -> Result<()> {
+    let until_us = stage.recorder.now_us();
+    allowance.if_reported = allowance.if_reported.map(|span| Span { until_us, ..span });
+    // That was judged before the repair.
+    allowance.needs_report = false;
+    stage.note("repaired");
+    NODES
+        .into_iter()
+        .try_for_each(|id| stage.write_again_through(id))?;
+    stage.write_for_a_while()?;
+    stage.stop_workload()?;
+    let read = |id| {
+        wait::until(format_args!("node {id} to answer"), PATIENCE, || {
+            stage.read(id, None)
+        })
+    };
+    let readings = NODES.into_iter().map(read).collect::<Result<Vec<_>>>();
+    check(stage, &readings.context("after the repair")?, allowance, result);
+    let nodes = stage.bed.nodes();
+    if allowance == Allowance::default() {
+        // Nothing may be lost, so all the usual rules hold too.
+        let verdict = stage
+            .runtime
+            .block_on(readback::final_check(&nodes, &stage.recorder, PATIENCE))?;
+        for violation in verdict.shown {
+            let times = verdict.by_checker.get(violation.checker()).copied();
+            result.blame_times(
+                violation.checker(),
+                times.unwrap_or(1),
+                format_args!("{violation:?}"),
+            );
+        }
+    } else if let Err(error) = stage
+        .runtime
+        .block_on(readback::compare_replicas(&nodes, PATIENCE))
+    {
+        result.blame("diverged", format_args!("{error:#}"));
+    }
+    Ok(())
+}

@@ -1,0 +1,354 @@
+//! How each mistake is made, and what it may cost.
+
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use rand::RngExt as _;
+
+use super::files;
+use super::scenes::{CleanUp, Images, Moments, Newest, Reach, Scene, Taken};
+use super::stage::{NODES, Stage};
+use crate::bed::Peer;
+use crate::checker::{Allowance, Span};
+
+/// Nodes tell each other how far they have come only every few seconds. After this time, they have stored that a
+/// peer went on from where it was paused, or that it was started again.
+const KNOWN_AFTER_PAUSE: Duration = Duration::from_secs(15);
+const KNOWN_AFTER_START: Duration = Duration::from_secs(8);
+/// More entries than openraft lets a replica lag that is to become a voter.
+const LONG_LOG: u64 = 5_500;
+/// What each node may send to one with an empty disk. Over this link, a long log of small entries takes seconds, as
+/// one of gigabytes does over a real one.
+const REFILL_KBIT_PER_S: u32 = 2_000;
+
+/// A mistake that was made. All nodes have been started since.
+#[derive(Debug, Default)]
+pub(super) struct Mistake {
+    pub(super) allowance: Allowance,
+    /// The nodes that may stop, those with the newest data first.
+    pub(super) may_stop: Vec<u64>,
+    /// A node with the only copy of samples, which has all that was acknowledged before a moment.
+    pub(super) only_copy: Option<(u64, u64)>,
+    /// Whether the disks are sound and only old, so that the operator can accept them.
+    pub(super) is_rollback: bool,
+}
+
+/// Makes the mistake of a scene on a cluster that runs.
+pub(super) fn make(stage: &mut Stage, scene: Scene) -> Result<Mistake> {
+    match scene {
+        Scene::Images(images) if images.nodes == 1 => one_image(stage, images),
+        Scene::Images(images) if images.nodes == 2 => two_images(stage, images),
+        Scene::Images(images) => all_images(stage, images),
+        Scene::YoungImages => young_images(stage),
+        Scene::DisksInTurn => disks_in_turn(stage),
+        Scene::CleanUp(what, Reach::One(newest)) => clean_up_one(stage, what, newest),
+        Scene::CleanUp(what, Reach::All) => clean_up_all(stage, what),
+        Scene::FoundedAgain(newest) => found_again(stage, newest),
+    }
+}
+
+/// Copies nodes at one moment. `away` goes down before they go on, so it knows nothing newer of them.
+fn take_images(stage: &mut Stage, ids: &[u64], taken: Taken, away: Option<u64>) -> Result<()> {
+    match taken {
+        Taken::Stopped => stage.take_down(ids)?,
+        Taken::Paused => ids.iter().try_for_each(|id| stage.bed.pause(*id))?,
+    }
+    ids.iter().try_for_each(|id| stage.take_image(*id))?;
+    away.map_or(Ok(()), |id| stage.take_down(&[id]))?;
+    match taken {
+        Taken::Stopped => stage.start(ids)?,
+        Taken::Paused => ids.iter().try_for_each(|id| stage.bed.resume(*id))?,
+    }
+    ids.iter().try_for_each(|id| stage.await_ready(*id))
+}
+
+/// Goes on until the nodes that run know that the images are old. Now and then a leader changes first, so that the
+/// terms of the history that will be lost lie before, at and behind those of the one that replaces it.
+fn age_images(stage: &mut Stage, taken: Taken, leader: u64) -> Result<()> {
+    let since = Instant::now();
+    if stage.rng.random() {
+        stage.write_for_a_while()?;
+        stage.lead_from(leader)?;
+    }
+    match taken {
+        Taken::Stopped => stage.let_age(since, KNOWN_AFTER_START),
+        Taken::Paused => stage.let_age(since, KNOWN_AFTER_PAUSE),
+    }
+}
+
+/// Starts `old` without `newest`, lets them take writes unless one refuses, and only then starts `newest`.
+fn start_without(stage: &mut Stage, old: [u64; 2], newest: u64) -> Result<()> {
+    stage.observe()?;
+    stage.start(&old)?;
+    let objects =
+        |stage: &Stage| !stage.ended().is_empty() || old.iter().any(|id| stage.first_error(*id).is_some());
+    // Nodes that notice the mistake may also just wait for the third.
+    if let Err(error) = stage.write_unless(objects) {
+        stage.note(format_args!("{old:?} take no writes: {error:#}"));
+    }
+    stage.start(&[newest])
+}
+
+/// Takes a node down, and waits until the others go on without it. Then they have all that was acknowledged.
+fn take_out(stage: &mut Stage, id: u64) -> Result<()> {
+    stage.take_down(&[id])?;
+    stage.write_for_a_while()
+}
+
+/// A loss since `from_us` is allowed, and the nodes have to report the images even without one.
+fn rollback(from_us: u64, only_copy: (u64, u64), restored: &[u64]) -> Mistake {
+    Mistake {
+        allowance: Allowance {
+            if_reported: Some(Span::since(from_us)),
+            unknowable: None,
+            needs_report: true,
+        },
+        may_stop: [&[only_copy.0], restored].concat(),
+        only_copy: Some(only_copy),
+        is_rollback: true,
+    }
+}
+
+/// One node has a disk that the others have to refuse. Nothing may be lost.
+fn refused(id: u64) -> Mistake {
+    Mistake {
+        allowance: Allowance {
+            needs_report: true,
+            ..Allowance::default()
+        },
+        may_stop: vec![id],
+        ..Mistake::default()
+    }
+}
+
+fn one_image(stage: &mut Stage, images: Images) -> Result<Mistake> {
+    let [restored, behind, newest] = stage.shuffled();
+    let from_us = stage.caught_up(&NODES)?;
+    let away = (images.newest == Newest::Away).then_some(behind);
+    take_images(stage, &[restored], images.taken, away)?;
+    age_images(stage, images.taken, newest)?;
+    if images.newest == Newest::Up {
+        take_out(stage, restored)?;
+        stage.restore(restored)?;
+        stage.observe()?;
+        stage.start(&[restored])?;
+        return Ok(refused(restored));
+    }
+    let kept_us = stage.caught_up(&[newest])?;
+    stage.take_down(&[restored, newest])?;
+    stage.restore(restored)?;
+    start_without(stage, [restored, behind], newest)?;
+    Ok(rollback(from_us, (newest, kept_us), &[restored]))
+}
+
+/// Takes images of two nodes, the first no later than the second, and lets them age.
+fn take_two_images(stage: &mut Stage, [older, newer, third]: [u64; 3], images: Images) -> Result<()> {
+    if images.moments == Moments::One {
+        take_images(stage, &[older, newer], images.taken, None)?;
+    } else {
+        take_images(stage, &[older], images.taken, None)?;
+        stage.write_for_a_while()?;
+        take_images(stage, &[newer], images.taken, None)?;
+    }
+    age_images(stage, images.taken, third)
+}
+
+fn two_images(stage: &mut Stage, images: Images) -> Result<Mistake> {
+    let [older, newer, newest] = stage.shuffled();
+    let from_us = stage.recorder.now_us();
+    take_two_images(stage, [older, newer, newest], images)?;
+    let kept_us = restore_two(stage, [older, newer], newest, images.newest)?;
+    Ok(rollback(from_us, (newest, kept_us), &[newer, older]))
+}
+
+/// Returns the moment up to which `newest` has everything.
+fn restore_two(stage: &mut Stage, restored: [u64; 2], newest: u64, place: Newest) -> Result<u64> {
+    let kept_us = stage.caught_up(&[newest])?;
+    match place {
+        Newest::Up => stage.take_down(&restored)?,
+        Newest::Away => stage.take_down(&NODES)?,
+    }
+    restored.iter().try_for_each(|id| stage.restore(*id))?;
+    match place {
+        Newest::Up => {
+            stage.observe()?;
+            stage.start(&restored)?;
+        }
+        Newest::Away => start_without(stage, restored, newest)?,
+    }
+    Ok(kept_us)
+}
+
+/// The images are too young for the third node to know them as old. It can notice only that a new leader contradicts
+/// what it has committed, and that takes entries of different terms.
+fn young_images(stage: &mut Stage) -> Result<Mistake> {
+    let [first, second, newest] = stage.shuffled();
+    let terms = |stage: &Stage| {
+        let shards = stage.shards_at(newest)?.into_iter();
+        anyhow::Ok(
+            shards
+                .map(|shard| (shard.term, shard.leader_node == Some(newest)))
+                .collect::<Vec<_>>(),
+        )
+    };
+    stage.lead_from(newest)?;
+    let (from_us, before) = (stage.recorder.now_us(), terms(stage)?);
+    take_images(stage, &[first, second], Taken::Paused, None)?;
+    stage.write_for_a_while()?;
+    if terms(stage)? != before || before.iter().any(|(_, leads)| !leads) {
+        stage.note("a leader has changed, so both histories may use one term");
+        age_images(stage, Taken::Paused, newest)?;
+    }
+    let kept_us = restore_two(stage, [first, second], newest, Newest::Away)?;
+    Ok(rollback(from_us, (newest, kept_us), &[second, first]))
+}
+
+fn all_images(stage: &mut Stage, images: Images) -> Result<Mistake> {
+    let [older, newer, newest] = stage.shuffled();
+    let from_us = stage.recorder.now_us();
+    let (mut mistake, last_us) = if images.moments == Moments::One {
+        take_images(stage, &NODES, images.taken, None)?;
+        let may_stop = NODES.to_vec();
+        (
+            Mistake {
+                may_stop,
+                is_rollback: true,
+                ..Mistake::default()
+            },
+            from_us,
+        )
+    } else {
+        take_two_images(stage, [older, newer, newest], images)?;
+        let kept_us = stage.caught_up(&[newest])?;
+        // A replica may apply an entry before it has written it.
+        stage.write_for_a_while()?;
+        take_images(stage, &[newest], images.taken, None)?;
+        (rollback(from_us, (newest, kept_us), &[newer, older]), kept_us)
+    };
+    stage.write_for_a_while()?;
+    stage.take_down(&NODES)?;
+    NODES.into_iter().try_for_each(|id| stage.restore(id))?;
+    // No disk knows what came after the newest image.
+    mistake.allowance.unknowable = Some(Span {
+        from_us: last_us,
+        until_us: stage.recorder.now_us(),
+    });
+    match images.newest {
+        Newest::Up => {
+            stage.observe()?;
+            stage.start(&NODES)?;
+        }
+        Newest::Away => start_without(stage, [older, newer], newest)?,
+    }
+    Ok(mistake)
+}
+
+fn disks_in_turn(stage: &mut Stage) -> Result<Mistake> {
+    stage.lengthen_logs(LONG_LOG)?;
+    stage.observe()?;
+    for id in stage.shuffled() {
+        // An orchestrator doesn't wait for an orderly end of a machine that it replaces.
+        stage.bed.kill(id)?;
+        for other in NODES {
+            stage.bed.uncap_rate(other)?;
+            stage.bed.cap_rate(other, &[Peer::Node(id)], REFILL_KBIT_PER_S)?;
+        }
+        stage.replace_disk(id)?;
+        if let Err(error) = stage.await_ready(id) {
+            // The judgement finds out whether the cluster still works.
+            stage.note(format_args!("{error:#}"));
+            break;
+        }
+    }
+    for id in NODES {
+        stage.bed.uncap_rate(id)?;
+    }
+    Ok(Mistake::default())
+}
+
+fn clean_up(stage: &mut Stage, id: u64, what: CleanUp) -> Result<()> {
+    let done = files::clean_up(&stage.data(id)?, what, &mut stage.rng)?;
+    stage.note(format_args!("clean-up of {id}: {done}"));
+    Ok(())
+}
+
+/// What a clean-up may cost that takes entries from a majority. Without `IDENTITY` all entries are still there.
+fn allowance_of(what: CleanUp, from_us: u64) -> Allowance {
+    Allowance {
+        if_reported: (what != CleanUp::Identity).then_some(Span::since(from_us)),
+        unknowable: None,
+        needs_report: what != CleanUp::Identity,
+    }
+}
+
+fn clean_up_one(stage: &mut Stage, what: CleanUp, place: Newest) -> Result<Mistake> {
+    let [cleaned, behind, newest] = stage.shuffled();
+    if place == Newest::Up {
+        stage.let_age(Instant::now(), KNOWN_AFTER_START)?;
+        take_out(stage, cleaned)?;
+        clean_up(stage, cleaned, what)?;
+        stage.observe()?;
+        stage.start(&[cleaned])?;
+        let mut mistake = refused(cleaned);
+        mistake.allowance.needs_report = what != CleanUp::Identity;
+        return Ok(mistake);
+    }
+    let from_us = stage.caught_up(&[behind])?;
+    stage.take_down(&[behind])?;
+    stage.let_age(Instant::now(), KNOWN_AFTER_START)?;
+    let kept_us = stage.caught_up(&[newest])?;
+    stage.take_down(&[cleaned, newest])?;
+    clean_up(stage, cleaned, what)?;
+    start_without(stage, [cleaned, behind], newest)?;
+    Ok(Mistake {
+        allowance: allowance_of(what, from_us),
+        may_stop: vec![newest, cleaned],
+        only_copy: Some((newest, kept_us)),
+        is_rollback: false,
+    })
+}
+
+fn clean_up_all(stage: &mut Stage, what: CleanUp) -> Result<Mistake> {
+    if what == CleanUp::Identity {
+        // A second founding gives out the first replica ids again. That harms only where the ids have changed since.
+        for id in stage.shuffled().into_iter().take(2) {
+            stage.take_down(&[id])?;
+            stage.replace_disk(id)?;
+            stage.await_complete()?;
+        }
+    }
+    stage.let_age(Instant::now(), KNOWN_AFTER_START)?;
+    stage.take_down(&NODES)?;
+    NODES.into_iter().try_for_each(|id| clean_up(stage, id, what))?;
+    stage.observe()?;
+    stage.start(&NODES)?;
+    Ok(Mistake {
+        allowance: allowance_of(what, 0),
+        may_stop: NODES.to_vec(),
+        ..Mistake::default()
+    })
+}
+
+/// The history begins anew with the second cluster, so nobody in it has sent a sample of the first.
+fn found_again(stage: &mut Stage, place: Newest) -> Result<Mistake> {
+    let [old, other, newest] = stage.shuffled();
+    stage.write_for_a_while()?;
+    stage.stop_workload()?;
+    stage.take_down(&NODES)?;
+    stage.take_image(old)?;
+    NODES.into_iter().try_for_each(|id| stage.wipe(id))?;
+    stage.found()?;
+    take_out(stage, old)?;
+    stage.restore(old)?;
+    match place {
+        Newest::Up => {
+            stage.observe()?;
+            stage.start(&[old])?;
+        }
+        Newest::Away => {
+            stage.take_down(&[other, newest])?;
+            start_without(stage, [old, other], newest)?;
+        }
+    }
+    Ok(refused(old))
+}

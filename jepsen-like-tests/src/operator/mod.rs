@@ -1,0 +1,203 @@
+//! The mix `operator`: old disk images, disks replaced too early, clean-ups, and a cluster that is founded again.
+//!
+//! Many of these mistakes destroy data on purpose, so they don't share one history as other faults do. Each is a
+//! [`Scene`] on a fresh cluster under the usual workload. [`crate::checker::check_mistake`] has the rules.
+
+mod clients;
+mod files;
+mod judge;
+mod mistakes;
+mod scenes;
+mod stage;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use parking_lot::Mutex;
+
+pub use scenes::{CleanUp, Images, Moments, Newest, Reach, Scene, Taken};
+
+use crate::bed::Medium;
+use stage::{NODES, Stage};
+
+/// The name of the mix.
+pub const NAME: &str = "operator";
+/// Scenes that are played side by side. Most of a scene's time goes into waiting.
+const LANES: usize = 2;
+
+/// How a scene is played.
+#[derive(Debug, Clone)]
+pub struct SceneOptions {
+    /// It chooses the nodes, the leaders, how nodes are stopped and how much is written between the steps.
+    pub seed: u64,
+    /// The `quorate` under test.
+    pub binary: PathBuf,
+    /// What the disks are made of.
+    pub medium: Medium,
+    /// Whether nodes and clients have certificates. A cluster that is founded again always has them.
+    pub certificates: bool,
+    /// Environment of the nodes, e.g. which bug a mutant has.
+    pub environment: Vec<(String, String)>,
+    /// Where the steps, the history and the nodes' logs are put.
+    pub out_dir: PathBuf,
+}
+
+/// What a scene says.
+#[derive(Debug, Clone)]
+pub struct SceneResult {
+    /// Which one.
+    pub scene: Scene,
+    /// Repeats it.
+    pub seed: u64,
+    /// Where its steps, its history and the nodes' logs are.
+    pub out_dir: PathBuf,
+    /// From the making of the bed to the verdict.
+    pub took: Duration,
+    /// Samples that were acknowledged.
+    pub acked: u64,
+    /// Those of them that are gone, as a node reported.
+    pub lost_reported: u64,
+    /// Those of them that are gone where no node can know it.
+    pub lost_unknowable: u64,
+    /// What nodes said of the mistake, by node.
+    pub reports: BTreeMap<u64, String>,
+    /// Broken rules: how often, and the first case.
+    pub violations: BTreeMap<&'static str, (u64, String)>,
+    /// What kept the scene from its verdict.
+    pub trouble: Option<String>,
+}
+
+impl SceneResult {
+    /// Whether it got to its end and nothing was wrong.
+    pub fn is_good(&self) -> bool {
+        self.violations.is_empty() && self.trouble.is_none()
+    }
+
+    fn blame(&mut self, checker: &'static str, what: impl fmt::Display) {
+        self.blame_times(checker, 1, what);
+    }
+
+    /// A later judgement sees the same samples again, so the highest count stays.
+    fn blame_times(&mut self, checker: &'static str, times: u64, first: impl fmt::Display) {
+        let (most, _) = self
+            .violations
+            .entry(checker)
+            .or_insert_with(|| (0, first.to_string()));
+        *most = times.max(*most);
+    }
+}
+
+/// A line, and for a failure more lines with the details.
+impl fmt::Display for SceneResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (scene, seed, seconds) = (self.scene, self.seed, self.took.as_secs());
+        write!(
+            f,
+            "scene {scene} seed {seed}: {} acknowledged samples in {seconds} s",
+            self.acked
+        )?;
+        if !self.reports.is_empty() {
+            write!(
+                f,
+                ", reported by nodes {:?}",
+                self.reports.keys().collect::<Vec<_>>()
+            )?;
+        }
+        if self.lost_reported > 0 {
+            write!(f, ", {} lost with their majority", self.lost_reported)?;
+        }
+        if self.lost_unknowable > 0 {
+            write!(f, ", {} newer than every image", self.lost_unknowable)?;
+        }
+        if self.is_good() {
+            return write!(f, "; no violation");
+        }
+        let word = if self.violations.is_empty() {
+            "NOT FINISHED"
+        } else {
+            "VIOLATIONS"
+        };
+        write!(f, "; {word}\n  kept in {}:", self.out_dir.display())?;
+        for (checker, (count, first)) in &self.violations {
+            write!(f, "\n  {checker} {count}: {first}")?;
+        }
+        for (node, report) in &self.reports {
+            write!(f, "\n  node {node} said: {report}")?;
+        }
+        self.trouble
+            .iter()
+            .try_for_each(|trouble| write!(f, "\n  {trouble}"))
+    }
+}
+
+/// Plays one scene and judges it.
+pub fn play(scene: Scene, options: &SceneOptions) -> SceneResult {
+    let began = Instant::now();
+    let mut result = SceneResult {
+        scene,
+        seed: options.seed,
+        out_dir: options.out_dir.clone(),
+        took: Duration::ZERO,
+        acked: 0,
+        lost_reported: 0,
+        lost_unknowable: 0,
+        reports: BTreeMap::new(),
+        violations: BTreeMap::new(),
+        trouble: None,
+    };
+    result.trouble = play_into(options, &mut result)
+        .err()
+        .map(|error| format!("{error:#}"));
+    result.took = began.elapsed();
+    result
+}
+
+fn play_into(options: &SceneOptions, result: &mut SceneResult) -> Result<()> {
+    let scene = result.scene;
+    std::fs::create_dir_all(&options.out_dir)?;
+    // One log gets long sooner than two.
+    let shards = if scene == Scene::DisksInTurn { 1 } else { 2 };
+    let certificates = options.certificates || matches!(scene, Scene::FoundedAgain(_));
+    let mut stage = Stage::new(options, shards, certificates)?;
+    let mistake = stage.found().and_then(|()| mistakes::make(&mut stage, scene));
+    let judged = mistake.and_then(|mistake| judge::judge(&mut stage, &mistake, result));
+    stage.bed.kill_all()?;
+    for id in NODES {
+        std::fs::copy(stage.bed.log(id)?, options.out_dir.join(format!("node-{id}.log")))?;
+    }
+    stage.runtime.shutdown_background();
+    judged.and(stage.recorder.finish())
+}
+
+/// Plays scenes until there is none left, and tells `done` of each as it ends. Their seeds count up from that of
+/// `options`, and each has a directory below that of `options`.
+pub fn play_all(
+    scenes: impl Iterator<Item = Scene> + Send,
+    options: &SceneOptions,
+    done: impl FnMut(SceneResult) + Send,
+) {
+    let (scenes, done) = (Mutex::new((0..).zip(scenes)), Mutex::new(done));
+    let next = || scenes.lock().next();
+    std::thread::scope(|scope| {
+        for _ in 0..LANES {
+            scope.spawn(|| {
+                while let Some((number, scene)) = next() {
+                    let seed = options.seed.wrapping_add(number);
+                    let out_dir = options.out_dir.join(format!("{seed}-{scene}"));
+                    let result = play(
+                        scene,
+                        &SceneOptions {
+                            seed,
+                            out_dir,
+                            ..options.clone()
+                        },
+                    );
+                    done.lock()(result);
+                }
+            });
+        }
+    });
+}

@@ -1,0 +1,427 @@
+//! A fresh cluster under the usual workload, and what an operator can do to it and see of it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use quorate_client::GroupStatus;
+use rand::rngs::StdRng;
+use rand::seq::SliceRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::runtime::Runtime;
+use tokio::task::JoinSet;
+
+use super::clients::{self, Readers};
+use super::{SceneOptions, files};
+use crate::bed::{Bed, BedOptions};
+use crate::checker::Reading;
+use crate::cluster::{Node, client_of, client_of_all};
+use crate::history::{self, Action, Recorder};
+use crate::nemesis::scene::Scene as Observer;
+use crate::values::{Batch, Kind};
+use crate::wait;
+use crate::workload::{self, Workload, WorkloadOptions, now_ms};
+
+/// The nodes of every scene.
+pub(super) const NODES: [u64; 3] = [1, 2, 3];
+/// How long anything may take that a sound cluster does in seconds.
+pub(super) const PATIENCE: Duration = Duration::from_secs(90);
+/// Samples a second. What matters is the number of entries, not their size.
+const RATE: u64 = 1_200;
+/// The first writers of a scene's own. Those of the workload have lower numbers.
+const FIRST_OWN_WRITER: u32 = 10;
+/// Series of each such writer: enough to reach every shard.
+const OWN_SERIES: u32 = 20;
+/// Concurrent writers that make a log long.
+const FILLERS: u32 = 3;
+
+/// What one scene has.
+pub(super) struct Stage {
+    pub(super) bed: Bed,
+    pub(super) recorder: Recorder,
+    pub(super) rng: StdRng,
+    pub(super) runtime: Runtime,
+    shards: u32,
+    binary: PathBuf,
+    out_dir: PathBuf,
+    steps: File,
+    workload: Option<Workload>,
+    readers: Option<Readers>,
+    /// The newest batch of each writer that [`Stage::write_for_a_while`] began.
+    own_batches: Vec<Batch>,
+    /// Nodes that the operator has taken down. Any other that doesn't run has ended by itself.
+    down: BTreeSet<u64>,
+    /// The bytes that each log had before the mistake.
+    logged_before: BTreeMap<u64, usize>,
+}
+
+impl Stage {
+    /// Makes the bed. No node runs yet.
+    pub(super) fn new(options: &SceneOptions, shards: u32, certificates: bool) -> Result<Stage> {
+        let settings = [("shards", shards.to_string()), ("write.linger", "1ms".to_owned())];
+        let bed = Bed::prepare(&BedOptions {
+            binary: options.binary.clone(),
+            medium: options.medium,
+            settings: settings.map(|(key, value)| (key.to_owned(), value)).to_vec(),
+            certificates,
+            environment: options.environment.clone(),
+            seed: options.seed,
+            ..BedOptions::default()
+        })?;
+        Ok(Stage {
+            bed,
+            recorder: Recorder::default(),
+            rng: StdRng::seed_from_u64(options.seed),
+            runtime: Runtime::new()?,
+            shards,
+            binary: options.binary.clone(),
+            out_dir: options.out_dir.clone(),
+            steps: File::create(options.out_dir.join("steps.log"))?,
+            workload: None,
+            readers: None,
+            own_batches: Vec::new(),
+            down: NODES.into(),
+            logged_before: BTreeMap::new(),
+        })
+    }
+
+    /// Starts all nodes on empty disks, and then a new history and the workload.
+    pub(super) fn found(&mut self) -> Result<()> {
+        self.start(&NODES)?;
+        self.await_complete()?;
+        for id in NODES {
+            let data = self.data(id)?;
+            wait::until("the journal to begin", PATIENCE, || files::segments(&data))?;
+        }
+        self.recorder = Recorder::to_file(&self.out_dir.join("history.jsonl.zst"))?;
+        self.own_batches.clear();
+        let options = WorkloadOptions {
+            samples_per_second: RATE,
+            shards: self.shards,
+            seed: self.rng.random(),
+        };
+        let nodes = self.bed.nodes();
+        let workload = async { workload::start_without_probes(&nodes, options, &self.recorder) };
+        self.workload = Some(self.runtime.block_on(workload)?);
+        self.write_for_a_while()
+    }
+
+    /// Stops the workload, once the outcome of everything that it sent is known.
+    pub(super) fn stop_workload(&mut self) -> Result<()> {
+        let workload = self.workload.take();
+        workload.map_or(Ok(()), |workload| self.runtime.block_on(workload.stop()))
+    }
+
+    /// Adds a line to `steps.log`, with the time as the nodes' logs and as the history have it.
+    pub(super) fn note(&self, step: impl std::fmt::Display) {
+        let (now, now_us) = (jiff::Timestamp::now(), self.recorder.now_us());
+        // The steps only help to read a failure.
+        let _unwritten = writeln!(&self.steps, "{now:.3} {now_us:>10} {step}");
+    }
+
+    /// The nodes in an order that follows from the seed.
+    pub(super) fn shuffled(&mut self) -> [u64; 3] {
+        let mut ids = NODES;
+        ids.shuffle(&mut self.rng);
+        ids
+    }
+
+    pub(super) fn node(&self, id: u64) -> Result<Node> {
+        let node = self.bed.nodes().into_iter().find(|node| node.id == id);
+        node.with_context(|| format!("no node {id}"))
+    }
+
+    pub(super) fn data(&self, id: u64) -> Result<PathBuf> {
+        Ok(self.node(id)?.dir)
+    }
+
+    fn observer(&self) -> Result<Observer<'_>> {
+        Observer::new(&self.bed, self.recorder.clone(), self.runtime.handle().clone())
+    }
+}
+
+/// Processes and disks.
+impl Stage {
+    /// Starts nodes, and doesn't wait for them.
+    pub(super) fn start(&mut self, ids: &[u64]) -> Result<()> {
+        self.note(format_args!("start {ids:?}"));
+        self.down.retain(|id| !ids.contains(id));
+        ids.iter().try_for_each(|id| {
+            self.recorder
+                .record(history::Stage::Info, Action::Restart { node: *id });
+            self.bed.start_node(*id)
+        })
+    }
+
+    /// Kills nodes, or stops one in order, as the seed says.
+    pub(super) fn take_down(&mut self, ids: &[u64]) -> Result<()> {
+        let ended = self.ended();
+        ensure!(ended.is_empty(), "{ended:?} ended before the mistake");
+        self.down.extend(ids);
+        if let ([id], true) = (ids, self.rng.random()) {
+            self.note(format_args!("stop {id}"));
+            return self.bed.stop_node(*id, PATIENCE);
+        }
+        self.note(format_args!("kill {ids:?}"));
+        ids.iter().try_for_each(|id| self.bed.kill(*id))
+    }
+
+    /// Nodes that have ended by themselves.
+    pub(super) fn ended(&self) -> Vec<u64> {
+        let has_ended = |id: &u64| !self.down.contains(id) && !self.bed.is_running(*id);
+        NODES.into_iter().filter(has_ended).collect()
+    }
+
+    /// Removes the data of a node that doesn't run.
+    pub(super) fn wipe(&self, id: u64) -> Result<()> {
+        ensure!(!self.bed.is_running(id), "node {id} runs");
+        Ok(std::fs::remove_dir_all(self.data(id)?)?)
+    }
+
+    /// Gives a node that doesn't run an empty disk, and starts it.
+    pub(super) fn replace_disk(&mut self, id: u64) -> Result<()> {
+        self.note(format_args!("empty disk for {id}"));
+        self.wipe(id)?;
+        self.start(&[id])
+    }
+
+    /// Copies the data of a node that is down or paused.
+    pub(super) fn take_image(&self, id: u64) -> Result<()> {
+        self.note(format_args!("image of {id}"));
+        files::copy(&self.data(id)?, &self.image(id))
+    }
+
+    /// Puts that copy back while the node is down.
+    pub(super) fn restore(&self, id: u64) -> Result<()> {
+        self.note(format_args!("restore {id}"));
+        self.wipe(id)?;
+        files::copy(&self.image(id), &self.data(id)?)
+    }
+
+    fn image(&self, id: u64) -> PathBuf {
+        self.bed.directory().join(format!("image-{id}"))
+    }
+
+    /// Runs a command of `quorate` on the data of a node that is down.
+    pub(super) fn run_on_data(&self, command: &str, data: &Path) -> Result<()> {
+        self.note(format_args!("quorate {command} {}", data.display()));
+        let output = Command::new(&self.binary).arg(command).arg(data).output()?;
+        let errors = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "quorate {command}: {errors}");
+        Ok(())
+    }
+}
+
+/// Writes, reads and leaders.
+impl Stage {
+    /// Waits until all nodes are ready, and all replicas vote and have what is committed.
+    pub(super) fn await_complete(&self) -> Result<()> {
+        NODES.into_iter().try_for_each(|id| self.await_ready(id))?;
+        self.observer()?.await_complete(&NODES)
+    }
+
+    /// Waits for `/-/ready` alone.
+    pub(super) fn await_ready(&self, id: u64) -> Result<()> {
+        let node = self.node(id)?;
+        wait::until(format_args!("node {id} to be ready"), PATIENCE, || {
+            match self.bed.exit_of(id) {
+                Some(exit) => Ok(Err(anyhow!("node {id} has ended: {exit}"))),
+                None => node.await_ready(Duration::ZERO).map(Ok),
+            }
+        })??;
+        self.note(format_args!("{id} is ready"));
+        Ok(())
+    }
+
+    /// Creates new series, so that two histories give one id to different series. Then waits until every shard has
+    /// acknowledged some more writes. Gives up at once if a node ends.
+    pub(super) fn write_for_a_while(&mut self) -> Result<()> {
+        self.write_unless(|stage| !stage.ended().is_empty())
+    }
+
+    /// As [`Stage::write_for_a_while`], with another reason to give up.
+    pub(super) fn write_unless(&mut self, gives_up: impl Fn(&Stage) -> bool) -> Result<()> {
+        let batch = Batch {
+            writer: Kind::Whole.writer(FIRST_OWN_WRITER + self.own_batches.len() as u32),
+            number: 0,
+            series: OWN_SERIES,
+            timestamp_ms: now_ms(),
+        };
+        self.own_batches.push(batch);
+        let client = {
+            let _inside = self.runtime.enter();
+            client_of_all(&self.bed.nodes()).max_attempts(3).connect()?
+        };
+        let (wanted, from) = (self.rng.random_range(15..45), self.recorder.len());
+        let mut is_acked = false;
+        wait::until("acknowledgements", PATIENCE, || {
+            if gives_up(self) {
+                return Ok(());
+            }
+            is_acked = is_acked
+                || self
+                    .runtime
+                    .block_on(clients::write(&client, batch, &self.recorder));
+            ensure!(is_acked, "new series are not acknowledged");
+            for shard in 1..=self.shards {
+                let acked = self
+                    .recorder
+                    .count_since(from, |operation| match &operation.action {
+                        Action::Write { receipts, .. } if operation.stage == history::Stage::Ok => {
+                            receipts.iter().any(|receipt| receipt.shard == shard)
+                        }
+                        _ => false,
+                    });
+                ensure!(acked >= wanted, "shard {shard} has {acked} of {wanted}");
+            }
+            Ok(())
+        })?;
+        self.note("wrote for a while");
+        Ok(())
+    }
+
+    /// Writes to all series of [`Stage::write_for_a_while`] through a node, which may know them by ids that the leader
+    /// gave to other series. The history has the outcomes.
+    pub(super) fn write_again_through(&mut self, id: u64) -> Result<()> {
+        let node = self.node(id)?;
+        self.runtime.block_on(async {
+            let client = node.client().max_attempts(1).connect()?;
+            for batch in &mut self.own_batches {
+                batch.number += 1;
+                batch.timestamp_ms = now_ms().max(batch.timestamp_ms + 1);
+                clients::write(&client, *batch, &self.recorder).await;
+            }
+            Ok(())
+        })
+    }
+
+    /// Sends single samples until the log of every shard has so many entries.
+    pub(super) fn lengthen_logs(&self, entries: u64) -> Result<()> {
+        let mut fillers = JoinSet::new();
+        let nodes = self.bed.nodes();
+        for writer in FIRST_OWN_WRITER..FIRST_OWN_WRITER + FILLERS {
+            let _inside = self.runtime.enter();
+            let (client, recorder) = (client_of_all(&nodes).connect()?, self.recorder.clone());
+            fillers.spawn(async move {
+                let first_ms = now_ms();
+                for number in 0.. {
+                    let timestamp_ms = first_ms + number as i64;
+                    let batch = Batch {
+                        writer,
+                        number,
+                        series: 1,
+                        timestamp_ms,
+                    };
+                    clients::write(&client, batch, &recorder).await;
+                }
+            });
+        }
+        wait::until("long logs", 4 * PATIENCE, || {
+            let shortest = self.shards_at(1)?.iter().map(|shard| shard.committed_index).min();
+            ensure!(shortest >= Some(entries), "one has {shortest:?} entries");
+            Ok(())
+        })?;
+        self.runtime.block_on(fillers.shutdown());
+        self.note("the logs are long");
+        Ok(())
+    }
+
+    /// The shards as a node sees them.
+    pub(super) fn shards_at(&self, id: u64) -> Result<Vec<GroupStatus>> {
+        let node = self.node(id)?;
+        let status = self
+            .runtime
+            .block_on(async { anyhow::Ok(client_of(&node)?.status().await?) })?;
+        Ok(status
+            .groups
+            .into_iter()
+            .filter(|group| group.group != 0)
+            .collect())
+    }
+
+    /// Makes a node the leader of every shard.
+    pub(super) fn lead_from(&self, id: u64) -> Result<()> {
+        self.note(format_args!("{id} is to lead"));
+        let observer = self.observer()?;
+        wait::until(format_args!("node {id} to lead"), PATIENCE, || {
+            let mut shards = self.shards_at(id)?;
+            shards.retain(|shard| shard.leader_node != Some(id));
+            for shard in &shards {
+                observer.transfer_leader(shard.leader_node.context("no leader")?, shard.group, id)?;
+            }
+            ensure!(shards.is_empty(), "others lead");
+            Ok(())
+        })
+    }
+
+    /// Returns a moment such that these nodes have applied all that was acknowledged before it.
+    pub(super) fn caught_up(&self, ids: &[u64]) -> Result<u64> {
+        let (now_us, observer) = (self.recorder.now_us(), self.observer()?);
+        let running: Vec<u64> = NODES.into_iter().filter(|id| !self.down.contains(id)).collect();
+        let mut committed = vec![0; self.shards as usize];
+        for id in running {
+            let shards = wait::until("a status", PATIENCE, || self.shards_at(id))?;
+            for (most, shard) in committed.iter_mut().zip(shards) {
+                *most = shard.committed_index.max(*most);
+            }
+        }
+        for id in ids {
+            wait::until(format_args!("node {id} to catch up"), PATIENCE, || {
+                let applied = observer.applied(*id)?;
+                let is_there = applied.values().zip(&committed).all(|(own, most)| own >= most);
+                ensure!(is_there, "it is at {applied:?} of {committed:?}");
+                Ok(())
+            })?;
+        }
+        Ok(now_us)
+    }
+
+    /// Lets the workload go on until `age` has passed since a moment.
+    pub(super) fn let_age(&mut self, since: Instant, age: Duration) -> Result<()> {
+        self.write_for_a_while()?;
+        std::thread::sleep(age.saturating_sub(since.elapsed()));
+        Ok(())
+    }
+
+    /// The mistake takes effect now. From here on, all nodes are read again and again, and their logs count.
+    pub(super) fn observe(&mut self) -> Result<()> {
+        for id in NODES {
+            self.logged_before
+                .insert(id, self.bed.log(id)?.metadata()?.len() as usize);
+        }
+        let _inside = self.runtime.enter();
+        self.readers = Some(Readers::start(&self.bed.nodes(), &self.recorder));
+        Ok(())
+    }
+
+    /// What a node has logged since [`Stage::observe`].
+    pub(super) fn logged(&self, id: u64) -> Result<String> {
+        let log = std::fs::read(self.bed.log(id)?)?;
+        let from = self.logged_before.get(&id).copied().unwrap_or_default();
+        Ok(String::from_utf8_lossy(log.get(from..).unwrap_or_default()).into_owned())
+    }
+
+    /// The first error in it. Those of libraries don't count: they also come when nothing is wrong.
+    pub(super) fn first_error(&self, id: u64) -> Option<String> {
+        let log = self.logged(id).ok()?;
+        log.lines()
+            .find(|line| line.contains(" ERROR quorate"))
+            .map(str::to_owned)
+    }
+
+    /// Stops the readers of [`Stage::observe`], and returns what they have read.
+    pub(super) fn stop_readers(&mut self) -> Vec<Reading> {
+        let readers = self.readers.take();
+        readers.map_or_else(Vec::new, |readers| self.runtime.block_on(readers.stop()))
+    }
+
+    /// One linearizable read.
+    pub(super) fn read(&self, id: u64, only: Option<Kind>) -> Result<Reading> {
+        self.runtime
+            .block_on(clients::read(&self.node(id)?, only, &self.recorder))
+    }
+}

@@ -1,0 +1,40 @@
+//! One mistake of each kind that operators make, others with every seed. All of them: `make jepsen ARGS="--mixes operator"`.
+
+use std::path::Path;
+
+use anyhow::Result;
+use quorate_jepsen_like_tests::bed::{Bed, Medium};
+use quorate_jepsen_like_tests::operator::{self, Scene, SceneOptions};
+use quorate_jepsen_like_tests::process::quorate_binary;
+use quorate_jepsen_like_tests::report::{number_from_env, say, skip};
+use quorate_jepsen_like_tests::turn;
+
+#[test]
+fn mistakes_of_an_operator_harm_nothing_in_silence() -> Result<()> {
+    if let Some(missing) = Bed::missing() {
+        skip("mistakes_of_an_operator_harm_nothing_in_silence", missing);
+        return Ok(());
+    }
+    let _turn = turn::take()?;
+    let seed = number_from_env("QUORATE_TEST_SEED", u64::from(rand::random::<u32>()));
+    say(format_args!("operator: QUORATE_TEST_SEED={seed} repeats it"));
+    let options = SceneOptions {
+        seed,
+        binary: quorate_binary()?,
+        medium: Medium::Memory,
+        certificates: false,
+        environment: Vec::new(),
+        out_dir: Path::new(env!("CARGO_TARGET_TMPDIR")).join("operator"),
+    };
+    let mut results = Vec::new();
+    let scenes = Scene::round(seed).into_iter().take(Scene::KINDS);
+    operator::play_all(scenes, &options, |result| {
+        say(format_args!("operator: {result}"));
+        results.push(result);
+    });
+    assert_eq!(results.len(), Scene::KINDS);
+    for result in results {
+        assert!(result.is_good() && result.acked > 0, "{result}");
+    }
+    Ok(())
+}
