@@ -57,6 +57,12 @@ impl Ground for CleaningGround {
         SystemClock.now_ms()
     }
 
+    fn reads_all_yaml(&self) -> bool {
+        self.view
+            .get()
+            .is_some_and(|view| view.level >= level::NEWER_FILES)
+    }
+
     fn revision(&self) -> u64 {
         self.view.get().map_or(0, |view| view.documents.revision())
     }

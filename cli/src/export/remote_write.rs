@@ -41,8 +41,7 @@ impl Sender {
             None => (HttpConfig::default(), Path::new("")),
             Some(path) => {
                 let place = || path.display().to_string();
-                let text =
-                    std::fs::read_to_string(path).with_context(|| format!("can't read {}", place()))?;
+                let text = quorate_config::read_file(path)?;
                 let config = HttpConfig::from_yaml(&text)
                     .map_err(anyhow::Error::msg)
                     .with_context(place)?;

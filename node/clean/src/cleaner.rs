@@ -206,6 +206,14 @@ impl CleaningApi for Cleaner {
             } else {
                 read(&yaml).map_err(bad)?
             };
+            if !ground.reads_all_yaml()
+                && let Some(line) = quorate_yaml::line_beyond_defaults(&yaml)
+            {
+                let what = format!(
+                    "the form of the YAML at line {line} needs the newest formats; run `quorate cluster finalize` first"
+                );
+                return Err(ApiError::new(ErrorCode::Disabled, what));
+            }
             if let Some(aggregation) = &cleaning.aggregation {
                 let longest = MAX_TENANT_BYTES - INPUTS_SUFFIX.len();
                 if tenant.len() > longest {

@@ -48,6 +48,8 @@ pub struct Put {
 pub trait Ground: Send + Sync {
     /// Milliseconds since the Unix epoch.
     fn now_ms(&self) -> i64;
+    /// Whether all nodes read the YAML that this version reads.
+    fn reads_all_yaml(&self) -> bool;
     /// Of the last change of any document. No two changes have the same.
     fn revision(&self) -> u64;
     /// Sleeps until there is a later revision.

@@ -36,8 +36,8 @@ pub const JOURNAL: u32 = 5;
 pub const STAGED_CHANGES: u32 = 6;
 /// A cluster gets an origin if all its founders know this level.
 pub const ORIGIN: u32 = 6;
-/// From here on, what is scraped may have keys that earlier releases refuse.
-pub const NEWER_SCRAPE_KEYS: u32 = 6;
+/// From here on, stored files may have keys, and forms of YAML, that earlier releases refuse.
+pub const NEWER_FILES: u32 = 6;
 
 /// `Err` if this version can't take part in a cluster at `level`.
 pub fn check(level: u32) -> Result<(), String> {

@@ -266,7 +266,7 @@ impl ScrapeApi for Scraping {
             let text = ScrapeText(config.text().into());
             // With its anchors written out, it may have become too long.
             self.read(&text.0, false)?;
-            if formats < level::NEWER_SCRAPE_KEYS
+            if formats < level::NEWER_FILES
                 && let Some(feature) = off_worker(true, || newer_feature(&text.0))
             {
                 let what = format!("{feature} needs the newest formats; run `quorate cluster finalize` first");

@@ -17,7 +17,21 @@ const SNAPPY: (&str, &str) = ("content-encoding", "snappy");
 
 /// Path, what comes before the lines, a line, what stands between two, and what comes after them. In a line, `NAME` is
 /// the metric, `PAD` a label's value, and `SECONDS` the time. With long values, there are few samples to wait for.
-const TEXTS: [[&str; 5]; 12] = [
+const TEXTS: [[&str; 5]; 14] = [
+    [
+        "/api/v1/import/csv?format=1:label:job,2:label:pad,3:metric:NAME,4:time:unix_s",
+        "",
+        "j,PAD,1,SECONDS",
+        "\n",
+        "\n",
+    ],
+    [
+        "/api/v3/write_lp?db=d&precision=second",
+        "",
+        "NAME,job=j,pad=PAD value=1 SECONDS",
+        "\n",
+        "\n",
+    ],
     [
         "/api/v1/import/prometheus",
         "",
@@ -208,7 +222,7 @@ async fn the_largest_request_of_each_protocol_is_stored_whole() {
     let stored = |name: &str| total(&cluster, "count_over_time", name);
     for (number, [path, before, line, between, after]) in TEXTS.into_iter().enumerate() {
         let name = format!("text{number:02}");
-        let line = line.replace("NAME", &name);
+        let (path, line) = (&path.replace("NAME", &name), line.replace("NAME", &name));
         let lines = filled(|pad, s| line.replace("SECONDS", &s.to_string()).replace("PAD", pad).into());
         let body = [
             before.as_bytes(),

@@ -129,7 +129,7 @@ impl Provider {
             None => (HttpConfig::default(), Path::new("")),
             Some(path) => {
                 let place = || format!("oidc.http_config_file {}", path.display());
-                let text = std::fs::read_to_string(path).with_context(place)?;
+                let text = quorate_config::read_file(path).context("oidc.http_config_file")?;
                 let parsed = HttpConfig::from_yaml(&text)
                     .map_err(anyhow::Error::msg)
                     .with_context(place)?;

@@ -139,7 +139,7 @@ impl Current {
     /// `None`: nothing is different from what was seen before.
     fn read(path: &Path, before: Option<&Seen>) -> anyhow::Result<Option<Current>> {
         let place = || format!("web_config_file {}", path.display());
-        let text = std::fs::read_to_string(path).with_context(place)?;
+        let text = quorate_config::read_file(path).context("web_config_file")?;
         let file = File::parse(&text).with_context(place)?;
         let folder = path.parent().unwrap_or(Path::new(""));
         let section = file.tls_server_config.as_ref().filter(|section| section.is_on());

@@ -136,6 +136,10 @@ pub(super) async fn send(node: &Cleaner, samples: &[(impl AsRef<str>, i64, f64)]
 }
 
 impl Ground for World {
+    fn reads_all_yaml(&self) -> bool {
+        false
+    }
+
     fn now_ms(&self) -> i64 {
         self.began.elapsed().as_millis() as i64
     }

@@ -337,9 +337,12 @@ fn other_majority(
 
 /// Start counts would hide these planted bugs.
 fn are_ignored() -> bool {
-    mutant!("rollback_unnoticed")
-        || mutant!("contradiction_ignored")
-        || mutant!("origin_ignored")
-        || mutant!("founds_over_data")
-        || mutant!("wiped_keeps_id")
+    let planted = [
+        mutant!("rollback_unnoticed"),
+        mutant!("contradiction_ignored"),
+        mutant!("origin_ignored"),
+        mutant!("founds_over_data"),
+        mutant!("wiped_keeps_id"),
+    ];
+    planted.contains(&true)
 }
