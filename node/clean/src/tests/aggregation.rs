@@ -168,12 +168,3 @@ async fn a_rule_beyond_its_memory_is_told_and_spares_the_others() {
             .contains("rule wide: a window needs more")
     );
 }
-
-#[tokio::test]
-async fn yaml_that_an_older_node_could_not_read_waits_for_the_end_of_the_upgrade() {
-    let rules = "- {action: labeldrop, regex: pod}\n";
-    let world = World::with(&format!("metric_relabel_configs:\n{rules}")).await;
-    let commented = format!("metric_relabel_configs:\n{}{rules}", "  # a comment\n".repeat(40));
-    let refused = world.apply(&commented).await.unwrap_err();
-    assert!(refused.message.contains("cluster finalize"), "{refused}");
-}

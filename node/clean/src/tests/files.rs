@@ -104,3 +104,12 @@ async fn more_series_than_the_cache_holds_are_all_relabelled() {
             .contains(&(node.node.metrics.cache_bytes.get() as usize))
     );
 }
+
+#[tokio::test]
+async fn yaml_that_an_older_node_could_not_read_waits_for_the_end_of_the_upgrade() {
+    let rules = "- {action: labeldrop, regex: pod}\n";
+    let world = World::with(&format!("relabel_configs:\n{rules}")).await;
+    let commented = format!("relabel_configs:\n{}{rules}", "  # a comment\n".repeat(40));
+    let refused = world.apply(&commented).await.unwrap_err();
+    assert!(refused.message.contains("cluster finalize"), "{refused}");
+}
