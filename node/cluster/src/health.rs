@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use quorate_api::{ApiError, Clock, next_round};
 use quorate_proto::ErrorCode;
+use quorate_replica::RaftLog;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -194,6 +195,7 @@ pub async fn watch_peers(
     peers: Arc<Peers>,
     identity: Identity,
     starts: Arc<Starts>,
+    log: Arc<OnceLock<RaftLog>>,
 ) -> StartError {
     let mut reachable: BTreeMap<u64, bool> = BTreeMap::new();
     loop {
@@ -212,7 +214,8 @@ pub async fn watch_peers(
         });
         let replies = futures_util::future::join_all(calls).await;
         let (mut ahead_ms, answers): (Vec<i64>, BTreeMap<_, _>) = replies.into_iter().flatten().unzip();
-        if let Err(error) = starts.compare(&identity, &peers, &answers).await {
+        let batches = log.get().map_or(0, |log| log.stats().batches);
+        if let Err(error) = starts.compare(&identity, &peers, &answers, batches).await {
             return error;
         }
         ahead_ms.push(0);

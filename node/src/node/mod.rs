@@ -155,7 +155,13 @@ fn watch_peers(cells: &grpc::Cells, identity: &Identity, tasks: &Tasks) {
     tasks.spawn("start counts", Kind::Essential, async move |stop| {
         stop.run_until_cancelled(counting).await.unwrap_or(Ok(()))
     });
-    let watching = cluster::watch_peers(cells.gate.clone(), peers, identity.clone(), starts);
+    let watching = cluster::watch_peers(
+        cells.gate.clone(),
+        peers,
+        identity.clone(),
+        starts,
+        cells.log.clone(),
+    );
     tasks.spawn("peer watch", Kind::Essential, async move |stop| {
         let refused = stop.run_until_cancelled(watching).await;
         refused.map_or(Ok(()), |error| Err(error.into()))

@@ -15,7 +15,7 @@ struct Start {
     id: u64,
     /// By the node's clock, in ms since the Unix epoch.
     at_ms: i64,
-    /// Rises while the node runs, so that an image of a running node is noticed too.
+    /// Rises in each second in which the log grows, so that an image of a running node is noticed too.
     ticks: u64,
 }
 
@@ -63,17 +63,11 @@ impl History {
         self.accepts_rollback = false;
     }
 
-    /// Counts that the last start still runs.
+    /// Counts that the log has grown.
     pub(super) fn tick(&mut self) {
         if let Some(last) = self.starts.last_mut() {
             last.ticks = last.ticks.saturating_add(1);
         }
-    }
-
-    /// Whether both end in the same start of the same directory.
-    pub(super) fn is_same_start(&self, other: &History) -> bool {
-        let last = |history: &History| (history.directory, history.starts.last().map(|last| last.id));
-        last(self) == last(other)
     }
 
     /// Of two histories that have forked, the one with the later start is the one that the node went on with.

@@ -15,11 +15,10 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use quorate_api::{Clock as _, SystemClock, next_round};
+use quorate_api::{Clock as _, SystemClock};
 use quorate_fault::mutant;
 use quorate_proto::internal::{HelloRequest, HelloResponse};
 use serde::{Deserialize, Serialize};
@@ -30,9 +29,6 @@ pub use self::file::{Conflict, StartError, accept_rollback};
 use self::history::{History, Standing};
 use crate::identity::{DataDir, Identity, IdentityError};
 use crate::peers::Peers;
-
-/// How often a running node stores that it runs, and what its peers have reported.
-const TICK: Duration = Duration::from_secs(5);
 
 /// What a node answers to `Hello`. All of it is on its disk.
 #[derive(Debug, Serialize, Deserialize)]
@@ -49,8 +45,8 @@ pub struct Starts {
     state: Mutex<State>,
     /// Held while the file is written.
     writing: Mutex<()>,
-    /// Told when something should be stored before the next tick.
-    urgent: Notify,
+    /// Told when something should be stored.
+    changed: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -61,6 +57,9 @@ struct State {
     reported: BTreeMap<u64, History>,
     /// Whether the start of this process is on disk.
     is_counted: bool,
+    /// How many batches the log had written at the last round, and whether a tick is due for them.
+    batches: u64,
+    is_tick_due: bool,
     /// Peers that are admitted as soon as it is.
     waiting: BTreeSet<u64>,
     /// Peers that are refused, so that each is logged once.
@@ -115,7 +114,7 @@ impl Starts {
             dir,
             state: Mutex::new(state),
             writing: Mutex::default(),
-            urgent: Notify::new(),
+            changed: Notify::new(),
         })
     }
 
@@ -143,20 +142,21 @@ impl Starts {
     }
 
     /// Admits and refuses peers by their answers to one round of `Hello`. Rounds must not overlap: a late answer
-    /// would look like a directory that went back.
+    /// would look like a directory that went back. `batches` is how many the log has written.
     pub(crate) async fn compare(
         self: &Arc<Self>,
         identity: &Identity,
         peers: &Peers,
         answers: &BTreeMap<u64, HelloResponse>,
+        batches: u64,
     ) -> Result<(), StartError> {
         if let Some(nodes) = other_majority(identity, answers, peers.nodes().len()) {
             let dir = self.dir.path().to_path_buf();
             return Err(StartError::OtherFounding { dir, nodes });
         }
-        let compared = self.state.lock().compare(identity, peers, answers);
+        let compared = self.state.lock().compare(identity, peers, answers, batches);
         match compared {
-            Ok(true) => self.urgent.notify_one(),
+            Ok(true) => self.changed.notify_one(),
             Ok(false) => {}
             Err(conflict) => return Err(self.refuse(peers, conflict).await),
         }
@@ -179,13 +179,10 @@ impl Starts {
         StartError::Conflict { dir, conflict }
     }
 
-    /// Counts this start once a peer agrees, and then that the node runs. It ends only if the disk fails.
+    /// Counts this start once a peer agrees, and then that its log grows. It ends only if the disk fails.
     pub async fn run(self: Arc<Self>, peers: Arc<Peers>) -> anyhow::Result<()> {
         loop {
-            tokio::select! {
-                () = self.urgent.notified() => {}
-                () = next_round(TICK) => {}
-            }
+            self.changed.notified().await;
             let (starts, peers) = (self.clone(), peers.clone());
             tokio::task::spawn_blocking(move || starts.advance(&peers)).await??;
         }
@@ -193,16 +190,17 @@ impl Starts {
 
     /// Stores what has changed, and then admits the peers that waited for it.
     fn advance(&self, peers: &Peers) -> Result<(), IdentityError> {
-        let (is_counted, is_awaited, reported) = {
-            let state = self.state.lock();
+        let (is_counted, is_awaited, is_tick_due, reported) = {
+            let mut state = self.state.lock();
             let is_awaited = !state.waiting.is_empty() && !state.has_conflict;
-            (state.is_counted, is_awaited, state.reported.clone())
+            let is_tick_due = std::mem::take(&mut state.is_tick_due);
+            (state.is_counted, is_awaited, is_tick_due, state.reported.clone())
         };
         self.store(|next| {
             next.peers = reported;
-            if is_counted {
+            if is_tick_due {
                 next.own.tick();
-            } else if is_awaited {
+            } else if is_awaited && !is_counted {
                 next.own.start(rand::random(), SystemClock.now_ms());
             }
         })?;
@@ -231,12 +229,13 @@ impl Starts {
 }
 
 impl State {
-    /// Returns whether something should be stored at once.
+    /// Returns whether something should be stored.
     fn compare(
         &mut self,
         identity: &Identity,
         peers: &Peers,
         answers: &BTreeMap<u64, HelloResponse>,
+        batches: u64,
     ) -> Result<bool, Conflict> {
         // All are heard before one is admitted: a peer that knows nothing must not beat one that knows better.
         let mut outcomes = Vec::new();
@@ -260,11 +259,8 @@ impl State {
                 }
             }
         }
-        let is_stored = |(node, reported): (&u64, &History)| {
-            let stored = self.stored.peers.get(node);
-            stored.is_some_and(|s| s.is_same_start(reported) && reported.standing(s) == Standing::Current)
-        };
-        Ok(!self.waiting.is_empty() || !self.reported.iter().all(is_stored))
+        self.is_tick_due |= std::mem::replace(&mut self.batches, batches) != batches && self.is_counted;
+        Ok(self.is_tick_due || !self.waiting.is_empty() || self.reported != self.stored.peers)
     }
 
     fn outcome(

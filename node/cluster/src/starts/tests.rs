@@ -66,7 +66,7 @@ impl Disks {
 }
 
 impl Node {
-    /// One round of `Hello`, and the tick after it.
+    /// One round of `Hello` after the log has grown, and what is stored then.
     async fn greet(&self, others: &[&Node]) -> Result<(), StartError> {
         let answer = |other: &&Node| {
             let request = HelloRequest {
@@ -84,7 +84,9 @@ impl Node {
             (answer.node_id, answer)
         };
         let answers = others.iter().map(answer).collect();
-        self.starts.compare(&self.identity, &self.peers, &answers).await?;
+        self.starts
+            .compare(&self.identity, &self.peers, &answers, rand::random())
+            .await?;
         Ok(self.starts.advance(&self.peers)?)
     }
 
