@@ -11,10 +11,8 @@ use super::stage::{NODES, Stage};
 use crate::bed::Peer;
 use crate::checker::{Allowance, Span};
 
-/// Nodes tell each other how far they have come only every few seconds. After this time, they have stored that a
-/// peer went on from where it was paused, or that it was started again.
-const KNOWN_AFTER_PAUSE: Duration = Duration::from_secs(15);
-const KNOWN_AFTER_START: Duration = Duration::from_secs(8);
+/// After this time, nodes have stored that a peer went on from its image. They need 2 s, and more on a busy machine.
+const KNOWN_AFTER: Duration = Duration::from_secs(6);
 /// More entries than openraft lets a replica lag that is to become a voter.
 const LONG_LOG: u64 = 5_500;
 /// What each node may send to one with an empty disk. Over this link, a long log of small entries takes seconds, as
@@ -64,16 +62,13 @@ fn take_images(stage: &mut Stage, ids: &[u64], taken: Taken, away: Option<u64>) 
 
 /// Goes on until the nodes that run know that the images are old. Now and then a leader changes first, so that the
 /// terms of the history that will be lost lie before, at and behind those of the one that replaces it.
-fn age_images(stage: &mut Stage, taken: Taken, leader: u64) -> Result<()> {
+fn age_images(stage: &mut Stage, leader: u64) -> Result<()> {
     let since = Instant::now();
     if stage.rng.random() {
         stage.write_for_a_while()?;
         stage.lead_from(leader)?;
     }
-    match taken {
-        Taken::Stopped => stage.let_age(since, KNOWN_AFTER_START),
-        Taken::Paused => stage.let_age(since, KNOWN_AFTER_PAUSE),
-    }
+    stage.let_age(since, KNOWN_AFTER)
 }
 
 /// Starts `old` without `newest`, lets them take writes unless one refuses, and only then starts `newest`.
@@ -126,7 +121,7 @@ fn one_image(stage: &mut Stage, images: Images) -> Result<Mistake> {
     let from_us = stage.caught_up(&NODES)?;
     let away = (images.newest == Newest::Away).then_some(behind);
     take_images(stage, &[restored], images.taken, away)?;
-    age_images(stage, images.taken, newest)?;
+    age_images(stage, newest)?;
     if images.newest == Newest::Up {
         take_out(stage, restored)?;
         stage.restore(restored)?;
@@ -150,7 +145,7 @@ fn take_two_images(stage: &mut Stage, [older, newer, third]: [u64; 3], images: I
         stage.write_for_a_while()?;
         take_images(stage, &[newer], images.taken, None)?;
     }
-    age_images(stage, images.taken, third)
+    age_images(stage, third)
 }
 
 fn two_images(stage: &mut Stage, images: Images) -> Result<Mistake> {
@@ -197,7 +192,7 @@ fn young_images(stage: &mut Stage) -> Result<Mistake> {
     stage.write_for_a_while()?;
     if terms(stage)? != before || before.iter().any(|(_, leads)| !leads) {
         stage.note("a leader has changed, so both histories may use one term");
-        age_images(stage, Taken::Paused, newest)?;
+        age_images(stage, newest)?;
     }
     let kept_us = restore_two(stage, [first, second], newest, Newest::Away)?;
     Ok(rollback(from_us, (newest, kept_us), &[second, first]))
@@ -284,7 +279,7 @@ fn allowance_of(what: CleanUp, from_us: u64) -> Allowance {
 fn clean_up_one(stage: &mut Stage, what: CleanUp, place: Newest) -> Result<Mistake> {
     let [cleaned, behind, newest] = stage.shuffled();
     if place == Newest::Up {
-        stage.let_age(Instant::now(), KNOWN_AFTER_START)?;
+        stage.let_age(Instant::now(), KNOWN_AFTER)?;
         take_out(stage, cleaned)?;
         clean_up(stage, cleaned, what)?;
         stage.observe()?;
@@ -295,7 +290,7 @@ fn clean_up_one(stage: &mut Stage, what: CleanUp, place: Newest) -> Result<Mista
     }
     let from_us = stage.caught_up(&[behind])?;
     stage.take_down(&[behind])?;
-    stage.let_age(Instant::now(), KNOWN_AFTER_START)?;
+    stage.let_age(Instant::now(), KNOWN_AFTER)?;
     let kept_us = stage.caught_up(&[newest])?;
     stage.take_down(&[cleaned, newest])?;
     clean_up(stage, cleaned, what)?;
@@ -317,7 +312,7 @@ fn clean_up_all(stage: &mut Stage, what: CleanUp) -> Result<Mistake> {
             stage.await_complete()?;
         }
     }
-    stage.let_age(Instant::now(), KNOWN_AFTER_START)?;
+    stage.let_age(Instant::now(), KNOWN_AFTER)?;
     stage.take_down(&NODES)?;
     NODES.into_iter().try_for_each(|id| clean_up(stage, id, what))?;
     stage.observe()?;
