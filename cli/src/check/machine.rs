@@ -97,9 +97,9 @@ fn scrape_folders(loaded: &Loaded) -> Vec<String> {
     if folders == Config::default().scrape.folders() {
         return Vec::new();
     }
-    let missing = folders.iter().filter(|folder| !folder.is_dir());
+    let missing = folders.iter().filter(|folder| !folder.exists());
     missing
-        .map(|folder| format!("scrape.folders: {} is not a folder", folder.display()))
+        .map(|folder| format!("scrape.folders: {} does not exist", folder.display()))
         .collect()
 }
 
