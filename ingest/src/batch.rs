@@ -214,6 +214,22 @@ impl Batch {
         result
     }
 
+    /// Orders series by time, and equal times as they came. Each series must have one float sample and nothing else.
+    pub(crate) fn sort_single_samples(&mut self) {
+        if self.timestamps.is_sorted() {
+            return;
+        }
+        self.entries.sort_unstable_by_key(|entry| {
+            (self.timestamps[entry.samples_start as usize], entry.samples_start)
+        });
+        self.timestamps.sort_unstable();
+        let values = self.values.clone();
+        for ((at, entry), value) in (0..).zip(&mut self.entries).zip(&mut self.values) {
+            *value = values[entry.samples_start as usize];
+            (entry.samples_start, entry.samples_end) = (at, at + 1);
+        }
+    }
+
     fn forget_stale_bytes(&mut self) {
         if self.entries.is_empty() && self.metadata.is_empty() {
             self.bytes.clear();

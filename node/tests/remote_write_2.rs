@@ -282,7 +282,7 @@ fn a_counter_with_starts_is_counted_from_its_start() {
     }
     let (status, text, written) = send(cluster.http(0), &counted(began_ms - 86_400_000, 1.0));
     assert_eq!((status, written), (400, [0; 3]));
-    assert!(text.starts_with("1 of 1 samples were refused"), "{text}");
+    assert!(text.starts_with("1 of 1 samples were refused; "), "{text}");
 
     let time = ((began_ms + 40_000) as f64 / 1e3).to_string();
     for node in 0..4 {

@@ -9,7 +9,7 @@ use crate::DecodeError;
 use crate::canonical::shown;
 use crate::text::check_line_ends;
 
-pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
+pub(super) fn decode(body: &[u8], pairs_backslashes: bool, sink: &mut Sink<'_>) -> Result<(), DecodeError> {
     check_line_ends(body).map_err(|what| DecodeError::Unreadable(what.into()))?;
     let context = sink.context;
     let mut reader = Reader {
@@ -18,7 +18,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
         database: context.parameter("db").unwrap_or_default(),
         labels: LabelSet::default(),
         fields: Vec::new(),
-        pairs_backslashes: false,
+        pairs_backslashes,
     };
     let mut number = 0;
     while !reader.rest.is_empty() {
@@ -30,7 +30,10 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             // A text in quotes may go on in the next lines.
             let beyond = |rest: &[u8]| start.get(length..start.len() - rest.len()).unwrap_or_default();
             let mut outcome = reader.point(sink);
-            if matches!(outcome, Err(Flaw::Item(_))) && memchr::memmem::find(line, br"\\").is_some() {
+            if matches!(outcome, Err(Flaw::Item(_)))
+                && !pairs_backslashes
+                && memchr::memmem::find(line, br"\\").is_some()
+            {
                 sink.spend(beyond(reader.rest).len())?;
                 (reader.rest, reader.pairs_backslashes) = (start, true);
                 outcome = reader.point(sink);
@@ -75,7 +78,7 @@ struct Reader<'a> {
     /// They wait for the time, which comes last. `None` is a text.
     fields: Vec<(Cow<'a, [u8]>, Option<f64>)>,
     /// For InfluxDB 1 and 2, `\\` is two backslashes, so no tag can end with one. A line that they refuse is read again
-    /// with `\\` as one backslash, as its sender must have meant it.
+    /// with `\\` as one backslash, as its sender must have meant it. InfluxDB 3 reads every line so.
     pairs_backslashes: bool,
 }
 

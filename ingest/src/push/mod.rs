@@ -33,6 +33,8 @@ pub enum Format {
     OtlpJson,
     /// InfluxDB's line protocol.
     Influx,
+    /// The same as InfluxDB 3 reads it: two backslashes are one.
+    Influx3,
     /// Graphite's lines.
     Graphite,
     /// One message of Graphite's pickle protocol, without its length.
@@ -127,7 +129,7 @@ impl Format {
     pub const fn protocol(self) -> &'static str {
         match self {
             Format::Otlp | Format::OtlpJson => "otlp",
-            Format::Influx => "influx",
+            Format::Influx | Format::Influx3 => "influx",
             Format::Graphite | Format::GraphitePickle => "graphite",
             Format::OpenTsdb | Format::OpenTsdbJson => "opentsdb",
             Format::JsonLines => "json_lines",
@@ -163,7 +165,7 @@ impl Format {
         Sink::fill(batch, context, escape, |sink| match self {
             Format::Otlp => otlp::decode(body, sink),
             Format::OtlpJson => otlp::decode_json(text(body)?, sink),
-            Format::Influx => influx::decode(text(body)?, sink),
+            Format::Influx | Format::Influx3 => influx::decode(text(body)?, self == Format::Influx3, sink),
             Format::Graphite => graphite::decode(text(body)?, sink),
             Format::GraphitePickle => pickle::decode(body, sink),
             Format::OpenTsdb => opentsdb::decode(text(body)?, sink),

@@ -171,6 +171,11 @@ impl<'a> Sink<'a> {
         Ok(())
     }
 
+    /// See [`Batch::sort_single_samples`].
+    pub(super) fn sort_single_samples(&mut self) {
+        self.batch.sort_single_samples();
+    }
+
     /// Fails unless the request may have so many samples more.
     #[inline]
     pub(super) fn has_room_for(&self, samples: usize) -> Result<(), DecodeError> {

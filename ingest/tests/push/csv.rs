@@ -95,6 +95,17 @@ fn what_can_be_read_in_two_ways_is_refused() {
             "1:metric:high,2:metric:low",
             "header has it in column 2",
         ),
+        ("#a,oops", "1:label:l,2:metric:m", "no row with values"),
+        (
+            "#Low,High\n1,2",
+            "1:metric:high,2:metric:low",
+            "header has it in column 2",
+        ),
+        (
+            "2024 1 1 CST,1",
+            "1:time:custom:2006 1 2 MST,2:metric:m",
+            "fit the layout",
+        ),
         ("1", "", "say what the columns are"),
         ("1", "1:label:l", "needs a column with values"),
         ("1", "4097:metric:m", "from 1 to 4096"),
@@ -134,6 +145,19 @@ fn times_are_read_as_the_format_says() {
             "Wed May  1 12:00:00 UTC 2024",
             0,
         ),
+        ("custom:2006-01-02 15:04Z07", "2024-05-01 14:00+02", 0),
+        ("custom:2006-01-02 15:04Z07", "2024-05-01 12:00Z", 0),
+        ("custom:2006-01-02 15:04 MST", "2024-05-01 12:00 GMT", 0),
+        (
+            "custom:2006-01-02 15:04 -0700 MST",
+            "2024-05-01 14:00 +0200 CEST",
+            0,
+        ),
+        (
+            "custom:2006-01-02 15:04 -0700 MST",
+            "2024-05-01 15:00 +0300 +03",
+            0,
+        ),
         ("custom:20060102", "20240501", -12 * 3_600_000),
     ] {
         let found = with(format!("{time},1"), &format!("2:metric:m,1:time:{format}"));
@@ -143,6 +167,46 @@ fn times_are_read_as_the_format_says() {
             "{format}"
         );
     }
+}
+
+#[test]
+fn rows_are_stored_in_order_of_time() {
+    assert_eq!(
+        table("a,1,9\nb,2,8\nb,3,8\na,4,7", ""),
+        [
+            "celsius{city=a} 4@7000",
+            "celsius{city=b} 2@8000",
+            "celsius{city=b} 3@8000",
+            "celsius{city=a} 1@9000"
+        ]
+    );
+}
+
+#[test]
+fn a_first_row_that_lacks_its_value_is_no_header() {
+    for mark in ["N/A", "NA", "null", "None", "nil", "-", "--", "?", "#N/A", "\\N"] {
+        for label in ["x", "#x"] {
+            let found = with(format!("{label},{mark}\ny,2"), "1:label:l,2:metric:m");
+            assert_eq!(found[0], "m{l=y} 2@99");
+            assert!(found[1].starts_with("1 refused: line 1, "), "{found:?}");
+        }
+    }
+    assert_eq!(with("Na\n2", "1:metric:na"), ["na{} 2@99", "1 skipped"]);
+}
+
+#[test]
+fn comments_before_the_first_row_are_skipped() {
+    let annotated = "#group,false,false,false,true\r\n#datatype,string,dateTime:RFC3339,double,string\r
+#default,_result,,,\r\n,result,_time,_value,id\r\n,,1970-01-01T00:00:07Z,0.5,a\r\n";
+    assert_eq!(
+        with(annotated, "3:time:rfc3339,4:metric:m,5:label:l"),
+        ["m{l=a} 0.5@7000", "1 skipped"]
+    );
+    assert_eq!(
+        table("# one, \"two, three\n\n#\na;1;7", ""),
+        ["celsius{city=a} 1@7000"]
+    );
+    assert_eq!(table("#1;1;7", ""), ["celsius{city=#1} 1@7000"]);
 }
 
 proptest! {

@@ -331,6 +331,14 @@ fn backslashes_are_read_as_influxdb_1_reads_them() {
 }
 
 #[test]
+fn for_influxdb_3_two_backslashes_are_one() {
+    assert_eq!(
+        read(Format::Influx3, r"m,t=\\\\srv\share,u=C:\\ v\\x=1"),
+        [r"m_v\x{t=\\srv\share u=C:\} 1@99"]
+    );
+}
+
+#[test]
 fn a_negative_count_is_refused_and_costs_no_other_point() {
     let body = r#"{"series":[{"metric":"a","type":"count","points":[[1,5],[2,-2],[3,1]]},
         {"metric":"b","type":"count","points":[[1,-1]]},{"metric":"c","points":[[1,-1]]}]}"#;

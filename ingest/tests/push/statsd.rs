@@ -88,7 +88,10 @@ a.b.[k=v,l=w]:1|c\na.b:1|c|#k:v,#l:w\na.b,k=v:1|c|#l:w|c:abc|card:low|";
         ("cell[1,2],k=v", "cell[1,2]{k=v}"),
         ("Users#show,url=/a?b=[c]#d;e", "Users#show{url=/a?b=[c]#d;e}"),
         ("a;k=v,w", "a{k=v,w}"),
-        ("a,flag", "a{flag=no_label_value}"),
+        ("a,flag,k=v", "a{flag=no_label_value k=v}"),
+        ("lat.0,95", "lat.0,95{}"),
+        ("Washington, DC", "Washington, DC{}"),
+        ("get(a,b)", "get(a,b){}"),
     ] {
         assert_eq!(once(&format!("{head}:1|g")), [format!("{series} 1@99")]);
     }
@@ -104,6 +107,16 @@ fn a_line_may_have_values_with_types_and_rates_of_their_own() {
 }
 
 #[test]
+fn unknown_sections_and_empty_values_are_skipped() {
+    assert_eq!(
+        once("a:1|c|zzz|#k:a\na:1|c|#k:a|0.5\na:1|c|#k:a|b\na:1|c|#k:a|Test"),
+        ["a_total{k=a} += 4@99"]
+    );
+    assert!(once("a:21::22:|d")[0].starts_with("a{} += Float(2.0) sum 43 "));
+    assert_eq!(once("a:5:|g"), ["a{} 5@99"]);
+}
+
+#[test]
 fn a_wrong_line_is_refused_whole() {
     for (line, why) in [
         ("a:-1|c", "negative"),
@@ -111,8 +124,7 @@ fn a_wrong_line_is_refused_whole() {
         ("a:1|c:2", "expected name:value|type"),
         (",k=v:1|c", "expected name:value|type"),
         ("a,host=b:80:1|c", "colon"),
-        ("a:1|c|0.1", "expected @rate"),
-        ("a:1|g|Tnoon", "seconds since 1970"),
+        ("a::|d", "expected name:value|type"),
     ] {
         let found = once(line);
         assert!(

@@ -54,7 +54,10 @@ impl WriteReport {
         let all = refused
             .saturating_add(self.stored)
             .saturating_add(self.duplicates);
-        let mut out = format!("{refused} of {all} samples were refused, the others are stored");
+        let mut out = format!("{refused} of {all} samples were refused");
+        if all > refused {
+            out.push_str(", the others are stored");
+        }
         for rejection in &self.rejections {
             out.push_str("; ");
             if rejection.samples > 0 {

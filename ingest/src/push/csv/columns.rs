@@ -18,8 +18,6 @@ const LAYOUT_PIECES: [(&str, &str); 28] = [
     ("Jan", "%b"),
     ("Monday", "%A"),
     ("Mon", "%a"),
-    // Other short names of zones are ambiguous.
-    ("MST", "UTC"),
     ("2006", "%Y"),
     ("002", "%j"),
     ("01", "%m"),
@@ -37,6 +35,7 @@ const LAYOUT_PIECES: [(&str, &str); 28] = [
     ("Z07:00", "%:z"),
     ("Z0700", "%z"),
     ("-07", "%:::z"),
+    ("Z07", "%:::z"),
     ("1", "%m"),
     ("2", "%d"),
     ("3", "%I"),
@@ -60,8 +59,8 @@ pub(super) enum TimeFormat {
     /// So many units are a millisecond.
     Finer(i64),
     Rfc3339,
-    /// Patterns of `strptime`: with an offset, and with `Z` in its place.
-    Custom([String; 2]),
+    /// Patterns of `strptime`: one for each way to write the zone.
+    Custom(Vec<String>),
 }
 
 impl<'a> Columns<'a> {
@@ -112,10 +111,7 @@ impl TimeFormat {
             (_, Some(layout)) if !layout.contains("06") => {
                 return Err("a layout shows how 2006-01-02 15:04:05 -0700 is written, with its year");
             }
-            (_, Some(layout)) => {
-                let in_utc = layout.replace("Z07:00", "Z").replace("Z0700", "Z");
-                TimeFormat::Custom([pattern(layout), pattern(&in_utc)])
-            }
+            (_, Some(layout)) => TimeFormat::Custom(patterns(layout)),
             _ => return Err("expected the time as unix_s, unix_ms, unix_ns, rfc3339 or custom:LAYOUT"),
         })
     }
@@ -152,11 +148,31 @@ impl TimeFormat {
     }
 }
 
-fn pattern(mut layout: &str) -> String {
+fn patterns(layout: &str) -> Vec<String> {
+    let in_utc = layout
+        .replace("Z07:00", "Z")
+        .replace("Z0700", "Z")
+        .replace("Z07", "Z");
+    // Other short names of zones are ambiguous, so they need an offset beside them. Some are digits, like `+03`.
+    let zones: &[&str] = if layout.contains("-07") || layout.contains("Z07") {
+        &["UTC", "GMT", "%Q", "%:::z"]
+    } else {
+        &["UTC", "GMT"]
+    };
+    let mut patterns = Vec::new();
+    for layout in [layout, &in_utc] {
+        patterns.extend(zones.iter().map(|zone| pattern(layout, zone)));
+    }
+    patterns.dedup();
+    patterns
+}
+
+fn pattern(mut layout: &str, zone: &str) -> String {
     let mut pattern = String::new();
     while let Some(next) = layout.chars().next() {
         let (piece, directive) = LAYOUT_PIECES
             .into_iter()
+            .chain([("MST", zone)])
             .find(|(piece, _)| layout.starts_with(piece))
             .unwrap_or((&layout[..next.len_utf8()], &layout[..next.len_utf8()]));
         pattern.push_str(directive);

@@ -21,12 +21,40 @@ const DELIMITERS: [(&str, u8); 4] = [
     ("pipe", b'|'),
 ];
 const DECIMAL_SIGNS: [(&str, u8); 2] = [("point", b'.'), ("comma", b',')];
+/// What programs and people write for a value that they lack.
+const MISSING: [&str; 24] = [
+    "n/a",
+    "na",
+    "n.a.",
+    "n.a",
+    "<na>",
+    "#n/a",
+    "#value!",
+    "#div/0!",
+    "#ref!",
+    "#num!",
+    "null",
+    "(null)",
+    "\\n",
+    "none",
+    "nil",
+    "<nil>",
+    "undefined",
+    "unknown",
+    "missing",
+    "no data",
+    "nodata",
+    "nat",
+    "–",
+    "—",
+];
 
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
     let mut table = Table::new(body, &sink.context)?;
     let default_ms = sink.context.given_time_ms()?;
     let line_end = if body.contains(&b'\n') { b'\n' } else { b'\r' };
     let (mut rest, mut number, mut header) = (body, 1, None);
+    let mut comment = None;
     while !rest.is_empty() {
         let start = rest;
         let length = memchr::memchr2(b'\n', b'\r', start).unwrap_or(start.len());
@@ -35,24 +63,33 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
         let is_hint = number == 1 && announced_delimiter(line).is_some();
         if !line.is_empty() && !is_hint {
             let behind = table.row.read(start);
-            if table.row.has_wrong_quotes {
-                // The lines that the quote has swallowed are read again.
+            let is_comment = line.starts_with(b"#") && table.width.is_none() && !table.is_data();
+            if table.row.has_wrong_quotes || is_comment {
+                // The lines that a quote has swallowed are read again.
                 sink.spend(rest.len().saturating_sub(behind.len()))?;
             } else {
                 rest = behind;
             }
-            let outcome = table.check_row().and_then(|()| {
-                if header.is_none() && table.is_header() {
-                    header = Some((number, line));
-                    return table.take_header(sink);
-                }
-                table.put(default_ms, sink)
-            });
+            let outcome = if is_comment {
+                comment = Some((number, line));
+                table.check_comment()
+            } else {
+                table.check_row().and_then(|()| {
+                    if header.is_none() && table.is_header() {
+                        header = Some((number, line));
+                        sink.decoded.skipped += table.columns.metrics.len() as u64;
+                        return table.check_header();
+                    }
+                    table.put(default_ms, sink)
+                })
+            };
             sink.settle(outcome, ("line", number, line))?;
         }
         number += memchr::memchr_iter(line_end, &start[..start.len() - rest.len()]).count();
     }
-    match header {
+    // Exports often begin with the newest row, behind which a series would refuse the old ones.
+    sink.sort_single_samples();
+    match header.or(comment) {
         // It may as well be the only row, with a wrong value.
         Some((number, line)) if !table.has_data => {
             let outcome = Err("it has no number, and no row with values follows".into());
@@ -83,13 +120,14 @@ impl<'a> Table<'a> {
         let first_line = body.split(|byte| matches!(byte, b'\n' | b'\r')).next();
         let given = choice(context, "delimiter", &DELIMITERS)?.or(first_line.and_then(announced_delimiter));
         // A comma is meant, unless only another sign gives the first row its columns.
-        let found = || {
+        let found_in = |rows: &[u8]| {
             DELIMITERS.iter().find_map(|(_, delimiter)| {
                 let mut row = Row::new(*delimiter);
-                row.read(body.trim_ascii_start());
+                row.read(rows);
                 (row.width >= columns.width.max(2) && !row.has_wrong_quotes).then_some(*delimiter)
             })
         };
+        let found = || found_in(behind_comments(body)).or_else(|| found_in(body.trim_ascii_start()));
         Ok(Table {
             row: Row::new(given.or_else(found).unwrap_or(b',')),
             columns,
@@ -120,6 +158,24 @@ impl<'a> Table<'a> {
         Err(what.into())
     }
 
+    /// Whether the row has its time and a value, or the mark of a missing one.
+    fn is_data(&self) -> bool {
+        let cell = |index: &usize| self.row.cell(*index).trim_ascii();
+        let mut values = self.columns.metrics.iter().map(|(index, _)| cell(index));
+        let time = self.columns.time.as_ref();
+        self.row.width >= self.columns.width
+            && values.any(|cell| is_missing(cell) || number(cell).is_some() || self.value(cell).is_ok())
+            && time.is_none_or(|(index, format)| format.ms(cell(index)).is_ok())
+    }
+
+    /// Some programs write their header as a comment.
+    fn check_comment(&self) -> Result<(), Flaw> {
+        if self.row.width >= self.columns.width && self.is_header() {
+            return self.check_header();
+        }
+        Ok(())
+    }
+
     /// A header comes before all values, and has words where other rows have values and times.
     fn is_header(&self) -> bool {
         if self.has_data || self.row.filled_width == 0 {
@@ -135,17 +191,22 @@ impl<'a> Table<'a> {
             .metrics
             .iter()
             .map(|(index, _)| self.row.cell(*index));
+        // A column may be called `Na`, if the format calls it so too.
+        let is_name = |(index, name): &(usize, &str)| {
+            let cell = self.row.cell(*index);
+            is_word(cell) && (!is_missing(cell) || cell.eq_ignore_ascii_case(name.as_bytes()))
+        };
         match &self.columns.time {
-            Some((index, format)) if is_word(self.row.cell(*index)) => {
+            Some((index, format)) if is_name(&(*index, "")) => {
                 format.ms(self.row.cell(*index)).is_err() && values.any(is_word)
             }
             Some((index, _)) if !self.row.cell(*index).is_empty() => false,
-            _ => values.clone().any(is_word) && values.all(|cell| number(cell).is_none()),
+            _ => self.columns.metrics.iter().any(is_name) && values.all(|cell| number(cell).is_none()),
         }
     }
 
     /// Fails if the header has a name of the format in another column: the values would get wrong names.
-    fn take_header(&self, sink: &mut Sink<'_>) -> Result<(), Flaw> {
+    fn check_header(&self) -> Result<(), Flaw> {
         let indexes: HashMap<_, _> = (0..self.row.width.min(MAX_COLUMNS))
             .map(|index| (self.row.cell(index).to_ascii_lowercase(), index))
             .collect();
@@ -160,7 +221,6 @@ impl<'a> Table<'a> {
                 return Err(DecodeError::Unreadable(what).into());
             }
         }
-        sink.decoded.skipped += self.columns.metrics.len() as u64;
         Ok(())
     }
 
@@ -211,6 +271,22 @@ impl<'a> Table<'a> {
         };
         value.ok_or("a value is not a number")
     }
+}
+
+fn is_missing(cell: &[u8]) -> bool {
+    let is_dashes = !cell.is_empty() && cell.iter().all(|byte| b"-?.*_".contains(byte));
+    is_dashes
+        || MISSING
+            .iter()
+            .any(|mark| cell.eq_ignore_ascii_case(mark.as_bytes()))
+}
+
+fn behind_comments(body: &[u8]) -> &[u8] {
+    let mut rest = body.trim_ascii_start();
+    while rest.starts_with(b"#") {
+        rest = rest[memchr::memchr2(b'\n', b'\r', rest).unwrap_or(rest.len())..].trim_ascii_start();
+    }
+    rest
 }
 
 fn may_have_thousands(cell: &[u8]) -> bool {

@@ -68,14 +68,10 @@ impl<'a> Line<'a> {
                     .map(|tag| split_tag(tag.strip_prefix(b"#").unwrap_or(tag)))
                     .for_each(|(name, value)| tags.push(name, value)),
                 (None, [b'T', time @ ..], _) => {
-                    let time = integer(time).filter(|time| *time > 0);
-                    time_ms = Some(ms_by_size(
-                        time.ok_or("expected |T with whole seconds since 1970")?,
-                    ));
+                    time_ms = integer(time).filter(|time| *time > 0).map(ms_by_size).or(time_ms);
                 }
-                // DogStatsD's `c:`, `e:` and `card:` tell Datadog's agent where a line comes from.
-                _ if next.is_some() || section.is_empty() => {}
-                _ => return Err("expected @rate, #tags or Ttime behind the type"),
+                // Datadog's agent ignores what it doesn't know too, so its clients add sections freely.
+                _ => {}
             }
         }
         if waiting.is_some() {
@@ -115,12 +111,15 @@ impl<'a> Part<'a> {
         })
     }
 
-    /// The member of a set may have colons.
+    /// The member of a set may have colons, or be empty. Other empty values are skipped.
     pub(super) fn values(&self) -> impl Iterator<Item = &'a [u8]> {
-        self.values.split(|byte| *byte == b':' && self.kind != Kind::Set)
+        self.values
+            .split(|byte| *byte == b':' && self.kind != Kind::Set)
+            .filter(|value| !value.is_empty() || self.kind == Kind::Set)
     }
 
     fn check(&self) -> Result<(), &'static str> {
+        self.values().next().ok_or(MALFORMED)?;
         let finite = |text| number(text).filter(|value| (value * self.weight).is_finite());
         self.values()
             .try_for_each(|text| match (self.kind, finite(text)) {
@@ -133,7 +132,7 @@ impl<'a> Part<'a> {
 }
 
 /// Moves the tags out of `a.[k=v,l=w]b` (SignalFx), `a,k=v,l=w` (Telegraf), `a;k=v;l=w` (Graphite) or `a#k=v,l=w`
-/// (Librato). Names such as `Users#show` and `cell[1,2]` have none.
+/// (Librato). Names such as `Users#show`, `get(a,b)` and `cell[1,2]` have none, since they lack `=`.
 fn without_tags<'a>(head: &'a [u8], tags: &mut LabelSet) -> Cow<'a, [u8]> {
     let before_equals = split_once(head, b'=').map_or(&[][..], |(before, _)| before);
     let in_brackets = memchr::memrchr2(b'[', b']', before_equals)
@@ -155,8 +154,7 @@ fn without_last_tags<'a>(head: &'a [u8], tags: &mut LabelSet) -> &'a [u8] {
     let from = memchr::memrchr(b']', before_equals).unwrap_or(0);
     let start = b",;#"
         .iter()
-        .find_map(|sign| Some(from + memchr::memchr(*sign, &before_equals[from..])?))
-        .or_else(|| memchr::memchr2(b',', b'[', head).filter(|at| head[*at] == b','));
+        .find_map(|sign| Some(from + memchr::memchr(*sign, &before_equals[from..])?));
     let Some(start) = start else { return head };
     push_tags(
         &head[start + 1..],

@@ -16,6 +16,9 @@ use crate::{App, Routes, WRITE, body, write};
 
 /// Clients check that an id has 16 hexadecimal digits, not all of them 0.
 const ID: &str = "0000000000000001";
+/// Each statement can make the answer as long as the request.
+const MAX_STATEMENTS: usize = 20;
+const NO_INFLUXQL: &str = "Quorate answers no InfluxQL; ask in PromQL at /api/v1/query";
 
 pub(super) fn routes(app: &App) -> Routes {
     let mut probes = Router::new();
@@ -64,37 +67,50 @@ async fn query(State(app): State<App>, request: Request) -> Response {
         let found = fields.find(|(name, value)| name == wanted && !value.is_empty());
         found.map(|(_, value)| value.into_owned())
     };
-    let statement = field("q").unwrap_or_default().to_ascii_uppercase();
-    let mut words = statement.split(|sign: char| sign.is_whitespace() || sign == ';');
-    let mut word = || words.find(|word| !word.is_empty());
-    match (word(), word()) {
-        (Some("CREATE"), Some(_)) => answer(StatusCode::OK, json!({"results": [{"statement_id": 0}]})),
-        (Some("SHOW"), Some("DATABASES")) => {
-            let mut names = vec!["_internal".to_owned()];
-            for name in app
-                .limits
-                .naming
-                .influx_databases
-                .iter()
-                .cloned()
-                .chain(field("db"))
-            {
-                if !names.contains(&name) {
-                    names.push(name);
-                }
-            }
-            let rows: Vec<_> = names.chunks(1).collect();
-            let databases = json!({"name": "databases", "columns": ["name"], "values": rows});
-            answer(
-                StatusCode::OK,
-                json!({"results": [{"statement_id": 0, "series": [databases]}]}),
-            )
+    let text = field("q").unwrap_or_default().to_ascii_uppercase();
+    let mut names = vec!["_internal".to_owned()];
+    let configured = app.limits.naming.influx_databases.iter().cloned();
+    for name in configured.chain(field("db")) {
+        if !names.contains(&name) {
+            names.push(name);
         }
-        _ => answer(
-            StatusCode::BAD_REQUEST,
-            json!({"error": "Quorate answers no InfluxQL; ask in PromQL at /api/v1/query"}),
-        ),
     }
+    let rows: Vec<_> = names.chunks(1).collect();
+    let mut results = Vec::new();
+    for (id, statement) in statements(&text).enumerate() {
+        if id == MAX_STATEMENTS {
+            let error = format!("a query has at most {MAX_STATEMENTS} statements");
+            return answer(StatusCode::BAD_REQUEST, json!({"error": error}));
+        }
+        let mut words = statement.split_whitespace();
+        results.push(match (words.next(), words.next()) {
+            (Some("CREATE"), Some(_)) => json!({"statement_id": id}),
+            (Some("SHOW"), Some("DATABASES")) => {
+                let databases = json!({"name": "databases", "columns": ["name"], "values": rows});
+                json!({"statement_id": id, "series": [databases]})
+            }
+            _ => json!({"statement_id": id, "error": NO_INFLUXQL}),
+        });
+    }
+    if results.iter().all(|result| result.get("error").is_some()) {
+        return answer(StatusCode::BAD_REQUEST, json!({"error": NO_INFLUXQL}));
+    }
+    answer(StatusCode::OK, json!({"results": results}))
+}
+
+/// What semicolons outside of quotes separate.
+fn statements(text: &str) -> impl Iterator<Item = &str> {
+    let (mut quote, mut is_escaped) = (None, false);
+    let parts = text.split(move |sign: char| {
+        match (quote, sign) {
+            (None, '"' | '\'') => quote = Some(sign),
+            (Some(open), _) if sign == open && !is_escaped => quote = None,
+            _ => {}
+        }
+        is_escaped = sign == '\\' && !is_escaped;
+        sign == ';' && quote.is_none()
+    });
+    parts.filter(|part| !part.trim().is_empty())
 }
 
 async fn organizations(uri: Uri) -> Response {

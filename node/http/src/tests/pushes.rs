@@ -304,6 +304,22 @@ fn bodies_are_unpacked_whole_and_within_bounds() {
 }
 
 #[test]
+fn each_statement_of_influxql_is_answered() {
+    let server = server();
+    let query = b"q=CREATE+DATABASE+%22a;b%22;+SHOW+DATABASES;DROP+MEASUREMENT+cpu;";
+    let answer: serde_json::Value = server.post("/query", &[], query).text().parse().unwrap();
+    let results = answer["results"].as_array().unwrap();
+    assert_eq!(results.len(), 3);
+    assert_eq!(results[0], serde_json::json!({"statement_id": 0}));
+    assert_eq!(results[1]["series"][0]["name"], "databases");
+    assert!(results[2]["error"].is_string());
+    for (count, status) in [(20, 200), (21, 400)] {
+        let query = format!("q={}", "SHOW+DATABASES;".repeat(count));
+        assert_eq!(server.post("/query", &[], query.as_bytes()).status, status);
+    }
+}
+
+#[test]
 fn answers_have_the_form_that_their_clients_read() {
     let server = server();
     let broken = server.post("/v1/metrics", &[("content-type", MEDIA)], b"\x0a\x05");
