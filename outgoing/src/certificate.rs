@@ -15,10 +15,18 @@ const SERVER_PURPOSE: &[u8] = &[6, 8, 43, 6, 1, 5, 5, 7, 3, 1];
 /// `keyCertSign` in the first byte of the key usage.
 const SIGNS_CERTIFICATES: u8 = 0x04;
 
+/// How a certificate says that it doesn't sign others.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SigningBan {
+    #[error("says that it is no authority (CA:FALSE)")]
+    NoAuthority,
+    #[error("has a keyUsage without keyCertSign")]
+    KeyUsage,
+}
+
 /// A certificate of any version of X.509. Names and the key are in DER.
 #[derive(Debug)]
 pub(crate) struct Certificate {
-    is_version_3: bool,
     pub(crate) issuer: Vec<u8>,
     pub(crate) subject: Vec<u8>,
     pub(crate) public_key: Vec<u8>,
@@ -37,8 +45,9 @@ impl Certificate {
         read.ok()
     }
 
-    /// Whether it may sign other certificates. Before version 3 no certificate could say so, and each may.
-    pub(crate) fn is_authority(&self) -> bool {
+    /// What it says against signing other certificates. One that says nothing may sign: Go refuses such a root of
+    /// version 3, but configurations rely on it.
+    pub(crate) fn ban_on_signing(&self) -> Option<SigningBan> {
         let is_marked = self.extension(BASIC_CONSTRAINTS, |reader| {
             reader.read_sequence(|reader| {
                 let is_authority = reader.read_optional(|reader| reader.read_bool())?;
@@ -50,7 +59,11 @@ impl Certificate {
             let (bits, _) = reader.read_bitvec_bytes()?;
             Ok(bits.first().is_some_and(|bits| bits & SIGNS_CERTIFICATES != 0))
         });
-        is_marked.unwrap_or(!self.is_version_3) && may_sign.unwrap_or(true)
+        match (is_marked, may_sign) {
+            (Some(false), _) => Some(SigningBan::NoAuthority),
+            (_, Some(false)) => Some(SigningBan::KeyUsage),
+            _ => None,
+        }
     }
 
     /// Whether a server may show it.
@@ -89,12 +102,10 @@ impl Certificate {
 }
 
 fn signed_part(reader: &mut BERReaderSeq<'_, '_>) -> ASN1Result<Certificate> {
-    let version = reader.read_optional(|reader| reader.read_tagged(Tag::context(0), |it| it.read_u8()))?;
+    let _version = reader.read_optional(|reader| reader.read_tagged(Tag::context(0), |it| it.read_u8()))?;
     let mut next = || reader.next().read_der();
     let (_serial, _algorithm, issuer, _validity) = (next()?, next()?, next()?, next()?);
     let mut certificate = Certificate {
-        // Versions are counted from 0.
-        is_version_3: version.is_some_and(|version| version >= 2),
         issuer,
         subject: next()?,
         public_key: next()?,

@@ -34,13 +34,15 @@ pub enum Error {
         /// What went wrong, and what to do.
         why: String,
     },
-    /// The connection broke before the answer was there.
-    #[error("the connection to {server} broke: {why}")]
+    /// The request may have arrived, but the connection broke before the answer was there, or the answer can't be read.
+    #[error("{}: {why}", what_broke(.server, *.is_malformed))]
     Broken {
         /// `scheme://host:port`.
         server: String,
         /// What went wrong.
         why: String,
+        /// Whether the answer is at fault, not the connection.
+        is_malformed: bool,
     },
     /// The answer took too long.
     #[error("{server} gave no answer within {timeout:?}")]
@@ -78,7 +80,24 @@ pub enum Error {
     },
 }
 
+fn what_broke(server: &str, is_malformed: bool) -> String {
+    if is_malformed {
+        return format!("the answer of {server} can't be read");
+    }
+    format!("the connection to {server} broke")
+}
+
 impl Error {
+    /// For an error of a connection that was made.
+    pub(crate) fn broken(error: &(dyn std::error::Error + 'static), server: String, host: &str) -> Error {
+        let flaw = std::iter::successors(Some(error), |error| error.source()).find_map(flaw_of_answer);
+        Error::Broken {
+            server,
+            is_malformed: flaw.is_some(),
+            why: flaw.unwrap_or_else(|| explain(error, host)),
+        }
+    }
+
     /// Whether the same request may succeed later.
     pub fn is_passing(&self) -> bool {
         match self {
@@ -97,14 +116,41 @@ pub(crate) fn explain(error: &(dyn std::error::Error + 'static), host: &str) -> 
         if let Some(tls) = as_tls(error) {
             return explain_tls(tls, host);
         }
-        if error.downcast_ref().is_some_and(hyper::Error::is_parse_too_large) {
-            let kib = MAX_HEAD_BYTES >> 10;
-            return format!("the answer has more than {MAX_HEADERS} headers, or more than {kib} KiB of them");
-        }
         innermost = error.to_string();
         next = error.source();
     }
     innermost
+}
+
+/// What is wrong with an answer in HTTP/1, if the error is about that. The library tells most causes only by its words.
+fn flaw_of_answer(error: &(dyn std::error::Error + 'static)) -> Option<String> {
+    let words = error.to_string().to_lowercase();
+    let what = match error
+        .downcast_ref::<hyper::Error>()
+        .filter(|error| error.is_parse())
+    {
+        Some(error) if error.is_parse_too_large() => {
+            let kib = MAX_HEAD_BYTES >> 10;
+            return Some(format!(
+                "it has more than {MAX_HEADERS} headers, or more than {kib} KiB of them"
+            ));
+        }
+        Some(error) if error.is_parse_status() => {
+            "its status line needs exactly one blank behind the version, then three digits"
+        }
+        Some(_) if words.contains("http version") => "it begins with neither HTTP/1.0 nor HTTP/1.1",
+        Some(_) if words.contains("unexpected transfer-encoding") => {
+            "it has Transfer-Encoding, which HTTP/1.0 doesn't allow"
+        }
+        Some(_) => &words,
+        None if words.starts_with("invalid chunk") => {
+            "its chunks are malformed: each size has to be hexadecimal, and each size and chunk has to end with CR LF, not a bare LF"
+        }
+        None => return None,
+    };
+    Some(format!(
+        "{what}; correct the server, or put a proxy in front of it"
+    ))
 }
 
 /// An error of a connection with an error of TLS put into words. Layers above keep nothing but the text.
@@ -184,13 +230,13 @@ fn explain_certificate(error: &CertificateError, host: &str) -> String {
         CertificateError::Other(why) => match (why.0.downcast_ref::<Unverifiable>(), why.0.downcast_ref()) {
             (Some(why), _) => format!("can't be checked: {why}"),
             (_, Some(webpki::Error::CaUsedAsEndEntity)) => {
-                "is that of an authority (CA:TRUE); to trust it, name this certificate itself in tls_config.ca_file".into()
+                "is marked as an authority (CA:TRUE), which is not supported for a server, whoever has signed it; to trust it, name this certificate itself in tls_config.ca_file".into()
             }
             (_, Some(webpki::Error::UnsupportedCertVersion)) => {
                 format!("or of its authority is of X.509 version 1, which can't say whom it is for; {REPLACE}")
             }
             (_, Some(webpki::Error::UnsupportedCriticalExtension)) => {
-                format!("has an unknown extension that is marked as critical; {REPLACE}")
+                format!("or of an intermediate has an unsupported extension, such as certificatePolicies, that is marked as critical; {REPLACE}")
             }
             _ => format!("is refused ({}); {REPLACE}", why.0),
         },

@@ -15,8 +15,8 @@ use crate::error::{as_tls, explain_io};
 
 /// A record begins with its type, two bytes of version and two of length.
 const HEAD_BYTES: usize = 5;
-const OFFERED: &str = "TLS 1.2 and 1.3 with ECDHE and AES-GCM or ChaCha20 are supported, but not TLS 1.0 and 1.1, CBC \
-                       ciphers, or key exchange by RSA or DHE";
+const OFFERED: &str = "TLS 1.2 and 1.3 with AES-GCM or ChaCha20 and the curves X25519, P-256 or P-384 are supported, \
+                       but not TLS 1.0 and 1.1, CBC ciphers, or key exchange by P-521, RSA or DHE";
 
 /// Errors are in words, and call the server `host`.
 pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
@@ -36,9 +36,10 @@ pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
             as_tls(&error),
             Some(rustls::Error::AlertReceived(HandshakeFailure | InsufficientSecurity))
         );
-        // TLS 1.2 has one alert for both causes. Ciphers are chosen in the server's first record.
+        // TLS 1.2 has one alert for both causes. Cipher and curve are chosen before the server's first record, and
+        // its alert doesn't say which of them is missing.
         let why = match records.place.begun {
-            1 if is_refusal => format!("{host} has no cipher in common with us; {OFFERED}"),
+            1 if is_refusal => format!("{host} has no cipher in common with us, or no curve for key exchange; {OFFERED}"),
             _ if is_refusal => format!(
                 "{host} refused the handshake, as servers do that want a client certificate; give one that it trusts in \
                  tls_config.cert_file and key_file"

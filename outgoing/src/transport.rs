@@ -153,11 +153,12 @@ impl Transport {
         let connections = self.current.lock().connections.clone();
         let sent = deadline.keep(to, connections.request(request)).await?;
         sent.map_err(|error| {
-            let (server, why) = (to.server(), explain(&error, to.uri.host().unwrap_or_default()));
-            match error.is_connect() {
-                true => Error::Connect { server, why },
-                false => Error::Broken { server, why },
+            let (server, host) = (to.server(), to.uri.host().unwrap_or_default());
+            if error.is_connect() {
+                let why = explain(&error, host);
+                return Error::Connect { server, why };
             }
+            Error::broken(&error, server, host)
         })
     }
 }
@@ -174,10 +175,7 @@ pub(crate) async fn read(
     match deadline.keep(to, body).await? {
         Ok(body) => Ok(body.to_bytes()),
         Err(error) if error.is::<LengthLimitError>() => Err(Error::TooLong { server, max_bytes }),
-        Err(error) => Err(Error::Broken {
-            why: explain(&*error, to.uri.host().unwrap_or_default()),
-            server,
-        }),
+        Err(error) => Err(Error::broken(&*error, server, to.uri.host().unwrap_or_default())),
     }
 }
 

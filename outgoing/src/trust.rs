@@ -9,7 +9,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, OtherError, RootCertStore, SignatureScheme};
 
-use crate::certificate::{Certificate, MIN_RSA_BITS};
+use crate::certificate::{Certificate, MIN_RSA_BITS, SigningBan};
 
 /// Why a certificate can't be checked, where the library has no error or a misleading one.
 #[derive(Debug, thiserror::Error)]
@@ -23,9 +23,9 @@ pub(crate) enum Unverifiable {
     )]
     ShortKey { whose: &'static str, bits: usize },
     #[error(
-        "the certificate in tls_config.ca_file that has signed it isn't marked as an authority (CA:TRUE); name the server's own certificate there"
+        "the certificate in tls_config.ca_file that has signed it {0}; name the server's own certificate there"
     )]
-    NoAuthority,
+    NoAuthority(SigningBan),
 }
 
 impl From<Unverifiable> for Error {
@@ -58,12 +58,12 @@ impl Trusted {
         Trusted { authorities, listed }
     }
 
-    /// A server's own certificate among these stands for that server alone, and can't vouch for others.
+    /// One among these that says that it doesn't sign others stands for its own server alone.
     pub(crate) fn named(listed: Vec<CertificateDer<'static>>) -> Result<Trusted, Error> {
         let mut authorities = RootCertStore::empty();
         for der in &listed {
             let certificate = Certificate::parse(der).ok_or(CertificateError::BadEncoding)?;
-            if certificate.is_authority() {
+            if certificate.ban_on_signing().is_none() {
                 authorities.add(der.clone())?;
             }
         }
@@ -85,9 +85,13 @@ impl Trusted {
             let whose = "its authority's";
             return Some(Unverifiable::ShortKey { whose, bits });
         }
-        let mut signers = listed.iter().filter(has_signed).peekable();
-        (signers.peek().is_some() && !signers.any(Certificate::is_authority))
-            .then_some(Unverifiable::NoAuthority)
+        // If one signer of that name may sign, the ban of another isn't the cause.
+        let bans: Option<Vec<_>> = listed
+            .iter()
+            .filter(has_signed)
+            .map(Certificate::ban_on_signing)
+            .collect();
+        bans?.pop().map(Unverifiable::NoAuthority)
     }
 }
 

@@ -78,6 +78,31 @@ async fn headers_may_be_loose_and_many() {
 }
 
 #[tokio::test]
+async fn what_is_wrong_with_an_answer_is_named() {
+    let chunked =
+        |version, body| format!("HTTP/{version} 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n{body}");
+    for (answer, words) in [
+        ("HTTP/1.1  200 OK\r\n\r\n".into(), "exactly one blank"),
+        ("HTTP/1.2 200 OK\r\n\r\n".into(), "neither HTTP/1.0 nor HTTP/1.1"),
+        (
+            "HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n".into(),
+            "content-length",
+        ),
+        (chunked("1.0", "hi"), "HTTP/1.0 doesn't allow"),
+        (chunked("1.1", "2\nhi\r\n0\r\n\r\n"), "bare LF"),
+        (chunked("1.1", "2;a\nhi\r\n0\r\n\r\n"), "bare LF"),
+        (chunked("1.1", "2\r\nhi\n0\r\n\r\n"), "bare LF"),
+    ] {
+        let (url, _) = serve(answer, 0);
+        let said = send(&client(Path::new(""), CONFIG), &url)
+            .await
+            .unwrap_err()
+            .to_string();
+        assert!(said.contains(words) && !said.contains("broke"), "{words}: {said}");
+    }
+}
+
+#[tokio::test]
 async fn headers_are_sent_with_capitals() {
     let (url, server) = serve("HTTP/1.1 204 No Content\r\n\r\n".into(), 0);
     send(&client(Path::new(""), CONFIG), &url).await.unwrap();

@@ -16,6 +16,7 @@ const CURVE: &str = "-newkey ec -pkeyopt ec_paramgen_curve:P-256";
 const SHORT: &str = "-newkey rsa:1024";
 const NAMED: &str = "-addext subjectAltName=IP:127.0.0.1";
 const AUTHORITY: &str = "-addext basicConstraints=CA:TRUE";
+const NO_AUTHORITY: &str = "-addext basicConstraints=CA:FALSE";
 const SKIP: &str = "insecure_skip_verify: true";
 
 fn openssl(folder: &Path, words: &str) -> Command {
@@ -135,8 +136,17 @@ async fn what_cannot_be_verified_is_named_and_can_be_skipped() {
             &[CURVE, NAMED, "-addext extendedKeyUsage=clientAuth"],
             "serverAuth",
         ),
+        (
+            "ca",
+            &[CURVE, NAMED, "-addext certificatePolicies=critical,1.2.3.4"],
+            "certificatePolicies",
+        ),
         ("ca", &[CURVE, NAMED, "-sha1"], "SHA-1"),
-        ("ca", &[CURVE, NAMED, AUTHORITY], "CA:TRUE"),
+        (
+            "ca",
+            &[CURVE, NAMED, AUTHORITY],
+            "(CA:TRUE), which is not supported for a server",
+        ),
         ("ca", &[SHORT, NAMED], "its RSA key has 1024 bits"),
         ("short-ca", &[CURVE, NAMED], "authority's RSA key has 1024 bits"),
     ] {
@@ -178,21 +188,71 @@ async fn a_listed_certificate_stands_for_its_own_server_only() {
         ),
         (&[CURVE], "X.509 version 1"),
         (&[CURVE, NAMED], "up"),
+        (&[CURVE, NAMED, NO_AUTHORITY], "up"),
     ] {
         issue(&folder, "device", Some("ca"), options);
         Device::start(&folder, "device", "")
             .expect("ca_file: device.crt", words)
             .await;
     }
-    for (signer, words) in [
-        ("ca", "no trusted authority"),
-        ("device", "isn't marked as an authority"),
-    ] {
+    for (signer, words) in [("ca", "no trusted authority"), ("device", "(CA:FALSE)")] {
         issue(&folder, "other", Some(signer), &[CURVE, NAMED]);
         Device::start(&folder, "other", "")
             .expect("ca_file: device.crt", words)
             .await;
     }
+}
+
+#[tokio::test]
+async fn a_root_vouches_for_others_unless_it_says_that_it_does_not() {
+    let folder = tempfile::tempdir().unwrap();
+    for (options, words) in [
+        (&[CURVE, NAMED][..], "up"),
+        (&[CURVE, "-addext keyUsage=keyCertSign"], "up"),
+        (
+            &[
+                CURVE,
+                AUTHORITY,
+                "-addext extendedKeyUsage=clientAuth -addext 1.2.3.4=critical,DER:05:00",
+            ],
+            "up",
+        ),
+        (&[CURVE, NO_AUTHORITY], "is no authority (CA:FALSE)"),
+        (
+            &[CURVE, "-addext keyUsage=digitalSignature"],
+            "without keyCertSign",
+        ),
+        (
+            &[CURVE, AUTHORITY, "-addext keyUsage=digitalSignature"],
+            "without keyCertSign",
+        ),
+    ] {
+        issue(&folder, "ca", None, options);
+        issue(&folder, "device", Some("ca"), &[CURVE, NAMED]);
+        Device::start(&folder, "device", "")
+            .expect("ca_file: ca.crt", words)
+            .await;
+    }
+}
+
+#[tokio::test]
+async fn path_length_of_a_root_and_key_usage_of_an_intermediate_are_not_checked() {
+    let folder = tempfile::tempdir().unwrap();
+    issue(
+        &folder,
+        "ca",
+        None,
+        &[CURVE, "-addext basicConstraints=CA:TRUE,pathlen:0"],
+    );
+    issue(
+        &folder,
+        "between",
+        Some("ca"),
+        &[CURVE, AUTHORITY, "-addext keyUsage=digitalSignature"],
+    );
+    issue(&folder, "device", Some("between"), &[CURVE, NAMED]);
+    let device = Device::start(&folder, "device", "-cert_chain between.crt");
+    device.expect("ca_file: ca.crt", "up").await;
 }
 
 #[tokio::test]
@@ -234,6 +294,9 @@ async fn old_ciphers_and_versions_are_named_in_every_protocol() {
         ("-tls1_2", "up"),
         ("-tls1_2 -cipher ECDHE-RSA-AES128-SHA", "no cipher in common"),
         ("-tls1_2 -cipher AES128-GCM-SHA256", "no cipher in common"),
+        ("-groups P-384", "up"),
+        ("-groups P-521", "no curve for key exchange"),
+        ("-tls1_2 -groups P-521", "no curve for key exchange"),
         ("-tls1", "TLS 1.0"),
     ] {
         let device = Device::start(&folder, "device", options);
