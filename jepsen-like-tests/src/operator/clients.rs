@@ -15,7 +15,7 @@ use crate::workload::{conclude, series_of};
 
 /// How long one read or write may take.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The pause between two readings of one node.
+/// The pause between the first readings of one node. It doubles after every eighth, because each is checked for each sample.
 const PAUSE: Duration = Duration::from_millis(400);
 
 /// Reads a few series from every node again and again, so that even a node that stops soon is caught if it first
@@ -37,7 +37,7 @@ impl Readers {
                 let reading = async {
                     loop {
                         readings.extend(read(&node, Some(Kind::Whole), &recorder).await.ok());
-                        tokio::time::sleep(PAUSE).await;
+                        tokio::time::sleep(PAUSE * (1 << (readings.len() / 8).min(6))).await;
                     }
                 };
                 tokio::select! {

@@ -241,12 +241,15 @@ fn all_images(stage: &mut Stage, images: Images) -> Result<Mistake> {
 fn disks_in_turn(stage: &mut Stage) -> Result<Mistake> {
     stage.lengthen_logs(LONG_LOG)?;
     stage.observe()?;
-    for id in stage.shuffled() {
+    for (turn, id) in stage.shuffled().into_iter().enumerate() {
         // An orchestrator doesn't wait for an orderly end of a machine that it replaces.
         stage.bed.kill(id)?;
         for other in NODES {
             stage.bed.uncap_rate(other)?;
-            stage.bed.cap_rate(other, &[Peer::Node(id)], REFILL_KBIT_PER_S)?;
+            // One slow refill is enough. The log grows meanwhile, so each further one would take twice as long.
+            if turn == 0 {
+                stage.bed.cap_rate(other, &[Peer::Node(id)], REFILL_KBIT_PER_S)?;
+            }
         }
         stage.replace_disk(id)?;
         if let Err(error) = stage.await_ready(id) {
