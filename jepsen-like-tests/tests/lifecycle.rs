@@ -336,6 +336,34 @@ async fn a_node_of_another_cluster_is_kept_out() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_without_a_shard_is_ready_and_knows_the_leaders() -> Result<()> {
+    let _turn = turn::take()?;
+    let directory = directory()?;
+    let mut servers = Server::cluster(3, directory.path())?;
+    for server in &mut servers {
+        server.copies = 1;
+        server.settings.push(("shards".into(), "2".into()));
+    }
+    let _processes = start_all(&servers, HEAL)?;
+    for server in &servers {
+        let knows = async {
+            while status(server)
+                .await?
+                .groups
+                .iter()
+                .any(|group| group.leader_node.is_none())
+            {
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+            anyhow::Ok(())
+        };
+        let known = tokio::time::timeout(HEAL, knows).await;
+        known.with_context(|| format!("node {} knows no leader of a shard", server.id))??;
+    }
+    Ok(())
+}
+
 fn create(parent: &Path, name: &str) -> Result<std::path::PathBuf> {
     let path = parent.join(name);
     std::fs::create_dir(&path)?;

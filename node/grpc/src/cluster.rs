@@ -41,7 +41,15 @@ impl ClusterService {
 impl Cluster for ClusterService {
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let api = &self.0.apis()?.cluster;
-        let status = api.status()?;
+        let mut status = api.status()?;
+        // Only its replicas know who leads a shard.
+        if status
+            .groups
+            .iter()
+            .any(|group| group.state.is_empty() && !group.replicas.is_empty())
+        {
+            status = api.overview().await?.status.clone();
+        }
         Ok(Response::new(StatusResponse {
             cluster_id: status.cluster_id,
             ring_epoch: status.ring_epoch,

@@ -160,9 +160,17 @@ impl ClusterApi for Administration {
     fn overview(&self) -> BoxFuture<'_, Result<Arc<Overview>, ApiError>> {
         async {
             let reports = self.reports.all().await;
+            // After the others were asked: who answered is reachable.
+            let mut status = self.status()?;
+            for group in status.groups.iter_mut().filter(|group| group.state.is_empty()) {
+                let replicas = reports.values().flatten().flat_map(|report| &report.replicas);
+                let working = replicas.filter(|replica| replica.group == group.group && replica.has_quorum);
+                if let Some(newest) = working.max_by_key(|replica| replica.term) {
+                    group.leader_node = newest.leader_node;
+                }
+            }
             Ok(Arc::new(Overview {
-                // After the others were asked: who answered is reachable.
-                status: self.status()?,
+                status,
                 slots: self.view.known()?.ring.owned(),
                 reports,
             }))
