@@ -42,6 +42,10 @@ enum Command {
     /// Without a majority, accept the newest of the old directories, and only as many as a majority needs. Start these
     /// nodes while all nodes with newer data run. Then move the other old directories away, one by one. Writes that no
     /// running node has are lost.
+    ///
+    /// A directory that "may hold the only copy" can't work with the nodes that went on without it. To read it, accept
+    /// it, start it where it reaches no peer, and export with --read local. To let its data win, stop all nodes, accept
+    /// it and start it first. Then restore the images of the others again, and go on as above.
     AcceptRollback(offline::rollback::RollbackArgs),
 }
 

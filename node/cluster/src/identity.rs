@@ -26,7 +26,7 @@ pub const REJOIN: &str = "Remove nothing yet. If the other nodes are healthy and
      without deleting it, and start the node: it rejoins under new replica ids. If not, bring the others back first, and \
      copy this directory: `quorate raft-log verify DIR` and `quorate storage verify DIR` say what in it can be read";
 /// Far above any real file. What is longer fails its checksum.
-const MAX_FILE_BYTES: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 64 << 20;
 
 /// Why a data directory can't be used.
 #[derive(Debug, thiserror::Error)]

@@ -15,8 +15,8 @@ use quorate_cluster as cluster;
 use quorate_cluster::memory::watch_memory;
 use quorate_cluster::meta::WATCH_GROUP;
 use quorate_cluster::{
-    Binding, CurrentView, DataDir, Gate, GroupKind, Identity, Leaders, LevelKeeper, OtherGroups, Peers,
-    Reconciler, Supervisor, SupervisorParts,
+    Binding, CurrentView, DataDir, Gate, GroupKind, Identity, Leaders, LevelKeeper, MetaReplica, OtherGroups,
+    Peers, Reconciler, Supervisor, SupervisorParts,
 };
 use quorate_config::Config;
 use quorate_grpc::{Frontend, PublicGate};
@@ -24,7 +24,7 @@ use quorate_metrics::Metrics;
 use quorate_pushgateway::Pushgateway;
 use quorate_raft_log::GroupConfig;
 use quorate_read::{Freshness, Queries, ReadIndexes, Reader};
-use quorate_replica::{CompactionStats, FlushPolicy, flush_and_purge, run_flushes};
+use quorate_replica::{CompactionStats, FlushPolicy, Shards, flush_and_purge, run_flushes};
 use quorate_watch::Watch;
 use quorate_write::{Admin, Batchers, Forwarder, Quotas, ShardCommands, WriteFrontend, WritePath};
 
@@ -135,6 +135,12 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
             until(stop, cluster::bind_peers(binding, peers, readiness))
         });
     }
+    readiness.wait_for(
+        "peers",
+        "the comparison of this data directory with those of the peers",
+    );
+    binding.starts().unopposed().await;
+    readiness.done("peers");
     let node = Node::open(&config, identity, &binding, &cells, readiness, &metrics, &tasks).await?;
     // The cells are empty: this function runs once.
     let _ = cells.node.set(Arc::new(node.for_peers()));
@@ -151,10 +157,7 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
 fn watch_peers(cells: &grpc::Cells, identity: &Identity, tasks: &Tasks) {
     let (peers, starts) = (cells.peers.clone(), cells.binding.starts().clone());
     peers.admit_none();
-    let counting = starts.clone().run(peers.clone());
-    tasks.spawn("start counts", Kind::Essential, async move |stop| {
-        stop.run_until_cancelled(counting).await.unwrap_or(Ok(()))
-    });
+    essential(tasks, "start counts", starts.clone().run(peers.clone()));
     let watching = cluster::watch_peers(
         cells.gate.clone(),
         peers,
@@ -279,8 +282,8 @@ impl Node {
         ));
         let pending: Arc<dyn Fn() -> Vec<String> + Send + Sync> = {
             let (readiness, gate) = (readiness.clone(), gate.clone());
-            let (view, leaders) = (view.clone(), leaders.clone());
-            Arc::new(move || pending(&readiness, &gate, &view, &leaders))
+            let (view, leaders, shards, meta) = (view.clone(), leaders.clone(), shards.clone(), meta.clone());
+            Arc::new(move || pending(&readiness, &gate, &view, &leaders, &shards, &meta))
         };
         let reports = Arc::new(Reports {
             peers: peers.clone(),
@@ -605,7 +608,14 @@ fn scraping(
 
 /// What keeps this node from being ready. A single leaderless shard does not: it would empty every load balancer at
 /// once.
-fn pending(readiness: &Readiness, gate: &Gate, view: &CurrentView, leaders: &Leaders) -> Vec<String> {
+fn pending(
+    readiness: &Readiness,
+    gate: &Gate,
+    view: &CurrentView,
+    leaders: &Leaders,
+    held: &Shards,
+    meta: &MetaReplica,
+) -> Vec<String> {
     let mut pending = readiness.pending();
     if gate.log_stalled() {
         pending.push("the disk does not answer".into());
@@ -614,7 +624,9 @@ fn pending(readiness: &Readiness, gate: &Gate, view: &CurrentView, leaders: &Lea
         .get()
         .map(|v| v.shards().collect::<Vec<_>>())
         .unwrap_or_default();
-    if !shards.is_empty() && !shards.iter().any(|s| leaders.works(*s)) {
+    // A node without shards hears of their leaders only when it is used.
+    let only_forwards = || held.all().is_empty() && meta.group.quorum_lost().is_none();
+    if !shards.is_empty() && !only_forwards() && !shards.iter().any(|s| leaders.works(*s)) {
         pending.push("no shard has a leader that is followed by a majority".into());
     }
     pending

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::ensure;
 use clap::Args;
 use quorate_cli::print;
-use quorate_cluster::{DataDir, accept_rollback};
+use quorate_cluster::{Conflict, DataDir, accept_rollback};
 
 #[derive(Debug, Args)]
 pub(crate) struct RollbackArgs {
@@ -21,9 +21,11 @@ pub(crate) fn run(RollbackArgs { dir }: RollbackArgs) -> anyhow::Result<()> {
         "{} is no node's data directory",
         dir.display()
     );
-    accept_rollback(&DataDir::open(&dir)?)?;
-    print::text(format_args!(
-        "{} may take part again as it is. Start its node while the nodes with newer data run.\n",
-        dir.display()
-    ))
+    let next = match accept_rollback(&DataDir::open(&dir)?)? {
+        Conflict::Behind { .. } => "Start its node while the nodes with newer data run.",
+        Conflict::PeerForked { .. } | Conflict::Contradicted { .. } => {
+            "It stops again as soon as it meets a node that has gone on with the other history, so keep those down."
+        }
+    };
+    print::text(format_args!("{} may start again. {next}\n", dir.display()))
 }

@@ -6,22 +6,72 @@ use std::path::PathBuf;
 use quorate_raft_log::{GroupId, ReplicaId};
 use serde::{Deserialize, Serialize};
 
-use super::history::History;
+use super::history::{History, Standing};
 use crate::framed;
 use crate::identity::{DataDir, IdentityError, REJOIN};
 
 const FILE: &str = "db/STARTS";
 const MAGIC: &[u8; 4] = b"QSTA";
 const VERSION: u8 = 1;
+/// So many replaced directories are remembered.
+const KEPT_REPLACED: usize = 16;
 
 /// What is stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Stored {
     pub(super) own: History,
-    /// What the peers have reported of themselves, by node.
-    pub(super) peers: BTreeMap<u64, History>,
+    pub(super) peers: Known,
     /// It is kept because the node that knew better may be away at the next start.
     pub(super) conflict: Option<Conflict>,
+}
+
+/// What is known of the directories of other nodes.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Known {
+    /// What the peers have reported of themselves, by node.
+    pub(super) current: BTreeMap<u64, History>,
+    /// Directories that were replaced, by their meta replica and their node. A node that was away may know a history of
+    /// one that the cluster has lost.
+    pub(super) replaced: BTreeMap<(ReplicaId, u64), History>,
+}
+
+impl Known {
+    /// The history of one directory of a node.
+    pub(super) fn of(&self, node: u64, directory: ReplicaId) -> Option<&History> {
+        let current = self
+            .current
+            .get(&node)
+            .filter(|known| known.directory == directory);
+        current.or_else(|| self.replaced.get(&(directory, node)))
+    }
+
+    /// Every history, with its node.
+    pub(super) fn all(&self) -> impl Iterator<Item = (u64, &History)> {
+        let replaced = self.replaced.iter().map(|((_, node), history)| (*node, history));
+        self.current
+            .iter()
+            .map(|(node, history)| (*node, history))
+            .chain(replaced)
+    }
+
+    /// Takes note of what a peer reports of itself, and of the replaced directories that it knows.
+    pub(super) fn learn(&mut self, node: u64, own: History, replaced: BTreeMap<(ReplicaId, u64), History>) {
+        let directory = own.directory;
+        let before = self
+            .current
+            .insert(node, own)
+            .filter(|before| before.directory < directory);
+        let before = before.map(|before| ((before.directory, node), before));
+        for (key, history) in replaced.into_iter().chain(before) {
+            let known = self.replaced.entry(key).or_insert_with(|| history.clone());
+            if history.standing(known) == Standing::Current {
+                *known = history;
+            }
+        }
+        while self.replaced.len() > KEPT_REPLACED {
+            self.replaced.pop_first();
+        }
+    }
 }
 
 /// How a data directory contradicts the cluster.
@@ -66,8 +116,8 @@ pub enum Conflict {
 pub enum StartError {
     /// The data directory contradicts the cluster.
     #[error(
-        "data directory {dir} {conflict}. {REJOIN}. If too few nodes are left for a majority, see `quorate \
-         accept-rollback --help`"
+        "data directory {dir} {conflict}. {REJOIN}. If too few nodes are left for a majority, or the data of this one has \
+         to win, see `quorate accept-rollback --help`"
     )]
     Conflict {
         /// The data directory.
@@ -144,7 +194,10 @@ mod tests {
         peer.start(9, 30);
         Stored {
             own,
-            peers: BTreeMap::from([(3, peer)]),
+            peers: Known {
+                current: BTreeMap::from([(3, peer)]),
+                replaced: BTreeMap::from([((3, 3), History::of(3))]),
+            },
             conflict: Some(Conflict::PeerForked { node: 3 }),
         }
     }

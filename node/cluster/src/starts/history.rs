@@ -3,8 +3,10 @@
 use quorate_raft_log::ReplicaId;
 use serde::{Deserialize, Serialize};
 
-/// So many starts are remembered.
+/// So many starts are remembered while all peers know the last one.
 const KEPT_STARTS: usize = 16;
+/// So many are remembered for a peer that is away, which has to find the last one that it knows.
+const MAX_STARTS: usize = 4_096;
 
 /// One run of a node in which it worked with other nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,8 +61,19 @@ impl History {
             at_ms,
             ticks: 0,
         });
-        self.starts.drain(..self.starts.len().saturating_sub(KEPT_STARTS));
+        self.starts.drain(..self.starts.len().saturating_sub(MAX_STARTS));
         self.accepts_rollback = false;
+    }
+
+    /// Forgets old starts. Only when every peer has stored the last one.
+    pub(super) fn trim(&mut self) {
+        self.starts.drain(..self.starts.len().saturating_sub(KEPT_STARTS));
+    }
+
+    /// Whether both end in the same start.
+    pub(super) fn is_same_start(&self, other: &History) -> bool {
+        let last = |history: &History| history.starts.last().map(|last| last.id);
+        last(self) == last(other)
     }
 
     /// Counts that the log has grown.
@@ -123,7 +136,8 @@ mod tests {
         #[test]
         fn a_directory_that_only_goes_on_is_current(steps in prop::collection::vec(any::<bool>(), 0..90), seen in 0usize..90) {
             let known = after(History::of(1), &steps[..seen.min(steps.len())], 0);
-            let now = after(History::of(1), &steps, 0);
+            let mut now = after(History::of(1), &steps, 0);
+            now.trim();
             prop_assert_eq!(now.standing(&known), Standing::Current);
             prop_assert!(now.starts.len() <= KEPT_STARTS);
         }
@@ -131,8 +145,8 @@ mod tests {
         #[test]
         fn an_image_is_behind_until_it_starts_again(
             before in prop::collection::vec(any::<bool>(), 0..40),
-            lost in prop::collection::vec(any::<bool>(), 1..KEPT_STARTS - 1),
-            since in prop::collection::vec(any::<bool>(), 0..KEPT_STARTS - 1),
+            lost in prop::collection::vec(any::<bool>(), 1..90),
+            since in prop::collection::vec(any::<bool>(), 0..90),
         ) {
             let image = after(after(History::of(1), &[true], 0), &before, 1);
             let known = after(image.clone(), &lost, 100);
@@ -153,7 +167,8 @@ mod tests {
     #[test]
     fn an_image_from_before_all_remembered_starts_is_behind() {
         let image = after(History::of(1), &[true], 0);
-        let known = after(image.clone(), &[true; 2 * KEPT_STARTS], 1);
+        let mut known = after(image.clone(), &[true; 2 * KEPT_STARTS], 1);
+        known.trim();
         assert_eq!(image.standing(&known), Standing::Behind);
         assert_eq!(History::of(1).standing(&known), Standing::Behind);
     }

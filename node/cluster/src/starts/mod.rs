@@ -22,10 +22,10 @@ use quorate_api::{Clock as _, SystemClock};
 use quorate_fault::mutant;
 use quorate_proto::internal::{HelloRequest, HelloResponse};
 use serde::{Deserialize, Serialize};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
-use self::file::Stored;
 pub use self::file::{Conflict, StartError, accept_rollback};
+use self::file::{Known, Stored};
 use self::history::{History, Standing};
 use crate::identity::{DataDir, Identity, IdentityError};
 use crate::peers::Peers;
@@ -35,7 +35,7 @@ use crate::peers::Peers;
 struct Report {
     own: History,
     /// What it knows of the caller, or of all nodes.
-    peers: BTreeMap<u64, History>,
+    peers: Known,
 }
 
 /// The starts of this node and of its peers.
@@ -47,6 +47,8 @@ pub struct Starts {
     writing: Mutex<()>,
     /// Told when something should be stored.
     changed: Notify,
+    /// Set by the first round in which a peer agrees or none is refused.
+    unopposed: watch::Sender<bool>,
 }
 
 #[derive(Debug, Default)]
@@ -54,7 +56,9 @@ struct State {
     /// As it is on disk.
     stored: Stored,
     /// The newest reports of the peers.
-    reported: BTreeMap<u64, History>,
+    reported: Known,
+    /// The peers that have stored the start of this process.
+    confirmed: BTreeSet<u64>,
     /// Whether the start of this process is on disk.
     is_counted: bool,
     /// How many batches the log had written at the last round, and whether a tick is due for them.
@@ -115,6 +119,7 @@ impl Starts {
             state: Mutex::new(state),
             writing: Mutex::default(),
             changed: Notify::new(),
+            unopposed: watch::Sender::new(false),
         })
     }
 
@@ -131,12 +136,14 @@ impl Starts {
     /// What a caller is told. The starts of third nodes are only sent for an admission: they grow with the cluster.
     pub(crate) fn report(&self, request: &HelloRequest) -> Bytes {
         let state = self.state.lock();
-        let asked = state.stored.peers.iter();
-        let asked = asked.filter(|(node, _)| request.all_starts || **node == request.node_id);
-        let report = Report {
-            own: state.stored.own.clone(),
-            peers: asked.map(|(node, history)| (*node, history.clone())).collect(),
-        };
+        let (own, known) = (state.stored.own.clone(), &state.stored.peers);
+        let mut peers = Known::default();
+        if request.all_starts {
+            peers.clone_from(known);
+        } else if let Some(caller) = known.current.get(&request.node_id) {
+            peers.current.insert(request.node_id, caller.clone());
+        }
+        let report = Report { own, peers };
         // Numbers and lists can always be encoded.
         postcard::to_allocvec(&report).unwrap_or_default().into()
     }
@@ -160,7 +167,19 @@ impl Starts {
             Ok(false) => {}
             Err(conflict) => return Err(self.refuse(peers, conflict).await),
         }
+        let state = self.state.lock();
+        let agrees = |node| !state.refused.contains_key(node);
+        if answers.is_empty() || answers.keys().any(agrees) {
+            self.unopposed.send_replace(true);
+        }
         Ok(())
+    }
+
+    /// Waits for the first round of `Hello`, and for as long as every peer that answers is refused. Until then the
+    /// directory may be the wrong one, and not even a `local` read should see it.
+    pub async fn unopposed(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.unopposed.subscribe().wait_for(|is| *is).await;
     }
 
     /// Ends all exchange with peers, and keeps the node from starting again. Returns the error that it ends with.
@@ -179,17 +198,28 @@ impl Starts {
         StartError::Conflict { dir, conflict }
     }
 
-    /// Counts this start once a peer agrees, and then that its log grows. It ends only if the disk fails.
-    pub async fn run(self: Arc<Self>, peers: Arc<Peers>) -> anyhow::Result<()> {
+    /// Counts this start once a peer agrees, and then that its log grows. A failed write is repeated after the next
+    /// round: peers have heard nothing of it, and a shortage of open files or of space must not end the node.
+    pub async fn run(self: Arc<Self>, peers: Arc<Peers>) {
+        let mut has_failed = false;
         loop {
             self.changed.notified().await;
             let (starts, peers) = (self.clone(), peers.clone());
-            tokio::task::spawn_blocking(move || starts.advance(&peers)).await??;
+            let Ok(stored) = tokio::task::spawn_blocking(move || starts.advance(&peers)).await else {
+                return;
+            };
+            if let (Err(error), false) = (&stored, std::mem::replace(&mut has_failed, stored.is_err())) {
+                tracing::error!(%error, "can't store the count of this node's starts; it is tried again");
+            }
         }
     }
 
     /// Stores what has changed, and then admits the peers that waited for it.
     fn advance(&self, peers: &Peers) -> Result<(), IdentityError> {
+        let is_confirmed = peers
+            .others()
+            .iter()
+            .all(|node| self.state.lock().confirmed.contains(node));
         let (is_counted, is_awaited, is_tick_due, reported) = {
             let mut state = self.state.lock();
             let is_awaited = !state.waiting.is_empty() && !state.has_conflict;
@@ -198,12 +228,16 @@ impl Starts {
         };
         self.store(|next| {
             next.peers = reported;
+            if is_confirmed {
+                next.own.trim();
+            }
             if is_tick_due {
                 next.own.tick();
             } else if is_awaited && !is_counted {
                 next.own.start(rand::random(), SystemClock.now_ms());
             }
-        })?;
+        })
+        .inspect_err(|_| self.state.lock().is_tick_due |= is_tick_due)?;
         let mut state = self.state.lock();
         if is_awaited && !state.has_conflict {
             state.is_counted = true;
@@ -280,25 +314,32 @@ impl State {
         }
         // Older versions report nothing.
         let report = postcard::from_bytes::<Report>(&answer.starts).ok();
-        let Some(Report { own: theirs, peers }) = report.filter(|_| !are_ignored()) else {
+        let Some(Report {
+            own: theirs,
+            mut peers,
+        }) = report.filter(|_| !are_ignored())
+        else {
             return Ok(Outcome::Agrees);
         };
-        let (own, known) = (&self.stored.own, peers.get(&identity.node_id));
+        let (own, known) = (&self.stored.own, peers.current.get(&identity.node_id));
+        if self.is_counted && known.is_some_and(|known| own.is_same_start(known)) {
+            self.confirmed.insert(node);
+        }
         let mut outcome = match known.map_or(Standing::Current, |known| own.standing(known)) {
             Standing::Current => Outcome::Agrees,
             Standing::Behind if own.accepts_rollback => Outcome::NotYetAccepted,
             Standing::Behind => return Err(Conflict::Behind { seen_by: node }),
             Standing::Forked => Outcome::Refused(Refusal::Forked(identity.node_id)),
         };
-        // The restored node itself may be down by now.
-        for (third, told) in &peers {
-            match self.reported.get(third) {
-                Some(known) if known.is_lost_to(told) => return Err(Conflict::PeerForked { node: *third }),
-                Some(known) if told.is_lost_to(known) => outcome = Outcome::Refused(Refusal::Forked(*third)),
+        // The restored node itself may be down by now, or have another disk.
+        for (third, told) in peers.all() {
+            match self.reported.of(third, told.directory) {
+                Some(known) if known.is_lost_to(told) => return Err(Conflict::PeerForked { node: third }),
+                Some(known) if told.is_lost_to(known) => outcome = Outcome::Refused(Refusal::Forked(third)),
                 _ => {}
             }
         }
-        let known = self.reported.get(&node);
+        let known = self.reported.current.get(&node);
         match known.map_or(Standing::Current, |known| theirs.standing(known)) {
             Standing::Current => {}
             Standing::Behind if theirs.accepts_rollback => {
@@ -310,7 +351,10 @@ impl State {
             Standing::Behind => return Ok(Outcome::Refused(Refusal::Behind)),
             Standing::Forked => return Err(Conflict::PeerForked { node }),
         }
-        self.reported.insert(node, theirs);
+        if matches!(outcome, Outcome::Refused(_)) {
+            peers.replaced.clear();
+        }
+        self.reported.learn(node, theirs, peers.replaced);
         Ok(outcome)
     }
 }

@@ -120,6 +120,11 @@ async fn restored_while_only_one_knows() -> Disks {
     let image = disks.image(2);
     run(&[&one, &two]).await;
     disks.restore(2, &image);
+    // The later start is told by the clock.
+    let restored_ms = SystemClock.now_ms();
+    while SystemClock.now_ms() == restored_ms {
+        std::hint::spin_loop();
+    }
     disks
 }
 
@@ -132,6 +137,21 @@ async fn a_peer_is_admitted_when_it_is_compared_and_after_any_restart() {
         run(&[&one, &two]).await;
         assert!(one.admits(2) && two.admits(1) && !one.admits(3));
     }
+}
+
+#[tokio::test]
+async fn peers_hear_nothing_of_a_write_that_failed() {
+    let disks = Disks::new();
+    let (one, two) = (disks.start(1), disks.start(2));
+    run(&[&one, &two]).await;
+    let (image, aside) = (disks.image(2), disks.file(2).with_extension("new"));
+    std::fs::create_dir(&aside).unwrap();
+    two.greet(&[&one]).await.unwrap_err();
+    one.greet(&[&two]).await.unwrap();
+    assert!(two.admits(1) && disks.image(2) == image);
+    std::fs::remove_dir(aside).unwrap();
+    drop(two);
+    run(&[&one, &disks.start(2)]).await;
 }
 
 #[tokio::test]
@@ -178,16 +198,51 @@ async fn the_node_with_the_lost_history_stops_if_the_others_went_on() {
 #[tokio::test]
 async fn the_lost_history_is_noticed_while_the_restored_node_is_down() {
     let disks = restored_while_only_one_knows().await;
-    let restored_ms = SystemClock.now_ms();
-    while SystemClock.now_ms() == restored_ms {
-        std::hint::spin_loop();
-    }
     run(&[&disks.start(2), &disks.start(3)]).await;
     let (one, three) = (disks.start(1), disks.start(3));
     three.greet(&[&one]).await.unwrap();
     assert!(!three.admits(1));
     assert_eq!(
         conflict(one.greet(&[&three]).await),
+        Conflict::PeerForked { node: 2 }
+    );
+}
+
+#[tokio::test]
+async fn the_lost_history_is_noticed_after_many_restarts() {
+    let disks = restored_while_only_one_knows().await;
+    for _ in 0..40 {
+        run(&[&disks.start(2), &disks.start(3)]).await;
+    }
+    let (one, two) = (disks.start(1), disks.start(2));
+    assert_eq!(
+        conflict(one.greet(&[&two]).await),
+        Conflict::PeerForked { node: 2 }
+    );
+}
+
+#[tokio::test]
+async fn old_starts_are_forgotten_once_all_peers_know_the_last() {
+    let disks = Disks::new();
+    let mut sizes = Vec::new();
+    for _ in 0..40 {
+        run(&[&disks.start(1), &disks.start(2), &disks.start(3)]).await;
+        sizes.push(disks.image(1).len());
+    }
+    assert!(sizes[39] < sizes[19] * 11 / 10, "{sizes:?}");
+}
+
+#[tokio::test]
+async fn the_lost_history_is_noticed_after_the_restored_disk_was_replaced() {
+    let disks = restored_while_only_one_knows().await;
+    let three = disks.start(3);
+    run(&[&disks.start(2), &three]).await;
+    let mut two = disks.start(2);
+    two.identity.meta_replica = Some(1_009);
+    two.starts.bound_to(&two.identity);
+    run(&[&two, &three]).await;
+    assert_eq!(
+        conflict(disks.start(1).greet(&[&two]).await),
         Conflict::PeerForked { node: 2 }
     );
 }
@@ -221,6 +276,7 @@ async fn a_node_of_another_founding_is_refused_and_stops_before_a_majority() {
     assert!(one.admits(2) && !one.admits(3));
     old.greet(&[&one]).await.unwrap();
     assert!(!old.admits(1));
+    assert!(*one.starts.unopposed.borrow() && !*old.starts.unopposed.borrow());
     let stopped = old.greet(&[&one, &two]).await;
     assert!(matches!(stopped, Err(StartError::OtherFounding { nodes, .. }) if nodes == [1, 2]));
 }
