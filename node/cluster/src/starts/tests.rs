@@ -242,7 +242,7 @@ async fn the_lost_history_is_noticed_after_the_restored_disk_was_replaced() {
     two.starts.bound_to(&two.identity);
     run(&[&two, &three]).await;
     assert_eq!(
-        conflict(disks.start(1).greet(&[&two]).await),
+        conflict(disks.start(1).greet(&[&two, &three]).await),
         Conflict::PeerForked { node: 2 }
     );
 }
