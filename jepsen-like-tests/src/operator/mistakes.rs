@@ -7,9 +7,10 @@ use rand::RngExt as _;
 
 use super::files;
 use super::scenes::{CleanUp, Images, Moments, Newest, Reach, Scene, Taken};
-use super::stage::{NODES, Stage};
+use super::stage::{NODES, PATIENCE, Stage};
 use crate::bed::Peer;
 use crate::checker::{Allowance, Span};
+use crate::wait;
 
 /// After this time, nodes have stored that a peer went on from its image. They need 2 s, and more on a busy machine.
 const KNOWN_AFTER: Duration = Duration::from_secs(6);
@@ -75,13 +76,18 @@ fn age_images(stage: &mut Stage, leader: u64) -> Result<()> {
 fn start_without(stage: &mut Stage, old: [u64; 2], newest: u64) -> Result<()> {
     stage.observe()?;
     stage.start(&old)?;
-    let objects =
-        |stage: &Stage| !stage.ended().is_empty() || old.iter().any(|id| stage.first_error(*id).is_some());
+    write_unless_refused(stage, &old);
+    stage.start(&[newest])
+}
+
+fn write_unless_refused(stage: &mut Stage, running: &[u64]) {
+    let objects = |stage: &Stage| {
+        !stage.ended().is_empty() || running.iter().any(|id| stage.first_error(*id).is_some())
+    };
     // Nodes that notice the mistake may also just wait for the third.
     if let Err(error) = stage.write_unless(objects) {
-        stage.note(format_args!("{old:?} take no writes: {error:#}"));
+        stage.note(format_args!("{running:?} take no writes: {error:#}"));
     }
-    stage.start(&[newest])
 }
 
 /// Takes a node down, and waits until the others go on without it. Then they have all that was acknowledged.
@@ -345,7 +351,13 @@ fn found_again(stage: &mut Stage, place: Newest) -> Result<Mistake> {
         }
         Newest::Away => {
             stage.take_down(&[other, newest])?;
-            start_without(stage, [old, other], newest)?;
+            // A node that reaches no peer can't know that its disk is an old one, and answers `local` reads from it.
+            stage.start(&[other])?;
+            wait::until("a node to answer alone", PATIENCE, || stage.shards_at(other))?;
+            stage.observe()?;
+            stage.start(&[old])?;
+            write_unless_refused(stage, &[old, other]);
+            stage.start(&[newest])?;
         }
     }
     Ok(refused(old))
