@@ -14,6 +14,8 @@ use crate::{process, readback, wait};
 
 /// How a node ends that refuses to go on. Any other end is a crash.
 const REFUSAL: &str = "exit status: 1";
+/// What a node says that the others have left behind.
+const ONLY_COPY: &str = "acknowledged writes: node";
 /// Characters of a report that are kept.
 const REPORT_CHARS: usize = 300;
 
@@ -50,7 +52,9 @@ pub(super) fn judge(stage: &mut Stage, mistake: &Mistake, result: &mut SceneResu
         );
     }
     let is_out = |id: &u64| ended.contains(id) || (!serving.is_empty() && !serving.contains(id));
-    let out: Vec<u64> = mistake.may_stop.iter().copied().filter(is_out).collect();
+    let mut out: Vec<u64> = mistake.may_stop.iter().copied().filter(is_out).collect();
+    // Two old nodes may find each other a moment before the newest starts. It can't work with them even if accepted.
+    out.sort_by_key(|id| stage.logged(*id).is_ok_and(|log| log.contains(ONLY_COPY)));
     if out.len() > 1 && !mistake.is_rollback {
         // A majority has lost files. The nodes have said so, and only a backup helps.
         return Ok(());
