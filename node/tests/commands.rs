@@ -18,6 +18,10 @@ const ONLY_PARSED: &[(&str, &str)] = &[
         "quorate server",
         "runs until it is stopped, in /var/lib and at fixed ports",
     ),
+    (
+        "quorate accept-rollback",
+        "needs a refused node; the mix `operator` runs it",
+    ),
     ("quorate agent", "runs until it is stopped"),
     ("quorate dev --", "runs until it is stopped"),
     (
@@ -183,7 +187,8 @@ fn calls(line: &str) -> Vec<Vec<String>> {
 
 /// Why the command line doesn't take these words.
 fn complaint(words: &[String]) -> Option<clap::Error> {
-    command_line::command().try_get_matches_from(words).err()
+    let error = command_line::command().try_get_matches_from(words).err();
+    error.filter(|error| error.kind() != ErrorKind::DisplayHelp)
 }
 
 #[test]
