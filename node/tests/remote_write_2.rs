@@ -246,7 +246,7 @@ fn what_is_refused_costs_nothing_else() {
     // A request that can't be read at all.
     let body = Request {
         symbols: vec![],
-        timeseries: vec![Series::default(); 300_000],
+        timeseries: vec![Series::default(); (1 << 20) + 1],
     };
     let (status, text, written) = send(cluster.http(0), &body);
     assert_eq!((status, written), (413, [0; 3]), "{text}");

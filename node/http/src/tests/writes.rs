@@ -244,8 +244,8 @@ fn bytes_in_flight_are_bounded() {
     let body = body_of(1_000);
     std::thread::scope(|scope| {
         let first = scope.spawn(|| server.write(&body).status);
-        // The body, and the batch that it was decoded into.
-        while server.metrics.bytes_in_flight().used() < 1_900 {
+        // The body, and the batch that it was decoded into, up to three quarters of the budget.
+        while server.metrics.bytes_in_flight().used() < 1_875 {
             std::thread::yield_now();
         }
         let reply = server.write(&body);
