@@ -93,6 +93,7 @@ pub fn run() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+    let is_server = matches!(command, Command::Server(_));
     let outcome = runtime.block_on(async {
         match command {
             Command::Server(args) => server::run(args.load()?, node::start).await,
@@ -116,11 +117,13 @@ pub fn run() -> ExitCode {
             Command::AcceptRollback(args) => offline::rollback::run(args),
         }
     });
-    match outcome {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            print::note(format_args!("error: {error:#}"));
-            ExitCode::FAILURE
-        }
+    if let Err(error) = &outcome {
+        print::note(format_args!("error: {error:#}"));
     }
+    let code = u8::from(outcome.is_err());
+    if is_server {
+        drop(runtime);
+        server::exit(code.into());
+    }
+    ExitCode::from(code)
 }

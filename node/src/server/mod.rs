@@ -1,6 +1,7 @@
 //! The life of `quorate server`: bind, start, serve, stop.
 
 mod core;
+mod exit;
 mod logging;
 mod notify;
 mod panics;
@@ -18,6 +19,7 @@ use quorate_api::{Readiness, SystemClock};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub use self::core::{Core, Start};
+pub(crate) use exit::exit;
 pub use tasks::{Kind, Tasks, until};
 
 use quorate_config::{Config, Loaded};

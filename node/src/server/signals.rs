@@ -32,7 +32,7 @@ impl Signals {
         tokio::spawn(async move {
             let name = self.next().await;
             tracing::warn!(signal = name, "second signal, exiting at once");
-            std::process::exit(if name == "SIGINT" { 130 } else { 143 });
+            super::exit::exit(if name == "SIGINT" { 130 } else { 143 });
         });
     }
 }
