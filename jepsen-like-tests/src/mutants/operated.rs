@@ -24,7 +24,7 @@ pub const OPERATED: &[Operated] = &[
     // Nodes of two foundings with the same certificates work together.
     (
         "origin_ignored",
-        "founded-again",
+        "founded-again-away",
         &["wrong_series", "lost", "unreported"],
     ),
     // A node with an empty disk is ready before its replicas vote.
@@ -32,7 +32,11 @@ pub const OPERATED: &[Operated] = &[
     // A database without `IDENTITY` counts as empty.
     ("founds_over_data", "identity-deleted-3", &["lost", "stuck"]),
     // A start doesn't compare the segments of the journal with their synced lengths.
-    ("shortened_log_unnoticed", "segment-cut-3", &["unreported"]),
+    (
+        "shortened_log_unnoticed",
+        "segment-cut-3",
+        &["split", "unreported"],
+    ),
 ];
 
 /// Plays the scene of a bug, with the bug. `node` is `quorate-mutant`.
