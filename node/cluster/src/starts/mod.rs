@@ -64,7 +64,7 @@ struct State {
     /// How many batches the log had written at the last round, and whether a tick is due for them.
     batches: u64,
     is_tick_due: bool,
-    /// Peers that are admitted as soon as it is.
+    /// Peers that are admitted as soon as the start of this process is on disk.
     waiting: BTreeSet<u64>,
     /// Peers that are refused, so that each is logged once.
     refused: BTreeMap<u64, Refusal>,
