@@ -306,6 +306,7 @@ fn storage_limits(view: &View) -> Limits {
         max_exemplars_per_shard: limits.max_exemplars_per_shard,
         max_metadata_per_shard: limits.max_metadata_per_shard,
         quota_epoch: view.quota_epoch(),
+        active_series: view.level >= crate::level::ACTIVE_SERIES,
     }
 }
 

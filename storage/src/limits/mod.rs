@@ -27,6 +27,9 @@ pub struct Limits {
     /// 0: tenants may have any number of series. Else a tenant may have as many as its quota of this epoch
     /// says, and none without one.
     pub quota_epoch: u64,
+    /// Whether the shard follows format level 6: limits count active series, series end, the retention cut can go
+    /// back, and a shorter retention can be undone for a while. Once set, it stays set.
+    pub active_series: bool,
 }
 
 impl Default for Limits {
@@ -39,6 +42,7 @@ impl Default for Limits {
             max_exemplars_per_shard: 10_000,
             max_metadata_per_shard: 20_000,
             quota_epoch: 0,
+            active_series: false,
         }
     }
 }
@@ -54,18 +58,19 @@ impl Limits {
             self.max_exemplars_per_shard,
             self.max_metadata_per_shard,
             self.quota_epoch,
+            1,
         ];
+        // Earlier releases read seven fields.
+        let fields = &fields[..7 + usize::from(self.active_series)];
         put_u64(out, fields.len() as u64);
         for field in fields {
-            put_u64(out, field);
+            put_u64(out, *field);
         }
     }
 
     pub(crate) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
         // Another count would be a limit that this program cannot enforce: refuse instead of diverging.
-        if reader.varint()? != 7 {
-            return None;
-        }
+        let fields = reader.varint().filter(|fields| (7..=8).contains(fields))?;
         Some(Self {
             ooo_window_ms: reader.varint()?,
             retention_ms: reader.varint()?,
@@ -74,6 +79,7 @@ impl Limits {
             max_exemplars_per_shard: reader.varint()?,
             max_metadata_per_shard: reader.varint()?,
             quota_epoch: reader.varint()?,
+            active_series: fields == 8 && reader.varint().filter(|set| *set == 1).map(|_| true)?,
         })
     }
 }

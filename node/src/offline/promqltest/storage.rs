@@ -28,6 +28,7 @@ const LIMITS: Limits = Limits {
     max_exemplars_per_shard: 0,
     max_metadata_per_shard: 0,
     quota_epoch: 0,
+    active_series: false,
 };
 
 /// Where the series of a script lie.
