@@ -9,7 +9,7 @@ use quorate_proto::v1::cleaning_client::CleaningClient;
 use quorate_proto::v1::cluster_client::ClusterClient;
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::scrape_client::ScrapeClient;
-use quorate_proto::{ErrorCode, TENANT_HEADER};
+use quorate_proto::{BACKFILL_HEADER, ErrorCode, TENANT_HEADER};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,6 +53,7 @@ pub struct Client {
     endpoints: Arc<Endpoints>,
     options: CallOptions,
     max_response_bytes: usize,
+    backfill: bool,
 }
 
 /// One try of a call at one endpoint.
@@ -106,6 +107,7 @@ impl Client {
             endpoints,
             options,
             max_response_bytes,
+            backfill: false,
         }
     }
 
@@ -133,6 +135,16 @@ impl Client {
         client
     }
 
+    /// The same client, but its writes fill in the past: a sample may be any time older than the newest of its
+    /// series. The retention still holds, and a stored sample never changes. A cluster below format level 6 refuses
+    /// such samples as `out_of_order`.
+    #[must_use]
+    pub fn with_backfill(&self) -> Self {
+        let mut client = self.clone();
+        client.backfill = true;
+        client
+    }
+
     /// The endpoints as `host:port`.
     pub fn endpoints(&self) -> impl Iterator<Item = &str> {
         self.endpoints.names().map(|name| &**name)
@@ -156,6 +168,10 @@ impl Client {
         let mut request = Request::new(message);
         if let Some(tenant) = &self.options.tenant {
             request.metadata_mut().insert(TENANT_HEADER, tenant.clone());
+        }
+        if self.backfill {
+            let yes = MetadataValue::from_static("true");
+            request.metadata_mut().insert(BACKFILL_HEADER, yes);
         }
         if let Some(credential) = &self.options.credential {
             request

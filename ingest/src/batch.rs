@@ -33,6 +33,7 @@ pub struct Batch {
     pub(crate) exemplars: Vec<ExemplarEntry>,
     pub(crate) metadata: Vec<MetadataEntry>,
     pub(crate) metadata_repeats: bool,
+    backfill: bool,
     pub(crate) refused: Vec<RefusedSeries>,
     /// By series.
     pub(crate) starts: Vec<Start>,
@@ -88,6 +89,7 @@ impl Batch {
         self.exemplars.clear();
         self.metadata.clear();
         self.metadata_repeats = false;
+        self.backfill = false;
         self.refused.clear();
         self.starts.clear();
         self.deltas.clear();
@@ -138,6 +140,16 @@ impl Batch {
     /// Whether metadata comes with the series, so that it is mostly known already.
     pub fn metadata_repeats(&self) -> bool {
         self.metadata_repeats
+    }
+
+    /// Whether the sender asks to store samples however far they are behind the newest of their series.
+    pub fn is_backfill(&self) -> bool {
+        self.backfill
+    }
+
+    /// Sets [`Batch::is_backfill`]. Decoding resets it, so this comes afterwards.
+    pub fn set_backfill(&mut self, backfill: bool) {
+        self.backfill = backfill;
     }
 
     /// Series that are not in the batch, by reason, because they could not be read while others could.

@@ -227,16 +227,10 @@ fn the_past_is_backfilled_and_replayed() {
          - {record: clash, expr: 'load + on() {__name__=~\"load|high\"}'}\n",
     );
     let said = desk.fails(&format!("rules backfill {span}"));
-    for part in [
-        "12 were refused as out_of_order",
-        "ooo_window",
-        "6 evaluations failed",
-    ] {
+    for part in ["live: 12 samples are stored", "6 evaluations failed"] {
         assert!(said.contains(part), "{said}");
     }
     assert_eq!(minutes("timestamp(clash) == time()"), [0, 2, 7, 8, 9, 10]);
-    desk.ok("cluster limits set ooo_window=1d");
-    desk.ok(&format!("rules backfill {span} --rule live"));
     assert_eq!(minutes("live == load").len(), 12);
 }
 

@@ -28,6 +28,8 @@ pub const METHODS: &[&str] = include!(concat!(env!("OUT_DIR"), "/methods.rs"));
 
 /// Metadata key and HTTP header of the tenant.
 pub const TENANT_HEADER: &str = "x-scope-orgid";
+/// Metadata key of a write or a stream of writes. With `true`, the out-of-order window doesn't hold for its samples.
+pub const BACKFILL_HEADER: &str = "quorate-backfill";
 /// The tenant of requests without [`TENANT_HEADER`].
 pub const DEFAULT_TENANT: &str = "default";
 /// Metadata key of the sender's cluster id on node-to-node calls.

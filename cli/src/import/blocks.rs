@@ -24,6 +24,12 @@ impl Import {
                 show_time_ms(newest)
             ));
         }
+        // A block's end is exclusive.
+        let (blocks, unwanted): (Vec<_>, Vec<_>) = blocks.into_iter().partition(|(_, meta)| {
+            meta.max_time > *self.wanted_ms.start() && meta.min_time <= *self.wanted_ms.end()
+        });
+        let unwanted = unwanted.iter().map(|(_, meta)| meta.stats.num_samples);
+        self.unwanted = unwanted.fold(0, u64::saturating_add);
         let left = blocks
             .iter()
             .filter(|(_, meta)| !self.state.blocks.contains(&meta.ulid));
@@ -35,15 +41,14 @@ impl Import {
             if self.state.block.as_ref() != Some(&meta.ulid) {
                 (self.state.block, self.state.done) = (Some(meta.ulid.clone()), 0);
             }
+            let refused = self.sender.totals.refused();
             let read = self.block(path, meta).await?;
             self.sender.drain().await?;
-            match read {
-                Ok(()) => self.state.blocks.insert(meta.ulid.clone()),
-                Err(error) => {
-                    damaged.push((path.clone(), error));
-                    false
-                }
-            };
+            // The next run has to meet what was refused again: it stores that then, or fails for it.
+            if read.is_ok() && self.sender.totals.refused() == refused {
+                self.state.blocks.insert(meta.ulid.clone());
+            }
+            damaged.extend(read.err().map(|error| (path.clone(), error)));
             (self.state.block, self.state.done) = (None, 0);
             self.save()?;
         }
@@ -67,7 +72,7 @@ impl Import {
             Err(error) => return Ok(Err(error)),
         };
         let mut series = BlockSeries::default();
-        let mut number = 0;
+        let (mut number, refused) = (0, self.sender.totals.refused());
         loop {
             match block.next(&mut series) {
                 Ok(true) => number += 1,
@@ -83,11 +88,14 @@ impl Import {
             series.samples.dedup_by_key(|(timestamp_ms, _)| *timestamp_ms);
             series.histograms.sort_by_key(|histogram| histogram.timestamp);
             series.histograms.dedup_by_key(|histogram| histogram.timestamp);
+            self.leave_out_unwanted(&mut series);
             self.add(&series).await?;
             self.progress.show(&self.sender.totals);
             if self.sender.totals.answered() >= self.saved + SAVE_SAMPLES {
                 self.sender.drain().await?;
-                self.state.done = number;
+                if self.sender.totals.refused() == refused {
+                    self.state.done = number;
+                }
                 self.save()?;
             }
         }
@@ -98,6 +106,18 @@ impl Import {
                 "it has {number} series, but {expected} by its meta.json; it is damaged"
             )),
         })
+    }
+
+    fn leave_out_unwanted(&mut self, series: &mut BlockSeries) {
+        let BlockSeries {
+            samples, histograms, ..
+        } = series;
+        let all = samples.len() + histograms.len();
+        samples.retain(|(timestamp_ms, _)| self.wanted_ms.contains(timestamp_ms));
+        histograms.retain(|histogram| self.wanted_ms.contains(&histogram.timestamp));
+        let unwanted = (all - samples.len() - histograms.len()) as u64;
+        self.unwanted = self.unwanted.saturating_add(unwanted);
+        self.progress.left_out += unwanted;
     }
 
     /// Sends the numbers and the histograms of a series in time order, as the cluster takes them.

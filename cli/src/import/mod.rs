@@ -17,6 +17,7 @@ pub use xor::decode as decode_xor_chunk;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{Read, Seek as _, stdin};
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
@@ -28,6 +29,8 @@ use self::send::{Sender, Totals};
 use self::state::{Keeper, State};
 use super::connect::ConnectArgs;
 use crate::print;
+use crate::table::counted;
+use crate::time::parse_time;
 
 /// Samples after which the state is saved.
 const SAVE_SAMPLES: u64 = 500_000;
@@ -37,9 +40,9 @@ const GATHERED: usize = 100_000;
 
 /// Import samples from a Prometheus data directory or from OpenMetrics text
 ///
-/// Samples keep their times and exact values. A series takes samples in order of time only, within the
-/// out-of-order window, so import before live data of the same series arrives, oldest first; what is older
-/// than the retention is refused. Raise it first where needed, with `quorate cluster limits set retention=90d`.
+/// Samples keep their times and exact values. They fill in the past of series that are being written, and never
+/// change a stored sample. What is older than the retention is refused, and the command fails: raise the retention
+/// first, with `quorate cluster limits set retention=90d`, or leave those samples out with --start.
 /// An interrupted import goes on where it was when the same command is run again, and importing something
 /// twice changes nothing.
 #[derive(Debug, Args)]
@@ -53,6 +56,12 @@ pub struct ImportArgs {
     /// `zcat old.om.gz | quorate import --openmetrics -`.
     #[arg(long, value_name = "FILE")]
     openmetrics: Option<PathBuf>,
+    /// Leave out what is before this time: RFC 3339, Unix seconds, or such as now-14d.
+    #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
+    start: Option<i64>,
+    /// Leave out what is after this time, such as the moment when the cluster began to scrape the same targets.
+    #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
+    end: Option<i64>,
     /// Where to note how far the import has come. Default: beside what is imported, or under ~/.local/state.
     #[arg(long, value_name = "FILE")]
     state: Option<PathBuf>,
@@ -88,7 +97,7 @@ async fn destination(connect: &ConnectArgs) -> anyhow::Result<(Client, String, S
     }
 }
 
-/// Runs `quorate import`. Fails when samples are refused for another reason than their age, or all are.
+/// Runs `quorate import`. Fails when any sample is refused.
 pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
     // Before anything is asked of the cluster: what can't be read ends the command here.
     let source = match (&args.prometheus_tsdb, &args.openmetrics) {
@@ -96,6 +105,8 @@ pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
         (None, Some(file)) => text_source(file)?,
         (None, None) => bail!("expected --prometheus-tsdb or --openmetrics"),
     };
+    let wanted_ms = args.start.unwrap_or(i64::MIN)..=args.end.unwrap_or(i64::MAX);
+    ensure!(!wanted_ms.is_empty(), "the end is before the start");
     let (client, cluster, tenant) = destination(&args.connect).await?;
     let fresh = |path| State::new(&cluster, &tenant, path);
     let (keeper, state) = match &source {
@@ -111,8 +122,10 @@ pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
     let mut import = Import {
         sender: Sender::new(&client),
         client,
-        state,
+        state: state.within(&wanted_ms),
         keeper,
+        wanted_ms,
+        unwanted: 0,
         saved: 0,
         progress: Progress::new(),
     };
@@ -132,6 +145,10 @@ pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
         bail!("{error:#}\n{}; the same command {again}", totals.describe());
     }
     print::line(totals.describe())?;
+    if import.unwanted > 0 {
+        let unwanted = counted(import.unwanted, "sample");
+        print::note(format_args!("left out by --start or --end: {unwanted}"));
+    }
     // A finished import may be run again as a whole, which is harmless.
     import.keeper.forget();
     judge(totals)
@@ -167,20 +184,14 @@ fn open(path: &Path) -> anyhow::Result<File> {
 /// Whether an import that came to its end is a success.
 fn judge(totals: &Totals) -> anyhow::Result<()> {
     let refused = totals.refused();
-    let too_old = totals.refused.get("too_old").map_or(0, |(samples, _)| *samples);
-    if too_old > 0 {
-        print::note(
-            "to keep older samples, raise the retention and import again: quorate cluster limits set retention=90d",
-        );
-    }
+    totals.advice().for_each(print::note);
     ensure!(
         refused == 0 || refused < totals.answered(),
         "nothing was stored: all {refused} samples were refused"
     );
     ensure!(
-        refused == too_old,
-        "{} samples were refused that are not too old; the others are stored",
-        refused - too_old
+        refused == 0,
+        "{refused} samples were refused; the others are stored"
     );
     Ok(())
 }
@@ -190,6 +201,10 @@ struct Import {
     sender: Sender,
     state: State,
     keeper: Keeper,
+    /// The times of the samples to import.
+    wanted_ms: RangeInclusive<i64>,
+    /// Samples at other times.
+    unwanted: u64,
     /// Samples answered when the state was saved last.
     saved: u64,
     progress: Progress,
@@ -231,7 +246,9 @@ impl Import {
         loop {
             let line = reader.next()?;
             let ended = line.is_none();
-            if let Some(line) = line {
+            let wanted = line.filter(|line| self.wanted_ms.contains(&line.timestamp_ms));
+            self.unwanted += u64::from(!ended && wanted.is_none());
+            if let Some(line) = wanted {
                 let series = gathered.entry(line.labels).or_default();
                 series.samples.push((line.timestamp_ms, line.bits));
                 series.exemplars.extend(line.exemplar);
@@ -253,8 +270,11 @@ impl Import {
             if ended {
                 return Ok(());
             }
-            self.state.text = Some(reader.place());
-            self.save()?;
+            // The next run has to meet what was refused again: it stores that then, or fails for it.
+            if self.sender.totals.refused() == 0 {
+                self.state.text = Some(reader.place());
+                self.save()?;
+            }
         }
     }
 
@@ -269,7 +289,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_import_of_which_nothing_is_stored_is_no_success() {
+    fn an_import_with_refused_samples_is_no_success() {
         let totals = |stored, refused: &[(&str, u64)]| Totals {
             stored,
             duplicates: 0,
@@ -280,10 +300,10 @@ mod tests {
         };
         assert!(judge(&totals(0, &[])).is_ok());
         assert!(judge(&totals(5, &[])).is_ok());
-        assert!(judge(&totals(5, &[("too_old", 3)])).is_ok());
+        assert!(judge(&totals(5, &[("too_old", 3)])).is_err());
         let all = judge(&totals(0, &[("too_old", 3)])).unwrap_err().to_string();
         assert!(all.contains("all 3 samples were refused"), "{all}");
         let some = judge(&totals(5, &[("too_old", 3), ("out_of_order", 2)])).unwrap_err();
-        assert!(some.to_string().starts_with("2 samples were refused"), "{some}");
+        assert!(some.to_string().starts_with("5 samples were refused"), "{some}");
     }
 }

@@ -45,6 +45,23 @@ impl Totals {
         text
     }
 
+    /// What to do about the refused samples, a line for each reason whose refusal doesn't say it.
+    pub(crate) fn advice(&self) -> impl Iterator<Item = &'static str> {
+        self.refused.keys().filter_map(|reason| match reason.as_str() {
+            "too_old" => Some(
+                "to keep older samples, raise the retention and run the command again: quorate cluster limits set \
+                 retention=400d\nto leave them out, give a later --start",
+            ),
+            "out_of_order" => Some(
+                "to fill in the past of series that have newer samples, upgrade all nodes and run `quorate cluster finalize`",
+            ),
+            "duplicate_timestamp" => Some(
+                "a stored sample never changes: delete it first, or leave its time out with --start and --end",
+            ),
+            _ => None,
+        })
+    }
+
     fn add(&mut self, result: WriteResult) {
         self.stored += result.samples_stored;
         self.duplicates += result.samples_duplicate;
@@ -55,8 +72,8 @@ impl Totals {
     }
 }
 
-/// Messages of a stream may be applied in any order, and a series takes samples in order of time alone.
-/// So no two messages that hold the same series are ever under way at once.
+/// Sends a backfill. Messages that are sent again may be applied in any order, while samples that come in order of time
+/// cost least, and exemplars are taken in no other. So no two messages that hold the same series are ever under way at once.
 pub(crate) struct Sender {
     stream: WriteStream,
     message: Vec<Series>,
@@ -71,7 +88,7 @@ pub(crate) struct Sender {
 impl Sender {
     pub(crate) fn new(client: &Client) -> Sender {
         Sender {
-            stream: client.write_stream(IN_FLIGHT),
+            stream: client.with_backfill().write_stream(IN_FLIGHT),
             message: Vec::new(),
             samples: 0,
             gathered: HashSet::new(),

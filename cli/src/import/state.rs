@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::Write as _;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
@@ -31,6 +32,9 @@ pub(super) struct State {
     /// Text of which everything is stored. Another file may lie at the same path by now.
     #[serde(default)]
     pub(super) text: Option<Place>,
+    /// The first and the last time that all this holds for. `None`: all times.
+    #[serde(default)]
+    times_ms: Option<(i64, i64)>,
 }
 
 impl State {
@@ -45,7 +49,21 @@ impl State {
             block: None,
             done: 0,
             text: None,
+            times_ms: None,
         }
+    }
+
+    /// What is done of an import of these times: nothing, if the run before left some of them out.
+    pub(super) fn within(mut self, wanted_ms: &RangeInclusive<i64>) -> State {
+        let (start_ms, end_ms) = (*wanted_ms.start(), *wanted_ms.end());
+        if self
+            .times_ms
+            .is_some_and(|(first_ms, last_ms)| start_ms < first_ms || end_ms > last_ms)
+        {
+            self = State::new(&self.cluster, &self.tenant, Path::new(&self.source));
+        }
+        self.times_ms = Some((start_ms, end_ms));
+        self
     }
 
     /// The state in a file, or this one when there is none.
@@ -208,6 +226,15 @@ mod tests {
         assert_eq!(open("t").unwrap().1, State::new("c", "t", &source));
         let left: Vec<_> = std::fs::read_dir(path.parent().unwrap()).unwrap().collect();
         assert!(left.is_empty(), "{left:?}");
+    }
+
+    #[test]
+    fn what_a_run_left_out_is_not_done() {
+        let mut state = State::new("c", "t", Path::new("a")).within(&(10..=20));
+        state.blocks.insert("A".into());
+        for (wanted_ms, done) in [(10..=20, 1), (11..=19, 1), (9..=20, 0), (10..=21, 0)] {
+            assert_eq!(state.clone().within(&wanted_ms).blocks.len(), done);
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! `quorate rules backfill`: writes what recording rules would have recorded.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
@@ -40,7 +40,7 @@ pub(super) async fn run(BackfillArgs { past }: BackfillArgs) -> anyhow::Result<(
         ));
     }
     let client = past.connect.client().await?;
-    let (mut incomplete, mut reasons) = (0, HashSet::new());
+    let (mut incomplete, mut advice) = (0, BTreeSet::new());
     for (group, rule) in rules {
         let mut sender = Sender::new(&client);
         let window = *windows.get(&group.interval_ms).context("a group has no ticks")?;
@@ -56,17 +56,9 @@ pub(super) async fn run(BackfillArgs { past }: BackfillArgs) -> anyhow::Result<(
             totals.describe()
         )))?;
         incomplete += u64::from(failed.is_some() || totals.refused() > 0);
-        reasons.extend(totals.refused.into_keys());
+        advice.extend(totals.advice());
     }
-    if reasons.contains("out_of_order") {
-        print::note(
-            "a series takes no samples from long before its newest one. Backfill before a rule is applied, or raise \
-             the window meanwhile: quorate cluster limits set ooo_window=7d",
-        );
-    }
-    if reasons.contains("too_old") {
-        print::note("to keep older samples, raise the retention: quorate cluster limits set retention=90d");
-    }
+    advice.into_iter().for_each(print::note);
     ensure!(
         incomplete == 0,
         "samples of {} are missing; the others are stored",

@@ -59,7 +59,7 @@ enum RulesCommand {
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Write what recording rules would have recorded in the past. Run it before the rules are applied.
+    /// Write what recording rules would have recorded in the past.
     Backfill(backfill::BackfillArgs),
     /// Show when alert rules would have been pending and firing in the past. Nothing is sent or written.
     Replay(replay::ReplayArgs),

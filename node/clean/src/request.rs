@@ -281,6 +281,7 @@ impl Request<'_> {
             }
             plain.copy_series(source, raw_labels, wanted, &limits)?;
         }
+        plain.set_backfill(batch.is_backfill());
         if from == 0 {
             plain.copy_rest(batch);
         }

@@ -40,6 +40,8 @@ pub const ORIGIN: u32 = 6;
 pub const NEWER_FILES: u32 = 6;
 /// From here on, shards count active series, move ended ones to disk, and take older samples after a raise of the retention.
 pub const ACTIVE_SERIES: u32 = 6;
+/// From here on, a part may be a backfill.
+pub const BACKFILL: u32 = 6;
 
 /// `Err` if this version can't take part in a cluster at `level`.
 pub fn check(level: u32) -> Result<(), String> {

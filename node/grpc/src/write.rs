@@ -7,9 +7,9 @@ use prost::Message as _;
 use quorate_access::Standing;
 use quorate_api::{ApiError, Caller, WriteOutcome};
 use quorate_ingest::{Batch, DecodeError, DecodeLimits, MetadataRef};
-use quorate_proto::RETRY_AFTER_MS;
 use quorate_proto::v1::write_server::Write;
 use quorate_proto::v1::{Error, Receipt, Rejection, WriteRequest, WriteResponse};
+use quorate_proto::{BACKFILL_HEADER, ErrorCode, RETRY_AFTER_MS};
 use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
@@ -30,7 +30,7 @@ impl Write for WriteService {
     async fn write(&self, request: Request<WriteRequest>) -> Result<Response<WriteResponse>, Status> {
         let _inside = self.0.gate.enter()?;
         let caller = caller(&request, self.0.write_timeout)?;
-        let outcome = store(&self.0, caller, request.get_ref()).await?;
+        let outcome = store(&self.0, caller, request.get_ref(), is_backfill(&request)?).await?;
         match outcome.failure {
             // Nothing of it is acknowledged: a failed call. Partly acknowledged: a response that says so.
             Some(error) if outcome.receipts.is_empty() => Err(Status::from(error)),
@@ -46,7 +46,7 @@ impl Write for WriteService {
     ) -> Result<Response<Self::WriteStreamStream>, Status> {
         let inside = self.0.gate.enter()?;
         let standing = admitted::<Standing, _>(&request)?.clone();
-        let frontend = self.0.clone();
+        let (frontend, backfill) = (self.0.clone(), is_backfill(&request)?);
         let messages = request.into_inner();
         let (out, responses) = mpsc::channel(STREAM_IN_FLIGHT);
         tokio::spawn(async move {
@@ -57,7 +57,7 @@ impl Write for WriteService {
                 let turn = message
                     .as_ref()
                     .map_or(0, |message| order.next(message, *answered.borrow()));
-                let answer = answer(&frontend, &standing, message);
+                let answer = answer(&frontend, &standing, message, backfill);
                 async move {
                     // The sender outlives all messages.
                     let _ = answered.wait_for(|answered| *answered >= turn).await;
@@ -87,10 +87,22 @@ impl Write for WriteService {
     }
 }
 
+fn is_backfill<T>(request: &Request<T>) -> Result<bool, ApiError> {
+    let Some(value) = request.metadata().get(BACKFILL_HEADER) else {
+        return Ok(false);
+    };
+    let text = String::from_utf8_lossy(value.as_bytes());
+    text.to_ascii_lowercase().parse().map_err(|_| {
+        let what = format!("expected {BACKFILL_HEADER}: true or false, found `{text:.100}`");
+        ApiError::new(ErrorCode::BadData, what)
+    })
+}
+
 async fn answer(
     frontend: &Frontend,
     standing: &Standing,
     message: Result<WriteRequest, Status>,
+    backfill: bool,
 ) -> Result<WriteResponse, Status> {
     let message = message?;
     let outcome = match standing.admit() {
@@ -100,7 +112,7 @@ async fn answer(
                 tenant: grant.tenant,
                 deadline: std::time::Instant::now() + frontend.write_timeout,
             };
-            store(frontend, caller, &message).await
+            store(frontend, caller, &message, backfill).await
         }
         Err(refused) => Err(refused),
     };
@@ -115,11 +127,13 @@ async fn store(
     frontend: &Frontend,
     caller: Caller,
     request: &WriteRequest,
+    backfill: bool,
 ) -> Result<WriteOutcome, ApiError> {
     let api = &frontend.apis()?.write;
     let mut batch = api.batch()?;
     let _charge = frontend.bytes_in_flight.charge(request.encoded_len() as u64)?;
     fill(&mut batch, &api.decode_limits(&caller.tenant), request)?;
+    batch.set_backfill(backfill);
     Ok(api.store("grpc", &caller, &batch).await)
 }
 

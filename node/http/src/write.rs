@@ -6,13 +6,14 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
+use http::request::Parts;
 use http::{HeaderValue, StatusCode};
 use quorate_api::{ApiError, Caller, Charge, WriteApi, WriteReport, hold, off_worker};
 use quorate_fault::mutant;
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
 
-use super::{App, body, tenant};
+use super::{App, body, heads, tenant};
 
 /// Bodies of at least this size are decoded where nobody waits: some milliseconds.
 pub(super) const LARGE_BODY_BYTES: usize = 256 << 10;
@@ -50,9 +51,10 @@ pub(super) async fn receive(
     // otherwise be answered as a broken one, and dropped by the sender.
     let checked = decoder.and_then(|decoder| {
         let tenant = tenant(&parts.extensions)?;
-        Ok((decoder, tenant, app.backend.apis()?.write.clone()))
+        let backfill = switch(&parts, "backfill")?.unwrap_or(false);
+        Ok((decoder, tenant, backfill, app.backend.apis()?.write.clone()))
     });
-    let (mut decoder, tenant, api) = match checked {
+    let (mut decoder, tenant, backfill, api) = match checked {
         Ok(checked) => checked,
         Err(error) => {
             body::refuse(&parts.headers, body).await;
@@ -75,6 +77,7 @@ pub(super) async fn receive(
         decoder.decode(&body, &limits, &mut batch, &mut charge)
     })?;
     drop(body);
+    batch.set_backfill(backfill);
     charge.grow_by_held(batch.retained_bytes())?;
     let protocol = decoder.protocol();
     let until = if decoder.sender_resends() {
@@ -91,6 +94,18 @@ pub(super) async fn receive(
             format!("the write took more than {ms} ms"),
         ))
     })
+}
+
+/// The value of a parameter of the URL that is `true` or `false`, if it is there.
+pub(super) fn switch(head: &Parts, name: &str) -> Result<Option<bool>, ApiError> {
+    let given = form_urlencoded::parse(heads::query(head)).find(|(given, _)| given == name);
+    let parsed = given.map(|(_, value)| {
+        value.to_ascii_lowercase().parse().map_err(|_| {
+            let what = format!("expected {name}=true or false, found `{value:.100}`");
+            ApiError::new(ErrorCode::BadData, what)
+        })
+    });
+    parsed.transpose()
 }
 
 /// An answer over HTTP has one status. While a part may still be stored, it is that part's.

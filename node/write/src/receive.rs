@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use quorate_api::{ApiError, Receipt, Refused, WriteOutcome, limit_behind, off_worker};
-use quorate_cluster::{CurrentView, Leader, Leaders, View};
+use quorate_cluster::{CurrentView, Leader, Leaders, View, level};
 use quorate_fault::mutant;
 use quorate_ingest::{Batch, CacheHasher, DecodeLimits};
 use quorate_proto::ErrorCode;
@@ -195,6 +195,7 @@ impl WritePath {
         if outcome.failure.is_none() {
             self.described.insert(placed.described, Instant::now());
         }
+        advise_backfill(&mut outcome.report.rejections, view.level);
         if mutant!("partial_acked_whole") && !outcome.receipts.is_empty() {
             outcome.failure = None;
         }
@@ -215,7 +216,10 @@ impl WritePath {
         let (mut outcome, mut learnt) = (WriteOutcome::default(), Learnt::new());
         // The next part is the last, with the rounds that led to it.
         let mut waiting: Vec<_> = parts.into_iter().rev().map(|part| (part, 0)).collect();
-        while let Some((part, rounds)) = waiting.pop() {
+        while let Some((mut part, rounds)) = waiting.pop() {
+            if batch.is_backfill() && view.level >= level::BACKFILL {
+                part.builder.backfill();
+            }
             let (shard, samples) = (part.shard, part.builder.samples());
             if rounds == LABEL_ROUNDS {
                 let what = format!("shard {shard} asked for labels {LABEL_ROUNDS} times; retry");
@@ -395,6 +399,18 @@ fn name_label_limit(refused: &mut Refused, tenant: &str) {
         return;
     };
     refused.first += &format!("; to raise the limit: quorate cluster limits set {name}=N --for {tenant}");
+}
+
+/// Says how samples that were out of order can be stored. Below its format level, a backfill is an ordinary write.
+fn advise_backfill(refusals: &mut [Refused], format_level: u32) {
+    let is_late = |refused: &&mut Refused| refused.reason == RejectReason::OutOfOrder.as_str();
+    if let Some(late) = refusals.iter_mut().find(is_late) {
+        late.first += if format_level >= level::BACKFILL {
+            "; to fill in the past, use `quorate import` or add backfill=true to the URL"
+        } else {
+            "; filling in the past needs a newer format level: upgrade all nodes, then run `quorate cluster finalize`"
+        };
+    }
 }
 
 fn how_to_raise(name: &str, limit: u64, tenant: &str) -> String {

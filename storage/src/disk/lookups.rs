@@ -1,5 +1,6 @@
 //! Looks up single samples in flushed generations, for entries that bring what may be stored already.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use hashbrown::HashMap;
@@ -16,6 +17,8 @@ use crate::error::StorageError;
 
 /// Bytes of rows that are kept beside decoded columns.
 const ROWS_BYTES_MAX: usize = 4 << 20;
+/// What a kept column weighs beside its values, so that empty ones are bounded too.
+const COLUMN_WEIGHT: usize = 16;
 
 /// Where lookups look.
 #[derive(Clone, Copy)]
@@ -25,7 +28,8 @@ pub(crate) struct LookupSource<'a> {
     pub(crate) flushed: &'a Flushed,
 }
 
-/// Keeps decoded columns between lookups, so that resending a large batch decodes each once.
+/// Keeps decoded columns between lookups, so that resending a large batch decodes each once. It also keeps where a
+/// series has nothing, so that a backfill asks a generation once for each series, not once for each sample.
 #[derive(Debug, Default)]
 pub(crate) struct LookupCache {
     reader: Option<SlabReader>,
@@ -119,6 +123,8 @@ struct Columns<D: Decode> {
 
 #[derive(Debug)]
 struct Column<V> {
+    /// The series has no other samples at these times in the generation.
+    known_ms: RangeInclusive<i64>,
     timestamps: Arc<[i64]>,
     values: Vec<V>,
     weight: usize,
@@ -153,17 +159,15 @@ impl<D: Decode> Columns<D> {
             }
             let place = (generation.number, series.series);
             let hit = self.kept.get(&place);
-            let found = match hit.filter(|column| column.covers(timestamp_ms)) {
+            let found = match hit.filter(|column| column.known_ms.contains(&timestamp_ms)) {
                 Some(column) => column.get(timestamp_ms),
                 None => {
                     let reader =
                         reader.get_or_insert_with(|| SlabReader::new(source.key, ROWS_BYTES_MAX, true));
-                    let loaded = self.load(reader, source, generation, series, timestamp_ms)?;
-                    loaded.and_then(|column| {
-                        let found = column.get(timestamp_ms);
-                        self.keep(place, column);
-                        found
-                    })
+                    let column = self.load(reader, source, generation, series, timestamp_ms)?;
+                    let found = column.get(timestamp_ms);
+                    self.keep(place, column);
+                    found
                 }
             };
             if found.is_some() {
@@ -173,6 +177,7 @@ impl<D: Decode> Columns<D> {
         Ok(None)
     }
 
+    /// The first column that doesn't end before the timestamp, or an empty one.
     fn load(
         &mut self,
         reader: &mut SlabReader,
@@ -180,27 +185,36 @@ impl<D: Decode> Columns<D> {
         generation: &Generation,
         series: SeriesKey,
         timestamp_ms: i64,
-    ) -> Result<Option<Column<D::Value>>, StorageError> {
+    ) -> Result<Column<D::Value>, StorageError> {
         let decoder = &mut self.decoder;
         let mut loaded = None;
         reader.visit(
             source.db,
             (generation, D::KIND),
             series,
-            timestamp_ms..=timestamp_ms,
+            timestamp_ms..=i64::MAX,
             |timestamps, bytes| {
+                let (None, Some(first), Some(last)) = (&loaded, timestamps.first(), timestamps.last()) else {
+                    return Ok(());
+                };
                 let values = decoder
                     .decode_column(bytes, timestamps.len())
                     .map_err(|detail| corrupt_series(source.key.shard, series.series, detail))?;
                 loaded = Some(Column {
+                    known_ms: timestamp_ms.min(*first)..=*last,
                     timestamps: timestamps.clone(),
-                    weight: values.iter().map(D::weight).sum(),
+                    weight: COLUMN_WEIGHT + values.iter().map(D::weight).sum::<usize>(),
                     values,
                 });
                 Ok(())
             },
         )?;
-        Ok(loaded)
+        Ok(loaded.unwrap_or_else(|| Column {
+            known_ms: timestamp_ms..=i64::MAX,
+            timestamps: Arc::default(),
+            values: Vec::new(),
+            weight: COLUMN_WEIGHT,
+        }))
     }
 
     fn keep(&mut self, place: (u64, u64), column: Column<D::Value>) {
@@ -216,11 +230,6 @@ impl<D: Decode> Columns<D> {
 }
 
 impl<V: Clone> Column<V> {
-    fn covers(&self, timestamp_ms: i64) -> bool {
-        let bounds = self.timestamps.first().zip(self.timestamps.last());
-        bounds.is_some_and(|(first, last)| (*first..=*last).contains(&timestamp_ms))
-    }
-
     fn get(&self, timestamp_ms: i64) -> Option<V> {
         let at = self.timestamps.binary_search(&timestamp_ms).ok()?;
         self.values.get(at).cloned()

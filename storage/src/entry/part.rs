@@ -6,7 +6,7 @@
 //!
 //! A part with native histograms has another version, and them at its end; see `entry::histograms`. One with
 //! exemplars or metadata has another one again, and them behind its histograms; see `entry::extras`. Deltas
-//! come last; see `entry::deltas`.
+//! come last; see `entry::deltas`. The highest bit of the version's byte marks a backfill.
 
 use bytes::Bytes;
 use hashbrown::HashMap;
@@ -27,6 +27,7 @@ const VERSION: u8 = 1;
 const VERSION_WITH_HISTOGRAMS: u8 = 2;
 const VERSION_WITH_EXTRAS: u8 = 3;
 const VERSION_WITH_DELTAS: u8 = 4;
+const BACKFILL_BIT: u8 = 0x80;
 /// In a decoded reference: the low bits are the ordinal of a series that came with labels.
 pub(super) const ORDINAL_BIT: u64 = 1 << 63;
 
@@ -61,6 +62,7 @@ fn version_of(histograms: u64, extras: u64, deltas: u64) -> u8 {
 pub struct PartBuilder {
     tenant: String,
     ring_epoch: u64,
+    backfill: bool,
     series: Vec<u8>,
     series_count: u32,
     timestamps: Vec<i64>,
@@ -79,6 +81,7 @@ impl PartBuilder {
         Self {
             tenant: tenant.to_owned(),
             ring_epoch,
+            backfill: false,
             series: Vec::new(),
             series_count: 0,
             timestamps: Vec::new(),
@@ -90,6 +93,11 @@ impl PartBuilder {
             extras: ExtraRows::default(),
             deltas: DeltaRows::default(),
         }
+    }
+
+    /// Lifts the out-of-order window for the samples of this part. Only from format level 6 on.
+    pub fn backfill(&mut self) {
+        self.backfill = true;
     }
 
     /// Adds a sample of a series that the shard has applied under this id.
@@ -181,7 +189,7 @@ impl PartBuilder {
     pub fn finish(self) -> Bytes {
         let mut out = Vec::with_capacity(self.size_estimate() + self.tenant.len() + 4 * self.runs.len());
         let version = version_of(self.histograms.len(), self.extras.len(), self.deltas.count);
-        out.push(version);
+        out.push(version | (u8::from(self.backfill) * BACKFILL_BIT));
         put_bytes(&mut out, self.tenant.as_bytes());
         put_u64(&mut out, self.ring_epoch);
         put_u64(&mut out, u64::from(self.series_count));
@@ -364,6 +372,8 @@ impl SeriesRef {
 pub(crate) struct PartView<'a> {
     pub(crate) tenant: &'a str,
     pub(crate) ring_epoch: u64,
+    /// Whether samples may be any time older than the newest of their series.
+    pub(crate) backfill: bool,
     /// Labels by ordinal; not empty, but whether they are canonical is left to be checked.
     pub(crate) series: Vec<&'a [u8]>,
     /// Native histograms, in order.
@@ -381,12 +391,13 @@ impl<'a> PartView<'a> {
             return Err(EntryError::TooLarge(bytes.len()));
         }
         let mut reader = Reader::new(bytes);
-        let version = match reader.u8() {
-            Some(version @ VERSION..=VERSION_WITH_DELTAS) => version,
-            Some(found) => return Err(EntryError::Unknown { what: "part", found }),
-            None => return Err(malformed("part", "it is empty")),
-        };
+        let found = reader.u8().ok_or_else(|| malformed("part", "it is empty"))?;
+        let version = found & !BACKFILL_BIT;
+        if !(VERSION..=VERSION_WITH_DELTAS).contains(&version) {
+            return Err(EntryError::Unknown { what: "part", found });
+        }
         let mut view = decode_header(&mut reader)?;
+        view.backfill = found != version;
         decode_dictionary(&mut reader, &mut columns.dictionary)
             .ok_or_else(|| malformed("part", "its timestamps are cut"))?;
         decode_runs(&mut reader, view.series.len() as u64, columns)?;
@@ -441,6 +452,7 @@ fn decode_header<'a>(reader: &mut Reader<'a>) -> Result<PartView<'a>, EntryError
     Ok(PartView {
         tenant,
         ring_epoch,
+        backfill: false,
         series,
         histograms: Vec::new(),
         exemplars: Vec::new(),

@@ -151,6 +151,25 @@ fn golden_write_entry_with_extras() {
 }
 
 #[test]
+fn golden_write_entry_with_a_backfill() {
+    let mut part = PartBuilder::new("acme", 7);
+    part.backfill();
+    part.known(10, 1_600_000_000_000, 1.5);
+    part.known_histogram(3, 1_600_000_015_000, &Histogram::stale());
+    let parts = [part.finish(), sample_part()];
+    let entry = encode_write_entry(1_700_000_020_000, &parts);
+    crate::golden::check("entry-write-backfill-v2", &entry);
+    for (part, expected) in parts.iter().zip([(true, 1), (false, 0)]) {
+        let view = PartView::decode(part, &mut Columns::default()).unwrap();
+        assert_eq!((view.backfill, view.histograms.len()), expected);
+    }
+    for found in [0x80, 0x85] {
+        let unknown = EntryError::Unknown { what: "part", found };
+        assert_eq!(check_part(&[found]), Err(unknown));
+    }
+}
+
+#[test]
 fn a_part_has_the_lowest_version_that_can_hold_it() {
     let mut part = PartBuilder::new("acme", 7);
     part.known(1, 5, 1.0);
@@ -230,9 +249,13 @@ fn series_with_timestamps_of_their_own_are_one_run() {
 proptest! {
     #[test]
     fn parts_round_trip(
-        samples in proptest::collection::vec((any::<bool>(), 0u64..6, prop_oneof![0i64..4, any::<i64>()], any::<u64>()), 0..60)
+        samples in proptest::collection::vec((any::<bool>(), 0u64..6, prop_oneof![0i64..4, any::<i64>()], any::<u64>()), 0..60),
+        backfill in any::<bool>(),
     ) {
         let mut part = PartBuilder::new("tenant", 3);
+        if backfill {
+            part.backfill();
+        }
         for job in ["a", "b", "c", "d", "e", "f"] {
             part.series(labels(job).as_bytes());
         }

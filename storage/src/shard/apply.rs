@@ -196,6 +196,9 @@ impl Shard {
             late: 0,
             histogram_bytes: 0,
         };
+        if part.backfill {
+            run.rules.ooo_window_ms = u64::MAX;
+        }
         let registration = Registration {
             part,
             limits: &limits,

@@ -120,7 +120,8 @@ async fn push(app: App, (path, format, dialect): (&str, Format, Dialect), reques
             format,
             dialect,
             encoding: encoding(&head.headers)?,
-            is_all_or_nothing: dialect == Dialect::Influx3 && !accepts_partial(&parameters)?,
+            is_all_or_nothing: dialect == Dialect::Influx3
+                && write::switch(&head, "accept_partial")? == Some(false),
             parameters: &parameters,
             found: &mut found,
         })
@@ -153,16 +154,6 @@ async fn add_labels_of_path(
         parameters.push(("extra_label".into(), format!("{name}={value}")));
     }
     Ok(())
-}
-
-fn accepts_partial(parameters: &[(String, String)]) -> Result<bool, ApiError> {
-    let given = parameters.iter().find(|(name, _)| name == "accept_partial");
-    given.map_or(Ok(true), |(_, value)| {
-        value.to_ascii_lowercase().parse().map_err(|_| {
-            let what = format!("expected accept_partial=true or false, found `{value:.100}`");
-            ApiError::new(ErrorCode::BadData, what)
-        })
-    })
 }
 
 fn encoding(headers: &HeaderMap) -> Result<Option<Encoding>, ApiError> {
