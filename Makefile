@@ -196,6 +196,18 @@ bench-restart: ## Measure how long a killed cluster takes to be ready again, wit
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))restart" $(ARGS)
 
+.PHONY: bench-year
+bench-year: ## Measure memory and restarts after a month and a year of 24,000 series that are replaced daily
+	@scripts/setup.sh build
+	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
+	@exec "$(dir $(QUORATE))months" year $(ARGS)
+
+.PHONY: bench-quarter
+bench-quarter: ## Measure queries over 90 days of short-lived pods, beside VictoriaMetrics, and then a deletion
+	@scripts/setup.sh bench
+	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
+	@exec "$(dir $(QUORATE))months" quarter $(ARGS)
+
 .PHONY: bench-rules
 bench-rules: ## Measure the CPU time of 10,000 rules over 100,000 series, beside Prometheus
 	@scripts/setup.sh bench

@@ -12,7 +12,7 @@ use crate::fleet::{Hosts, SERIES_PER_HOST, Stamps};
 /// A retryable refusal is retried at most this often, and after this pause.
 const MAX_RETRIES: u32 = 500;
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How much is sent, and how.
 #[derive(Debug, Clone, Copy)]
@@ -177,6 +177,16 @@ impl Sent {
     }
 }
 
+/// The error of a request that is refused for good.
+#[derive(Debug)]
+pub(crate) struct Refused(pub(crate) String);
+
+impl std::fmt::Display for Refused {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(&self.0)
+    }
+}
+
 /// Sends one request until it is acknowledged, and returns how often it was refused for the moment.
 pub(crate) fn post(agent: &ureq::Agent, url: &str, body: &[u8]) -> Result<u32> {
     for retries in 0..=MAX_RETRIES {
@@ -192,7 +202,7 @@ pub(crate) fn post(agent: &ureq::Agent, url: &str, body: &[u8]) -> Result<u32> {
         match status {
             200..=299 => return Ok(retries),
             429 | 500..=599 => std::thread::sleep(RETRY_PAUSE),
-            _ => bail!("{url} refused a request: {status} {text}"),
+            _ => bail!(Refused(format!("{url} refused a request: {status} {text}"))),
         }
     }
     bail!("{url} refused a request {MAX_RETRIES} times")

@@ -40,6 +40,11 @@ pub fn memory_bytes(pid: u32) -> Result<u64> {
     Ok(field(&format!("/proc/{pid}/status"), "VmRSS:")? * 1_024)
 }
 
+/// The same without mapped files, which the kernel can drop at any time.
+pub fn anonymous_memory_bytes(pid: u32) -> Result<u64> {
+    Ok(field(&format!("/proc/{pid}/status"), "RssAnon:")? * 1_024)
+}
+
 /// Bytes that a process has had written to disks so far: whole pages, each time they were made dirty.
 pub fn written_bytes(pid: u32) -> Result<u64> {
     field(&format!("/proc/{pid}/io"), "write_bytes:")
@@ -55,16 +60,27 @@ fn field(path: &str, name: &str) -> Result<u64> {
 
 /// Disk space that everything below a directory takes. Files that vanish meanwhile count nothing.
 pub fn disk_bytes(directory: &Path) -> u64 {
+    disk_bytes_of(directory, "")
+}
+
+/// The same of the files whose names have this ending.
+pub fn disk_bytes_of(directory: &Path, ending: &str) -> u64 {
     let mut bytes = 0;
     for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
         let Ok(metadata) = entry.metadata() else { continue };
-        bytes += if metadata.is_dir() {
-            disk_bytes(&entry.path())
-        } else {
-            metadata.blocks() * 512
-        };
+        if metadata.is_dir() {
+            bytes += disk_bytes_of(&entry.path(), ending);
+        } else if entry.file_name().to_string_lossy().ends_with(ending) {
+            bytes += metadata.blocks() * 512;
+        }
     }
     bytes
+}
+
+/// The middle one of some measurements, of which there is at least one.
+pub fn median(mut values: Vec<f64>) -> f64 {
+    values.sort_by(f64::total_cmp);
+    values[values.len() / 2]
 }
 
 /// The machine, for the record: model and number of processors.
@@ -100,5 +116,6 @@ mod tests {
         std::fs::create_dir(directory.path().join("below")).unwrap();
         std::fs::write(directory.path().join("below/file"), vec![1; 100_000]).unwrap();
         assert!((100_000..200_000).contains(&disk_bytes(directory.path())));
+        assert_eq!(disk_bytes_of(directory.path(), ".sst"), 0);
     }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Deserialize;
 
@@ -21,7 +21,11 @@ const START: Duration = Duration::from_secs(120);
 const STOP: Duration = Duration::from_secs(60);
 /// Bytes of an answer at most.
 const MAX_ANSWER: u64 = 1 << 30;
-const POLL: Duration = Duration::from_millis(50);
+/// Short beside a restart, which is timed by it.
+const POLL: Duration = Duration::from_millis(10);
+/// A server that uses less than this share of a core has no flush or merge to do.
+const QUIET_CORES: f64 = 0.05;
+const QUIET: Duration = Duration::from_secs(1_200);
 
 /// What can be measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -41,6 +45,9 @@ pub enum Product {
     /// One node.
     #[value(skip)]
     QuorateAlone,
+    /// One node without `quorate dev` around it, whose polling would blur the time of a start.
+    #[value(skip)]
+    QuorateServer,
     /// Debian's Alertmanager, with the `alertmanager.yml` of the directory that it is started below.
     #[value(skip)]
     Alertmanager,
@@ -115,6 +122,7 @@ impl Product {
             Product::Prometheus => "prometheus",
             Product::VictoriaMetrics => "victoria-metrics",
             Product::QuorateAlone => "quorate-1",
+            Product::QuorateServer => "quorate-server",
             Product::Alertmanager => "alertmanager",
         }
     }
@@ -126,6 +134,7 @@ impl Product {
             Product::Prometheus
             | Product::VictoriaMetrics
             | Product::QuorateAlone
+            | Product::QuorateServer
             | Product::Alertmanager => 1,
         }
     }
@@ -133,9 +142,11 @@ impl Product {
     /// Where its program is, or what to do about that it isn't.
     pub fn program(self) -> Result<PathBuf> {
         let (path, hint) = match self {
-            Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive | Product::QuorateAlone => {
-                (quorate_path()?, "cargo build -p quorate-node")
-            }
+            Product::Quorate
+            | Product::QuorateEncrypted
+            | Product::QuorateOfFive
+            | Product::QuorateAlone
+            | Product::QuorateServer => (quorate_path()?, "cargo build -p quorate-node"),
             Product::Prometheus => ("/usr/bin/prometheus".into(), "apt-get install prometheus"),
             Product::Alertmanager => (
                 "/usr/bin/prometheus-alertmanager".into(),
@@ -177,6 +188,8 @@ impl Product {
         // The kernel kills it when the benchmark dies, however that happens.
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "--"]).arg(program);
+        let mut addresses = free_addresses();
+        let mut free_address = || addresses.next().context("no free port on loopback");
         let address = free_address()?;
         match self {
             Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive | Product::QuorateAlone => {
@@ -198,6 +211,13 @@ impl Product {
                 command.env("QUORATE_LIMITS_RETENTION", RETENTION);
                 command
                     .args(["dev", "--nodes", nodes, "--no-collector", "--json", "--dir"])
+                    .arg(&data);
+            }
+            Product::QuorateServer => {
+                command.args(["server", "--node-id", "1", "--replication-factor", "1"]);
+                command.args(["--http-listen", &address]);
+                command
+                    .args(["--grpc-listen", &free_address()?, "--data-dir"])
                     .arg(&data);
             }
             Product::Prometheus => {
@@ -245,7 +265,9 @@ impl Product {
             Product::Quorate | Product::QuorateEncrypted | Product::QuorateOfFive | Product::QuorateAlone => {
                 running.await_announcement(&out)
             }
-            Product::Prometheus | Product::Alertmanager => running.await_ok("/-/ready"),
+            Product::QuorateServer | Product::Prometheus | Product::Alertmanager => {
+                running.await_ok("/-/ready")
+            }
             Product::VictoriaMetrics => running.await_ok("/health"),
         };
         started.with_context(|| std::fs::read_to_string(&errors).unwrap_or_default())?;
@@ -291,6 +313,25 @@ impl Running {
     /// CPU time that all its processes have used so far, user and system, in seconds.
     pub fn cpu_seconds(&self) -> Result<f64> {
         self.pids.iter().map(|pid| measure::cpu_seconds(*pid)).sum()
+    }
+
+    /// Anonymous resident memory of all its processes, in bytes.
+    pub fn anonymous_memory_bytes(&self) -> Result<u64> {
+        self.pids
+            .iter()
+            .map(|pid| measure::anonymous_memory_bytes(*pid))
+            .sum()
+    }
+
+    /// Waits until it has had next to nothing to do for a whole `period`.
+    pub fn await_quiet(&self, period: Duration) -> Result<()> {
+        until(QUIET, || {
+            let before_s = self.cpu_seconds()?;
+            std::thread::sleep(period);
+            let used_s = self.cpu_seconds()? - before_s;
+            ensure!(used_s <= QUIET_CORES * period.as_secs_f64(), "it is still busy");
+            Ok(())
+        })
     }
 
     /// The value of a figure at `/metrics`, summed up over all processes and labels.
@@ -467,12 +508,8 @@ fn quorate_path() -> Result<PathBuf> {
     Ok(own.with_file_name("quorate"))
 }
 
-/// A port below the kernel's range for outgoing connections, so that none of those takes it.
-fn free_address() -> Result<String> {
-    for port in 21_000..32_000 {
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
-            return Ok(format!("127.0.0.1:{port}"));
-        }
-    }
-    bail!("no free port on loopback")
+/// Ports below the kernel's range for outgoing connections, so that none of those takes them.
+fn free_addresses() -> impl Iterator<Item = String> {
+    let addresses = (21_000..32_000).map(|port| format!("127.0.0.1:{port}"));
+    addresses.filter(|address| TcpListener::bind(address).is_ok())
 }

@@ -4,13 +4,12 @@
 pub(crate) fn put_series(body: &mut Vec<u8>, labels: &[u8], samples: impl Iterator<Item = (i64, f64)>) {
     let mut series = labels.to_vec();
     for (t, value) in samples {
-        let mut sample = vec![0x09];
-        sample.extend_from_slice(&value.to_bits().to_le_bytes());
-        sample.push(0x10);
-        put_varint(&mut sample, t as u64);
-        series.push(0x12);
-        put_varint(&mut series, sample.len() as u64);
-        series.extend_from_slice(&sample);
+        // The second byte is the sample's length, which is always below 128.
+        let start = series.len();
+        let [a, b, c, d, e, f, g, h] = value.to_le_bytes();
+        series.extend_from_slice(&[0x12, 0, 0x09, a, b, c, d, e, f, g, h, 0x10]);
+        put_varint(&mut series, t as u64);
+        series[start + 1] = (series.len() - start - 2) as u8;
     }
     body.push(0x0a);
     put_varint(body, series.len() as u64);

@@ -8,6 +8,7 @@ use clap::Parser;
 use quorate_bench::fleet::Stamps;
 use quorate_bench::history::HistoryArgs;
 use quorate_bench::load::LoadOptions;
+use quorate_bench::measure::median;
 use quorate_bench::servers::{DataArgs, Product, Running, ask, measure_each};
 use quorate_bench::table;
 use serde::Serialize;
@@ -147,8 +148,7 @@ fn measure_product(product: Product, args: &Args, end_s: i64) -> Result<Timing> 
             ask()?;
             took_ms.push(asked.elapsed().as_secs_f64() * 1e3);
         }
-        took_ms.sort_by(f64::total_cmp);
-        median_ms.push(took_ms[took_ms.len() / 2]);
+        median_ms.push(median(took_ms));
         cpu_ms.push((running.cpu_seconds()? - before_s) * 1e3 / args.times as f64);
     }
     running.stop()?;

@@ -1,0 +1,340 @@
+//! Pods that are replaced again and again, and their history in fast motion: oldest first, by remote write.
+
+use std::ops::Range;
+
+use anyhow::Result;
+use serde::{Deserialize, Serialize};
+
+use crate::load::{REQUEST_TIMEOUT, Refused, post};
+use crate::random::Random;
+use crate::wire::{encode_labels, put_series};
+
+/// Of a container, of its HTTP server, and `kube_pod_info`.
+pub const SERIES_PER_POD: usize = 30;
+/// Pods of a service. The name of a pod ends in its number among them, from 0.
+pub const REPLICAS: usize = 5;
+const NAMESPACES: usize = 10;
+const NODES: u64 = 12;
+/// The first services have far more errors than the others, so that the top five are the same however a server
+/// extrapolates its rates.
+const FAILING_SERVICES: usize = 5;
+/// 7,500 series: Prometheus sends 2,000 at a time, and VictoriaMetrics's agent 10,000.
+const PODS_PER_REQUEST: usize = 250;
+const BOUNDS: [&str; 10] = [
+    "0.005", "0.01", "0.025", "0.05", "0.1", "0.25", "0.5", "1", "2.5", "+Inf",
+];
+
+/// Who is scraped.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub enum Targets {
+    /// One kubelet has the series of all pods, and they are all replaced at once.
+    One,
+    /// Each pod is a target, and they are replaced one after another.
+    EachPod,
+}
+
+/// A history. The same figures give the same samples.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct Churn {
+    /// Pods that live at a time.
+    pub pods: usize,
+    /// Who is scraped.
+    pub targets: Targets,
+    /// Scrapes in the life of a pod.
+    pub life_scrapes: u32,
+    /// Scrapes in all.
+    pub scrapes: u32,
+    /// Samples that a request has of each series.
+    pub scrapes_per_request: u32,
+    /// Between scrapes, in milliseconds.
+    pub interval_ms: i64,
+    /// Time of the last scrape, milliseconds since the Unix epoch.
+    pub end_ms: i64,
+}
+
+/// What the servers didn't take at once.
+#[derive(Debug, Default, Clone, Serialize)]
+pub struct Refusals {
+    /// Requests that were refused for good, whole or in part.
+    pub refused: u64,
+    /// How often a request was refused for the moment, and sent again.
+    pub retries: u64,
+    /// What the first refusal for good said.
+    #[serde(skip)]
+    pub first: Option<String>,
+}
+
+/// Sends a history, in as many parts as wanted.
+#[derive(Debug)]
+pub struct Player {
+    churn: Churn,
+    shapes: Vec<Shape>,
+    pods: Vec<Pod>,
+    next_scrape: u32,
+    /// Of all parts so far.
+    pub refusals: Refusals,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Values {
+    One,
+    /// Whole numbers from this one to an eighth more.
+    Gauge(u64),
+    /// Grows by this much in a scrape, or up to an eighth more.
+    Counter(u64),
+    /// The same, in hundredths.
+    Seconds(u64),
+    Errors,
+}
+
+/// One of the series of every pod. Its labels are encoded in pieces, between which those of the pod belong.
+#[derive(Debug)]
+struct Shape {
+    before_instance: Vec<u8>,
+    before_namespace: Vec<u8>,
+    values: Values,
+}
+
+#[derive(Debug)]
+struct Pod {
+    /// How many had its place before it.
+    generation: u32,
+    errors_per_scrape: u64,
+    labels: Vec<Vec<u8>>,
+    totals: [u64; SERIES_PER_POD],
+    random: Random,
+}
+
+impl Churn {
+    /// Milliseconds since the Unix epoch.
+    pub fn time_ms(&self, scrape: u32) -> i64 {
+        self.end_ms - i64::from(self.scrapes - 1 - scrape) * self.interval_ms
+    }
+
+    /// By how many scrapes the lives of the pods in this place are ahead.
+    fn lead(&self, place: usize) -> u32 {
+        match self.targets {
+            Targets::One => 0,
+            Targets::EachPod => (place * self.life_scrapes as usize / self.pods) as u32,
+        }
+    }
+}
+
+impl Player {
+    /// Begins before the first scrape.
+    pub fn new(churn: Churn) -> Player {
+        let shapes = shapes();
+        let pods = (0..churn.pods).map(|place| Pod::new(&churn, &shapes, place, 0));
+        Player {
+            churn,
+            pods: pods.collect(),
+            shapes,
+            next_scrape: 0,
+            refusals: Refusals::default(),
+        }
+    }
+
+    /// Sends the scrapes before `until` that weren't sent yet to each of the servers, `host:port`.
+    pub fn play(&mut self, until: u32, servers: &[&str]) -> Result<()> {
+        let config = ureq::Agent::config_builder()
+            .timeout_global(Some(REQUEST_TIMEOUT))
+            .http_status_as_error(false);
+        let agent: ureq::Agent = config.build().into();
+        let (mut encoder, mut body) = (snap::raw::Encoder::new(), Vec::new());
+        while self.next_scrape < until {
+            let scrapes = self.next_scrape..until.min(self.next_scrape + self.churn.scrapes_per_request);
+            for first in (0..self.churn.pods).step_by(PODS_PER_REQUEST) {
+                body.clear();
+                for place in first..self.churn.pods.min(first + PODS_PER_REQUEST) {
+                    self.put_place(place, scrapes.clone(), &mut body);
+                }
+                let request = encoder.compress_vec(&body)?;
+                for server in servers {
+                    self.refusals
+                        .count(post(&agent, &format!("http://{server}/api/v1/write"), &request))?;
+                }
+            }
+            self.next_scrape = scrapes.end;
+        }
+        Ok(())
+    }
+
+    /// Appends the samples of the pods that have this place during these scrapes.
+    fn put_place(&mut self, place: usize, mut scrapes: Range<u32>, body: &mut Vec<u8>) {
+        let (churn, pod) = (&self.churn, &mut self.pods[place]);
+        while !scrapes.is_empty() {
+            let generation = (scrapes.start + churn.lead(place)) / churn.life_scrapes;
+            if generation != pod.generation {
+                *pod = Pod::new(churn, &self.shapes, place, generation);
+            }
+            let end = scrapes
+                .end
+                .min((generation + 1) * churn.life_scrapes - churn.lead(place));
+            for ((shape, labels), total) in self.shapes.iter().zip(&pod.labels).zip(&mut pod.totals) {
+                let samples = (scrapes.start..end).map(|scrape| {
+                    let value = shape.values.next(total, pod.errors_per_scrape, &mut pod.random);
+                    (churn.time_ms(scrape), value)
+                });
+                put_series(body, labels, samples);
+            }
+            scrapes.start = end;
+        }
+    }
+}
+
+impl Refusals {
+    /// Errors other than a refusal are passed on.
+    fn count(&mut self, answer: Result<u32>) -> Result<()> {
+        match answer {
+            Ok(retries) => self.retries += u64::from(retries),
+            Err(error) => {
+                let Refused(text) = error.downcast()?;
+                self.refused += 1;
+                self.first.get_or_insert(text);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Values {
+    fn next(self, total: &mut u64, errors_per_scrape: u64, random: &mut Random) -> f64 {
+        let mut about = |least: u64| least + random.below(least / 8 + 1);
+        let mut grow = |least: u64| {
+            *total += about(least);
+            *total as f64
+        };
+        match self {
+            Values::One => 1.0,
+            Values::Counter(least) => grow(least),
+            Values::Seconds(least) => grow(least) / 100.0,
+            Values::Errors => grow(errors_per_scrape),
+            Values::Gauge(least) => about(least) as f64,
+        }
+    }
+}
+
+impl Pod {
+    fn new(churn: &Churn, shapes: &[Shape], place: usize, generation: u32) -> Pod {
+        let number = u64::from(generation) * churn.pods as u64 + place as u64;
+        let mut random = Random::new(number);
+        let service = place / REPLICAS;
+        let name = format!(
+            "service-{service}-{:010x}-{}",
+            random.next() >> 24,
+            place % REPLICAS
+        );
+        let (instance, job) = match churn.targets {
+            Targets::One => ("node-0:10250".to_owned(), "kubelet".to_owned()),
+            Targets::EachPod => {
+                let [.., a, b, c] = number.to_be_bytes();
+                (format!("10.{a}.{b}.{c}:8080"), format!("service-{service}"))
+            }
+        };
+        let target = encode_labels([("instance", instance.as_str()), ("job", &job)]);
+        let namespace = encode_labels([("namespace", format!("team-{}", service % NAMESPACES).as_str())]);
+        let node = encode_labels([("node", format!("node-{}", random.below(NODES)).as_str())]);
+        let pod = encode_labels([("pod", name.as_str())]);
+        let labels = shapes.iter().enumerate().map(|(at, shape)| {
+            // Only `kube_pod_info`, the first, says where the pod runs.
+            let node: &[u8] = if at == 0 { &node } else { &[] };
+            [
+                &shape.before_instance,
+                &target,
+                &shape.before_namespace,
+                &namespace,
+                node,
+                &pod,
+            ]
+            .concat()
+        });
+        Pod {
+            generation,
+            errors_per_scrape: if service < FAILING_SERVICES { 40 } else { 1 },
+            labels: labels.collect(),
+            totals: [0; SERIES_PER_POD],
+            random,
+        }
+    }
+}
+
+fn shapes() -> Vec<Shape> {
+    let shape = |name: &str, labels: &[(&str, &str)], values| Shape {
+        before_instance: encode_labels([&[("__name__", name)], labels].concat()),
+        before_namespace: Vec::new(),
+        values,
+    };
+    let plain = [
+        ("kube_pod_info", Values::One),
+        ("up", Values::One),
+        ("container_cpu_usage_seconds_total", Values::Seconds(3_000)),
+        ("container_cpu_cfs_throttled_seconds_total", Values::Seconds(40)),
+        ("container_memory_working_set_bytes", Values::Gauge(200 << 20)),
+        ("container_network_receive_bytes_total", Values::Counter(900_000)),
+        (
+            "container_network_transmit_bytes_total",
+            Values::Counter(2_500_000),
+        ),
+        ("go_goroutines", Values::Gauge(80)),
+        ("go_threads", Values::Gauge(12)),
+        ("process_open_fds", Values::Gauge(30)),
+        ("http_request_duration_seconds_count", Values::Counter(1_000)),
+        ("http_request_duration_seconds_sum", Values::Seconds(9_000)),
+    ];
+    let mut all = Vec::from(plain.map(|(name, values)| shape(name, &[], values)));
+    for handler in ["/cart", "/search"] {
+        let codes = [
+            ("200", Values::Counter(400)),
+            ("404", Values::Counter(16)),
+            ("500", Values::Errors),
+            ("503", Values::Errors),
+        ];
+        all.extend(codes.map(|(code, values)| {
+            shape(
+                "http_requests_total",
+                &[("code", code), ("handler", handler)],
+                values,
+            )
+        }));
+    }
+    // A bucket grows by more than an eighth more than the one below it, so it never falls behind.
+    all.extend(BOUNDS.into_iter().zip(1..).map(|(bound, rank)| Shape {
+        before_namespace: encode_labels([("le", bound)]),
+        ..shape(
+            "http_request_duration_seconds_bucket",
+            &[],
+            Values::Counter(10 * rank * rank),
+        )
+    }));
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn pods_are_replaced_by_pods_with_new_series() {
+        for (targets, pods_in_all) in [(Targets::One, 30), (Targets::EachPod, 39)] {
+            let mut player = Player::new(Churn {
+                pods: 10,
+                targets,
+                life_scrapes: 20,
+                scrapes: 60,
+                scrapes_per_request: 1,
+                interval_ms: 1_000,
+                end_ms: 60_000,
+            });
+            let mut series = BTreeSet::new();
+            for scrape in 0..60 {
+                for place in 0..10 {
+                    player.put_place(place, scrape..scrape + 1, &mut Vec::new());
+                    series.extend(player.pods[place].labels.iter().cloned());
+                }
+            }
+            assert_eq!(series.len(), pods_in_all * SERIES_PER_POD, "{targets:?}");
+        }
+    }
+}
