@@ -100,11 +100,11 @@ test: ## Run every test
 	fi
 
 # Not part of `make test`, which has to work without micromamba. These tests are ignored, and their names have conda_.
-CONDA_PACKAGES := kubernetes-server=1.34.3 etcd=3.4.16
+CONDA_PACKAGES := kubernetes-server=1.34.3 etcd=3.4.16 grpcurl=1.9.3
 CONDA := $(CARGO_TARGET_DIR)/conda/$(shell echo $(CONDA_PACKAGES) | cksum | cut -d' ' -f1)
 
 .PHONY: test-conda
-test-conda: ## Run the tests that need programs from conda-forge: Kubernetes's API server; needs micromamba
+test-conda: ## Run the tests that need programs from conda-forge: Kubernetes's API server, grpcurl; needs micromamba
 	@scripts/setup.sh test
 	@if [[ ! -e "$(CONDA)/installed" ]]; then \
 		command -v micromamba >/dev/null || { echo "micromamba is missing; these tests install programs with it." >&2; exit 1; }; \
@@ -112,7 +112,7 @@ test-conda: ## Run the tests that need programs from conda-forge: Kubernetes's A
 		micromamba create --yes --quiet --prefix "$(CONDA)" --channel conda-forge $(CONDA_PACKAGES); \
 		touch "$(CONDA)/installed"; \
 	fi
-	@PATH="$$PATH:$(CONDA)/bin" $(CARGO) test $(LOCKED) --workspace --test scraping -- --ignored conda_
+	@PATH="$$PATH:$(CONDA)/bin" $(CARGO) test $(LOCKED) --workspace --test scraping --test grpc -- --ignored conda_
 
 # With quorate-proto, the features of RocksDB's build dependencies are those of the whole workspace.
 # Without it, Cargo would compile RocksDB a second time.

@@ -3,13 +3,19 @@
 //! `cargo run -p quorate-client --example write_and_query -- 10.0.0.1:7401,10.0.0.2:7401`
 
 use quorate_client::{Client, QueryOptions, RangeWindow, ReadLevel, Series};
+use std::error::Error;
+use std::io::Write;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
+async fn main() -> Result<(), Box<dyn Error>> {
     let endpoints = std::env::args()
         .nth(1)
         .unwrap_or_else(|| "127.0.0.1:7401".to_owned());
+    write_and_query(&endpoints, &mut std::io::stdout()).await
+}
+
+pub(crate) async fn write_and_query(endpoints: &str, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
     let client = Client::builder().endpoints(endpoints.split(',')).connect()?;
 
     let now_ms = i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?;
@@ -22,21 +28,24 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     // Ok: on disk on a majority of the replicas.
     let written = client.write(vec![wave]).await?;
-    println!(
+    writeln!(
+        out,
         "stored {} samples, {} were there already",
         written.samples_stored, written.samples_duplicate
-    );
+    )?;
     for receipt in &written.receipts {
-        println!(
+        writeln!(
+            out,
             "  shard {} at term {} index {}",
             receipt.shard, receipt.term, receipt.index
-        );
+        )?;
     }
     for rejection in &written.rejections {
-        println!(
+        writeln!(
+            out,
             "  refused {} ({}): {}",
             rejection.samples, rejection.reason, rejection.first
-        );
+        )?;
     }
 
     // Linearizable: sees the write above whichever node answers.
@@ -51,9 +60,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     };
     let answer = client.range("example_wave", window, &options).await?;
     for series in &answer.series {
-        println!("{}", series.labels);
+        writeln!(out, "{}", series.labels)?;
         for sample in series.samples() {
-            println!("  {} {:.3}", sample.timestamp_ms, sample.value);
+            writeln!(out, "  {} {:.3}", sample.timestamp_ms, sample.value)?;
         }
     }
     Ok(())

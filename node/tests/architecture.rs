@@ -146,6 +146,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "pushgateway",
             "kafka",
             "clean",
+            // For the test of its example.
+            "client",
         ],
     ),
     ("jepsen-like-tests", &["proto", "client"]),

@@ -2,6 +2,9 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+#[expect(dead_code, reason = "its `main` only reads the command line")]
+#[path = "../../client/examples/write_and_query.rs"]
+mod example;
 mod support;
 
 use std::process::Command;
@@ -199,5 +202,61 @@ fn the_python_example_works_beside_an_address_that_does_not_answer() {
     assert_eq!(
         python(&[&format!("{root}/examples/python/grpc_client.py"), &addresses]),
         "stored 3\nnow {'__name__': 'room_celsius', 'room': 'lab'} 21.5\nrange (23.5, 22.5, 21.5)\n"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rust_example_works_beside_an_address_that_is_closed() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start(dir.path(), 1);
+    // The port stays ours, and refuses connections because nobody listens.
+    let closed = tokio::net::TcpSocket::new_v4().unwrap();
+    closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let endpoints = format!("{},{}", closed.local_addr().unwrap(), cluster.grpc(0));
+    let mut out = Vec::new();
+    example::write_and_query(&endpoints, &mut out).await.unwrap();
+    let out = String::from_utf8(out).unwrap();
+    let lines: Vec<&str> = out.lines().collect();
+    let [stored, receipt, labels, samples @ ..] = &lines[..] else {
+        panic!("{out}");
+    };
+    assert_eq!(*stored, "stored 60 samples, 0 were there already");
+    assert!(receipt.starts_with("  shard "), "{out}");
+    assert_eq!(*labels, r#"example_wave{instance="laptop", job="example"}"#);
+    let values: Vec<_> = samples
+        .iter()
+        .filter_map(|line| line.rsplit(' ').next())
+        .collect();
+    assert_eq!(values, ["0.374", "0.982", "0.688", "-0.239", "-0.946", "-0.783"]);
+}
+
+#[test]
+#[ignore = "needs programs from conda-forge: make test-conda"]
+fn conda_the_lines_of_the_guide_work_with_grpcurl() {
+    let (_, section) = include_str!("../../docs/GRPC.md")
+        .split_once("\n## grpcurl\n")
+        .unwrap();
+    let lines = section.split("```").nth(1).unwrap().strip_prefix("sh\n").unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start(dir.path(), 1);
+    let script = lines.replace("127.0.0.1:7401", cluster.grpc(0));
+    let output = Command::new("sh").args(["-e", "-c", &script]).output().unwrap();
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    let out = String::from_utf8(output.stdout).unwrap();
+    let (description, answers) = out.split_once("\n}\n").unwrap();
+    assert!(description.contains("rpc Range"), "{out}");
+    let answers = serde_json::Deserializer::from_str(answers).into_iter::<serde_json::Value>();
+    let answers: Vec<_> = answers.map(Result::unwrap).collect();
+    let at = |pointer| answers.iter().find_map(|answer| answer.pointer(pointer));
+    assert_eq!(at("/samplesStored"), Some(&"1".into()), "{out}");
+    assert_eq!(at("/vector/samples/0/value"), Some(&21.5.into()), "{out}");
+    assert_eq!(
+        at("/series/0/valueBits/0"),
+        Some(&"4626744929681408000".into()),
+        "{out}"
     );
 }
