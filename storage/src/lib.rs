@@ -38,6 +38,7 @@ pub use extras::exemplars::MAX_EXEMPLAR_LABELS_BYTES;
 pub use extras::metadata::MAX_METADATA_BYTES;
 pub use index::activity::ACTIVITY_SPAN_MS;
 pub use limits::Limits;
+pub use limits::clock::RETENTION_GRACE_MS;
 pub use limits::quota::Quota;
 pub use limits::retention::TenantRetentions;
 pub use read::select::{SelectLimits, SelectedSeries};

@@ -110,7 +110,7 @@ fn churn_names_what_came_and_went() {
         write(&node.shard, index + 1, "zoo", &[("up", pod)], at_ms);
     }
     let shards = [node.shard.clone()];
-    let churn = |window_ms| Churn::of(&shards, "acme", window_ms, HOUR_MS);
+    let churn = |window_ms| Churn::of(&shards, "acme", window_ms, HOUR_MS).unwrap();
 
     let recent = churn(2 * SPAN_MS);
     // Two pods of two series each ended, and so many began: pod-17, 18 and 19.
@@ -138,7 +138,7 @@ fn churn_names_what_came_and_went() {
         all.values_by_label(10),
         [("instance".to_owned(), 21), ("__name__".to_owned(), 1)]
     );
-    assert_eq!(Churn::of(&shards, "nobody", SPAN_MS, HOUR_MS).series, 0);
+    assert_eq!(Churn::of(&shards, "nobody", SPAN_MS, HOUR_MS).unwrap().series, 0);
 }
 
 #[test]

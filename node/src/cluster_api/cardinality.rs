@@ -37,7 +37,7 @@ pub(super) fn cardinality(
     let mut answer = Cardinality {
         head: head(&series, limit),
         registered_series: series.registered_series,
-        churn: churn(&storage::Churn::of(shards, tenant, CHURN_MS, ACTIVE_MS), limit),
+        churn: churn(&storage::Churn::of(shards, tenant, CHURN_MS, ACTIVE_MS)?, limit),
         memory: SeriesMemory {
             series: memory.series,
             labels: memory.labels,

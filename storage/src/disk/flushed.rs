@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use hashbrown::HashSet;
+
 use crate::disk::meta_row::{Generation, ShardMeta};
 use crate::disk::rows::{self, CF_CHUNKS, Db, ReplicaKey, SlabKind};
 use crate::disk::slab::SeriesKey;
@@ -9,7 +11,7 @@ use crate::error::StorageError;
 use crate::index::metrics::Metrics;
 
 /// A range of rows that is deleted when the last reader is done with it.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, Hash)]
 pub(crate) struct RowRange {
     pub(crate) cf: &'static str,
     pub(crate) from: Vec<u8>,
@@ -22,6 +24,8 @@ pub(crate) struct Flushed {
     pub(crate) meta: Option<ShardMeta>,
     /// Parallel to `meta.generations`.
     pub(crate) chunks: Vec<Arc<RowRange>>,
+    /// The index blocks, ascending.
+    pub(crate) index: Vec<Arc<RowRange>>,
     pub(crate) labels: Option<Arc<RowRange>>,
     pub(crate) state: Option<Arc<RowRange>>,
     pub(crate) activity: Option<Arc<RowRange>>,
@@ -35,6 +39,7 @@ impl Flushed {
         Self {
             meta: None,
             chunks: Vec::new(),
+            index: Vec::new(),
             labels: None,
             state: None,
             activity: None,
@@ -45,13 +50,12 @@ impl Flushed {
 
     /// The view of a meta row; ranges that `previous` has too are shared with it.
     pub(crate) fn of(key: ReplicaKey, meta: ShardMeta, metrics: Arc<Metrics>, previous: &Self) -> Self {
-        let share = |range: RowRange| {
-            previous
-                .ranges()
-                .find(|old| ***old == range)
-                .cloned()
-                .unwrap_or_else(|| Arc::new(range))
-        };
+        let old: HashSet<Arc<RowRange>> = previous.ranges().cloned().collect();
+        let share = |range: RowRange| old.get(&range).cloned().unwrap_or_else(|| Arc::new(range));
+        let index = meta.ended.blocks.numbers().into_iter();
+        let index = index
+            .map(|block| share(index_range(key, meta.epoch, block)))
+            .collect();
         let chunks = meta
             .generations
             .iter()
@@ -64,6 +68,7 @@ impl Flushed {
         Self {
             meta: Some(meta),
             chunks,
+            index,
             labels,
             state,
             activity,
@@ -72,7 +77,7 @@ impl Flushed {
         }
     }
 
-    /// Where a series is sorted; `None` if nothing of it was ever flushed, or it is retired.
+    /// Where a series is sorted; `None` if nothing of it was ever flushed, or it is not in memory.
     pub(crate) fn series_key(&self, series: u64) -> Option<SeriesKey> {
         let metric = self.metrics.get(series)?;
         Some(SeriesKey { metric, series })
@@ -81,7 +86,11 @@ impl Flushed {
     /// All ranges of rows.
     pub(crate) fn ranges(&self) -> impl Iterator<Item = &Arc<RowRange>> {
         let series = self.activity.iter().chain(&self.labels).chain(&self.state);
-        self.chunks.iter().chain(series).chain(&self.extras)
+        self.chunks
+            .iter()
+            .chain(&self.index)
+            .chain(series)
+            .chain(&self.extras)
     }
 
     pub(crate) fn generations(&self) -> &[Generation] {
@@ -103,6 +112,15 @@ pub(crate) fn slab_range(key: ReplicaKey, generation: u64, kind: SlabKind) -> Ro
     let from = key.slabs(generation, kind);
     RowRange {
         cf: CF_CHUNKS,
+        to: rows::successor(from.clone()),
+        from,
+    }
+}
+
+pub(crate) fn index_range(key: ReplicaKey, epoch: u64, block: u64) -> RowRange {
+    let from = key.index_block(epoch, block);
+    RowRange {
+        cf: rows::CF_SERIES,
         to: rows::successor(from.clone()),
         from,
     }

@@ -26,6 +26,8 @@ pub(crate) struct LookupSource<'a> {
     pub(crate) db: &'a Db,
     pub(crate) key: ReplicaKey,
     pub(crate) flushed: &'a Flushed,
+    /// Where the series is sorted, if it is an ended one that `flushed` may not know.
+    pub(crate) ended: Option<SeriesKey>,
 }
 
 /// Keeps decoded columns between lookups, so that resending a large batch decodes each once. It also keeps where a
@@ -149,7 +151,7 @@ impl<D: Decode> Columns<D> {
         series: u64,
         timestamp_ms: i64,
     ) -> Result<Option<D::Value>, StorageError> {
-        let Some(series) = source.flushed.series_key(series) else {
+        let Some(series) = source.ended.or_else(|| source.flushed.series_key(series)) else {
             return Ok(None);
         };
         for generation in source.flushed.generations().iter().rev() {

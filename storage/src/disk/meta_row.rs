@@ -7,6 +7,7 @@ use bytes::Bytes;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 use roaring::RoaringBitmap;
 
+use crate::disk::index::EndedState;
 use crate::disk::tombstones::Tombstones;
 use crate::frame::{put_bitmap, seal, take_bitmap, unseal};
 use crate::limits::Limits;
@@ -15,7 +16,9 @@ use crate::limits::quota::Quotas;
 use crate::limits::retention::Retentions;
 
 const MAGIC: [u8; 3] = *b"QSM";
+/// The versions: before format level 6, and with what that adds at the end.
 const VERSION: u8 = 9;
+const VERSION_WITH_ENDED: u8 = 10;
 
 /// How often the samples of a generation have been merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -112,13 +115,15 @@ pub(crate) struct ShardMeta {
     /// See `State::with_histograms`.
     pub(crate) with_histograms: RoaringBitmap,
     pub(crate) retentions: Retentions,
+    pub(crate) ended: EndedState,
 }
 
 impl ShardMeta {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(128 + self.generations.len() * 40);
         out.extend_from_slice(&MAGIC);
-        out.push(VERSION);
+        let with_ended = self.clock.limits().active_series;
+        out.push(if with_ended { VERSION_WITH_ENDED } else { VERSION });
         put_u64(&mut out, self.position.term);
         put_u64(&mut out, self.position.index);
         out.push(u8::from(self.membership.is_some()));
@@ -161,6 +166,11 @@ impl ShardMeta {
         self.quotas.encode(&mut out);
         put_bitmap(&mut out, &self.with_histograms);
         self.retentions.encode(&mut out);
+        if with_ended {
+            put_i64(&mut out, self.clock.held_until_ms);
+            self.retentions.encode_holds(&mut out);
+            self.ended.encode(&mut out);
+        }
         seal(&mut out);
         out
     }
@@ -171,14 +181,27 @@ impl ShardMeta {
         if reader.array() != Some(MAGIC) {
             return Err("it does not begin with QSM");
         }
-        if reader.u8() != Some(VERSION) {
+        let Some(version @ (VERSION | VERSION_WITH_ENDED)) = reader.u8() else {
             return Err("its version is unknown to this program");
+        };
+        let mut meta = Self::decode_fields(&mut reader).ok_or("its fields are malformed")?;
+        if meta.clock.limits().active_series != (version == VERSION_WITH_ENDED) {
+            return Err("its version is not that of its limits");
         }
-        let meta = Self::decode_fields(&mut reader).ok_or("its fields are malformed")?;
+        if version == VERSION_WITH_ENDED {
+            meta.decode_ended(&mut reader).ok_or("its fields are malformed")?;
+        }
         if !reader.is_empty() {
             return Err("bytes follow its end");
         }
         Ok(meta)
+    }
+
+    fn decode_ended(&mut self, reader: &mut Reader<'_>) -> Option<()> {
+        self.clock.held_until_ms = reader.varint_i64()?;
+        self.retentions.decode_holds(reader)?;
+        self.ended = EndedState::decode(reader)?;
+        Some(())
     }
 
     fn decode_fields(reader: &mut Reader<'_>) -> Option<Self> {
@@ -231,6 +254,7 @@ impl ShardMeta {
             now_ms,
             cut_ms,
             limits,
+            ..Clock::START
         };
         let valid = next_id > series;
         valid.then_some(Self {
@@ -250,6 +274,7 @@ impl ShardMeta {
             quotas,
             with_histograms,
             retentions,
+            ended: EndedState::default(),
         })
     }
 }
@@ -265,6 +290,7 @@ fn flag(reader: &mut Reader<'_>) -> Option<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::disk::index::IndexBlock;
     use crate::disk::tombstones::Tombstone;
     use crate::limits::quota::Quota;
     use proptest::prelude::*;
@@ -305,6 +331,7 @@ mod tests {
                 now_ms: 1_700_000_901_000,
                 cut_ms: 1_698_704_901_000,
                 limits: Some(Limits::default()),
+                ..Clock::START
             },
             next_id: 11,
             epoch: 2,
@@ -319,7 +346,36 @@ mod tests {
             quotas,
             with_histograms: [4, 7].into_iter().collect(),
             retentions,
+            ended: EndedState::default(),
         }
+    }
+
+    fn meta_with_ended() -> ShardMeta {
+        let mut meta = meta();
+        meta.clock.set_limits(Limits {
+            retention_ms: 7 * 86_400_000,
+            active_series: true,
+            ..Limits::default()
+        });
+        meta.retentions
+            .replace([("acme".to_owned(), 3_600_000)].into(), &meta.clock);
+        let block = IndexBlock {
+            number: 4,
+            series: 3,
+            label_bytes: 120,
+            rows: 7,
+            min_ms: 1_700_000_000_000,
+            max_ms: 1_700_000_060_000,
+            min_id: 1,
+            max_id: 8,
+        };
+        meta.ended.blocks.next_number = 5;
+        meta.ended.blocks.by_tenant.insert("acme".to_owned(), vec![block]);
+        meta.ended.deleted.insert(8);
+        meta.ended.waiting.insert(9);
+        meta.ended.since.first_id = 10;
+        meta.ended.since.written.insert(202_650);
+        meta
     }
 
     #[test]
@@ -327,6 +383,9 @@ mod tests {
         let bytes = meta().encode();
         crate::golden::check("meta-v9", &bytes);
         assert_eq!(ShardMeta::decode(&bytes), Ok(meta()));
+        let bytes = meta_with_ended().encode();
+        crate::golden::check("meta-v10", &bytes);
+        assert_eq!(ShardMeta::decode(&bytes), Ok(meta_with_ended()));
         let empty = ShardMeta {
             membership: None,
             clock: Clock::START,
@@ -343,8 +402,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn damage_is_seen(at: usize, xor in 1u8..=255) {
-            let mut bytes = meta().encode();
+        fn damage_is_seen(with_ended: bool, at: usize, xor in 1u8..=255) {
+            let mut bytes = if with_ended { meta_with_ended() } else { meta() }.encode();
             let at = at % bytes.len();
             bytes[at] ^= xor;
             prop_assert!(ShardMeta::decode(&bytes).is_err());

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use rocksdb::{DBRawIteratorWithThreadMode, ReadOptions};
 
 use crate::disk::flushed::{
-    RowRange, activity_range, cf, chunk_range, extras_range, label_range, state_range,
+    RowRange, activity_range, cf, chunk_range, extras_range, index_range, label_range, state_range,
 };
 use crate::disk::meta_row::ShardMeta;
 use crate::disk::rows::{self, CF_CHUNKS, CF_SERIES, Db, ReplicaKey, synced};
@@ -123,6 +123,8 @@ pub(crate) fn unlisted(
     if let Some(meta) = meta {
         chunks.extend(meta.generations.iter().map(|g| chunk_range(key, g.number)));
         series.push(activity_range(key, meta.epoch, meta.state_generation));
+        let blocks = meta.ended.blocks.numbers().into_iter();
+        series.extend(blocks.map(|block| index_range(key, meta.epoch, block)));
         let labels = label_range(key, meta.epoch);
         series.push(RowRange {
             to: key.labels(meta.epoch, meta.next_id),

@@ -4,8 +4,8 @@
 //! range. Slab rows: `prefix | generation u64 | 'S' or 'H' | metric u32 | series u64 | first timestamp`. Times
 //! rows: `prefix | generation u64 | 'T' | row u64`. Label rows: `prefix | epoch u64 | 'L' | series u64`.
 //! State rows: `prefix | epoch u64 | 'T' | generation u64 | block u64`. Activity rows: `prefix | epoch u64 |
-//! 'A' | generation u64 | span`. Rows of extras: `prefix | epoch u64 | 'X' | generation u64 | row u64`. Meta
-//! row: the prefix alone.
+//! 'A' | generation u64 | span`. Rows of extras: `prefix | epoch u64 | 'X' | generation u64 | row u64`. Rows of
+//! index blocks: `prefix | epoch u64 | 'I' | block u64 | key within the block`. Meta row: the prefix alone.
 
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, DBWithThreadMode, MultiThreaded,
@@ -66,6 +66,7 @@ pub(crate) struct ReplicaKey {
 
 pub(crate) const KIND_ACTIVITY: u8 = b'A';
 pub(crate) const KIND_EXTRAS: u8 = b'X';
+pub(crate) const KIND_INDEX: u8 = b'I';
 pub(crate) const KIND_LABELS: u8 = b'L';
 pub(crate) const KIND_STATE: u8 = b'T';
 const KIND_VALUES: u8 = b'S';
@@ -143,6 +144,14 @@ impl ReplicaKey {
         let mut key = self.generation(epoch);
         key.push(KIND_LABELS);
         key.extend_from_slice(&series.to_be_bytes());
+        key
+    }
+
+    /// The prefix of the rows of an index block.
+    pub(crate) fn index_block(self, epoch: u64, block: u64) -> Vec<u8> {
+        let mut key = self.generation(epoch);
+        key.push(KIND_INDEX);
+        key.extend_from_slice(&block.to_be_bytes());
         key
     }
 
@@ -273,7 +282,8 @@ mod tests {
         assert_eq!(trailing_span(&key.activity(1, 2, -77)), Some(-77));
         assert!(key.activity(1, 2, -1) < key.activity(1, 2, 0));
         assert!(key.state(1, u64::MAX, u64::MAX) < key.extras(1, 0, 0));
-        assert!(key.activity(1, u64::MAX, i64::MAX) < key.labels(1, 0));
+        assert!(key.activity(1, u64::MAX, i64::MAX) < key.index_block(1, 0));
+        assert!(key.index_block(1, u64::MAX) < key.labels(1, 0));
         assert_eq!(successor(vec![1, 0xff]), vec![2]);
     }
 }

@@ -41,7 +41,7 @@ impl IdTable {
 
     /// The id with this hash that `same` accepts. It is asked about a few others too.
     #[inline]
-    pub(super) fn find(&self, hash: u32, same: impl Fn(u32) -> bool) -> Option<u32> {
+    pub(super) fn find(&self, hash: u32, mut same: impl FnMut(u32) -> bool) -> Option<u32> {
         let mut at = self.home(hash);
         loop {
             let bucket = self.buckets.get(at)?;

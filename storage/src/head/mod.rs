@@ -45,6 +45,8 @@ struct Rest {
 
 /// The tenant of heads whose series are retired.
 const NOBODY: u32 = u32::MAX;
+/// Set in the tenant of heads whose series have ended, so that no write finds them.
+pub(crate) const ENDED: u32 = 1 << 31;
 
 impl Head {
     /// What stays in the place of a retired series.

@@ -10,7 +10,7 @@ use crate::head::blocks::{Blocks, prefetch};
 use crate::head::chunk::{Chunk, ChunkError};
 use crate::head::heads::Heads;
 use crate::head::id_table::IdTable;
-use crate::head::{Head, HeadChunks, HeadCopy};
+use crate::head::{ENDED, Head, HeadChunks, HeadCopy};
 use crate::index::pair_lists::{PairIter, PairLists};
 use crate::index::postings::TenantIndex;
 
@@ -25,6 +25,9 @@ const LOOK_AHEAD: usize = 4;
 
 /// Chunks of series, ascending by id; those of a series are disjoint and in time order.
 pub(crate) type SeriesChunks = Vec<(u64, Vec<Chunk>)>;
+
+/// The id of each series of a part that has one.
+pub(crate) type SeriesIds = SmallVec<[Option<u64>; 1]>;
 
 /// What apply needs of a series besides its samples.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +56,10 @@ pub(crate) struct SeriesTable {
     by_hash: IdTable,
     /// Retired series that index, pairs and `by_hash` still know of.
     dead: u64,
+    /// Series that take no more samples, and wait for a flush to move them to disk.
+    ended: RoaringBitmap,
+    /// None of them has a later sample.
+    ended_ms: Option<i64>,
 }
 
 /// Where the memory of a table goes, in bytes.
@@ -77,6 +84,68 @@ impl SeriesTable {
         self.heads.live()
     }
 
+    /// How many series there are that have not ended.
+    pub(crate) fn open_series(&self) -> u64 {
+        self.len() - self.ended.len()
+    }
+
+    /// Those series, each with the time of its newest sample.
+    pub(crate) fn newest_of_open(&self) -> impl Iterator<Item = (u32, i64)> {
+        let open = self.heads.iter().filter(|(_, head)| head.tenant & ENDED == 0);
+        open.map(|(slot, head)| (slot as u32 + 1, head.newest_ms))
+    }
+
+    /// The series that have ended and are still in memory.
+    pub(crate) fn ended(&self) -> &RoaringBitmap {
+        &self.ended
+    }
+
+    /// None of them has a later sample.
+    pub(crate) fn ended_ms(&self) -> Option<i64> {
+        self.ended_ms
+    }
+
+    /// Hides series from writes. Their labels can be registered again.
+    pub(crate) fn end<I: IntoIterator<Item = u32>>(&mut self, ids: I) {
+        for id in ids {
+            if let Some((head, _)) = self.head_mut(id.into()) {
+                head.tenant |= ENDED;
+                let newest_ms = head.newest_ms;
+                self.ended_ms = self.ended_ms.max(Some(newest_ms));
+                self.ended.insert(id);
+            }
+        }
+    }
+
+    /// The ended series in memory that have these labels.
+    pub(crate) fn find_ended(&self, tenant: u32, labels: &[u8]) -> SmallVec<[u32; 1]> {
+        let (hash, mut found) = (hash(tenant, labels), SmallVec::new());
+        self.by_hash.find(hash, |id| {
+            if self.is_series(id, (tenant | ENDED, hash), labels) {
+                found.push(id);
+            }
+            false
+        });
+        found
+    }
+
+    /// The names of the tenants that have, or had, series here.
+    pub(crate) fn tenants(&self) -> impl Iterator<Item = &str> {
+        self.tenants.iter().map(|tenant| &*tenant.name)
+    }
+
+    /// Where the samples of heads lie.
+    pub(crate) fn blocks(&self) -> &Blocks {
+        &self.blocks
+    }
+
+    /// Bounds of a series' timestamps, inclusive.
+    #[inline]
+    pub(crate) fn life_ms(&self, id: u64) -> (i64, i64) {
+        let newest_ms = self.head(id).map_or(i64::MIN, |head| head.newest_ms);
+        (self.oldest_ms(id).unwrap_or(i64::MAX), newest_ms)
+    }
+
     /// The id that the next series gets.
     pub(crate) fn next_id(&self) -> u64 {
         self.heads.len() as u64 + 1
@@ -97,11 +166,6 @@ impl SeriesTable {
     /// The number of a tenant that has series.
     pub(crate) fn tenant(&self, name: &str) -> Option<u32> {
         self.tenant_numbers.get(name).copied()
-    }
-
-    /// How many series a tenant has.
-    pub(crate) fn tenant_series(&self, name: &str) -> u64 {
-        self.index_of(name).map_or(0, |index| index.all().len())
     }
 
     pub(crate) fn tenant_name(&self, number: u32) -> &str {
@@ -126,7 +190,7 @@ impl SeriesTable {
         Some((head, &mut self.blocks))
     }
 
-    /// The same, if the series is the tenant's.
+    /// The same, if the series is the tenant's and has not ended.
     #[inline]
     pub(crate) fn head_of(&mut self, tenant: Option<u32>, id: u64) -> Option<(&mut Head, &mut Blocks)> {
         // No tenant's number is that of retired series.
@@ -172,7 +236,7 @@ impl SeriesTable {
 
     /// The number of a series' tenant.
     pub(crate) fn tenant_of(&self, id: u64) -> Option<u32> {
-        Some(self.head(id)?.tenant)
+        Some(self.head(id)?.tenant & !ENDED)
     }
 
     /// What recovery needs of a series.
@@ -274,29 +338,28 @@ impl SeriesTable {
     }
 
     fn find_hashed(&self, tenant: u32, labels: &[u8], hash: u32) -> Option<u64> {
-        let index = self.index(tenant)?;
-        // The hash finds candidates; the full bytes decide. Retired series are of no tenant.
-        let same = |id: u32| {
-            let slot = id as usize - 1;
-            let of_tenant = |head: &Head| head.hash == hash && head.tenant == tenant;
-            self.heads.get(slot).is_some_and(of_tenant) && index.same(self.pairs.get(slot), labels)
-        };
+        let same = |id: u32| self.is_series(id, (tenant, hash), labels);
         self.by_hash.find(hash, same).map(u64::from)
     }
 
-    /// Whether no other series can be registered: `max_series` is reached, or the ids are used up.
-    pub(crate) fn is_full(&self, max_series: u64) -> bool {
-        self.len() >= max_series || self.next_id() > SERIES_MAX
+    /// The hash finds candidates; the full bytes decide. Retired series are of no tenant.
+    #[inline]
+    fn is_series(&self, id: u32, (tenant, hash): (u32, u32), labels: &[u8]) -> bool {
+        let slot = id as usize - 1;
+        let of_tenant = |head: &Head| head.hash == hash && head.tenant == tenant;
+        let same = |index: &TenantIndex| index.same(self.pairs.get(slot), labels);
+        self.heads.get(slot).is_some_and(of_tenant) && self.index(tenant & !ENDED).is_some_and(same)
     }
 
-    /// The ids of series by their canonical label bytes. Those that have none yet are given one, up to `max_series`;
-    /// beyond it they get `None`. An error when bytes are not canonical.
+    /// The ids of series by their canonical label bytes. Those that have none yet are given one. `admit` is asked about
+    /// each, with its place and the id that it has or would get; where it refuses, there is `None`. An error when bytes
+    /// are not canonical.
     pub(crate) fn find_or_register(
         &mut self,
         tenant: &str,
         series: &[&[u8]],
-        max_series: u64,
-    ) -> Result<SmallVec<[Option<u64>; 1]>, LabelError> {
+        mut admit: impl FnMut(usize, u64) -> bool,
+    ) -> Result<SeriesIds, LabelError> {
         // A new tenant gets the next number.
         let number = self.tenant(tenant).unwrap_or(self.tenants.len() as u32);
         let hashes: SmallVec<[u32; 1]> = series.iter().map(|labels| hash(number, labels)).collect();
@@ -306,10 +369,12 @@ impl SeriesTable {
                 self.by_hash.prefetch(*later);
             }
             let mut id = self.find_hashed(number, labels, *hash);
-            if id.is_none() {
-                labels::check_canonical(labels)?;
+            if let Some(id) = id {
+                ids.push(Some(id).filter(|id| admit(at, *id)));
+                continue;
             }
-            if id.is_none() && !self.is_full(max_series) {
+            labels::check_canonical(labels)?;
+            if self.next_id() <= SERIES_MAX && admit(at, self.next_id()) {
                 if number as usize == self.tenants.len() {
                     self.tenants.push(Tenant {
                         name: tenant.into(),
@@ -354,6 +419,10 @@ impl SeriesTable {
                 self.dead += 1;
             }
         }
+        self.ended -= ids;
+        if self.ended.is_empty() {
+            self.ended_ms = None;
+        }
         for tenant in &mut self.tenants {
             tenant.index.retire(ids);
         }
@@ -370,7 +439,7 @@ impl SeriesTable {
         tenants.resize_with(self.tenants.len(), TenantIndex::default);
         let mut labels = Vec::new();
         for (slot, head) in self.heads.iter() {
-            let number = head.tenant as usize;
+            let number = (head.tenant & !ENDED) as usize;
             let (Some(old), Some(new)) = (self.tenants.get(number), tenants.get_mut(number)) else {
                 continue;
             };
@@ -395,7 +464,9 @@ impl SeriesTable {
     /// Registers a series that [`Self::find`] does not know, by its canonical label bytes; `None` when
     /// they are not canonical or the table is full.
     pub(crate) fn register(&mut self, tenant: &str, labels: &[u8]) -> Option<u64> {
-        self.find_or_register(tenant, &[labels], SERIES_MAX).ok()?.pop()?
+        self.find_or_register(tenant, &[labels], |_, _| true)
+            .ok()?
+            .pop()?
     }
 
     /// Where the memory goes. Walks over all heads.

@@ -1,16 +1,18 @@
 //! Which series were active when: a set of ids for each span of time.
 //!
 //! A query about now looks at series that are active now, however many there were before. A series is
-//! active in the span in which it was registered, by the log's time, and in every span that it got a
-//! sample in. Bits are never taken back, not even by deletions: a span may name more series than have
-//! samples there, never fewer. Spans that lie before the retention cut are dropped, and with its last span
-//! a series is retired (`retire.rs`). All of this follows from the log alone, so replicas agree on it.
+//! active in every span that it got a sample in, and in that of the log's time when it takes room under the limits. Bits
+//! stay while a series is in memory, also after deletions: a span may name more series than have samples there, never
+//! fewer. Spans that lie before the retention cut are dropped, and with its last span a series is retired (`retire.rs`).
+//! All of this follows from the log alone, so replicas agree on it for all series that have not ended.
+//!
+//! From format level 6 on, limits count the series of the *current* spans: that of the log's time, the one before,
+//! and later ones.
 //!
 //! The sets are stored with the state rows of a flush. Row: `version ids crc32c`.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
-use std::ops::Range;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use roaring::{MultiOps, RoaringBitmap};
@@ -43,10 +45,24 @@ struct Span {
     grew: bool,
 }
 
+/// What has happened since series last ended (`end.rs`).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct SinceEnding {
+    /// The id of the first series that was registered since.
+    pub(crate) first_id: u64,
+    /// The spans before the current ones in which series became active.
+    pub(crate) written: BTreeSet<i64>,
+}
+
 /// The active series of all spans within retention.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Activity {
     spans: BTreeMap<i64, Span>,
+    /// The first current span; `None` before format level 6.
+    first_current: Option<i64>,
+    /// The series of the current spans.
+    active: RoaringBitmap,
+    since: SinceEnding,
 }
 
 impl Activity {
@@ -59,15 +75,74 @@ impl Activity {
             Arc::make_mut(&mut span.ids).insert(id);
             span.grew = true;
         }
+        if self.is_current(ms) {
+            self.active.insert(id);
+        } else if self.first_current.is_some() {
+            self.since.written.insert(span_of(ms));
+        }
     }
 
-    /// The same for series with ids in a row.
-    pub(crate) fn mark_all(&mut self, ids: Range<u64>, ms: i64) {
-        if !ids.is_empty() {
-            let span = self.spans.entry(span_of(ms)).or_default();
-            Arc::make_mut(&mut span.ids).extend(ids.map(|id| id as u32));
-            span.grew = true;
+    /// The same for several series, at the log's time.
+    pub(crate) fn mark_all(&mut self, ids: &RoaringBitmap, now_ms: i64) {
+        if ids.is_empty() {
+            return;
         }
+        let span = self.spans.entry(span_of(now_ms)).or_default();
+        Arc::make_mut(&mut span.ids).extend(ids);
+        span.grew = true;
+        if self.is_current(now_ms) {
+            self.active.extend(ids);
+        }
+    }
+
+    /// Counts active series as of the log's time. Returns whether the current spans are others than before.
+    pub(crate) fn count_active_at(&mut self, now_ms: i64) -> bool {
+        let first = span_of(now_ms) - 1;
+        if self.first_current.replace(first) == Some(first) {
+            return false;
+        }
+        self.active = self.spans.range(first..).map(|(_, span)| &*span.ids).union();
+        true
+    }
+
+    /// Whether a sample of this time makes its series count for the limits.
+    #[inline]
+    pub(crate) fn is_current(&self, ms: i64) -> bool {
+        self.first_current.is_some_and(|first| span_of(ms) >= first)
+    }
+
+    /// The series that count for the limits; none before format level 6.
+    pub(crate) fn active(&self) -> &RoaringBitmap {
+        &self.active
+    }
+
+    pub(crate) fn since(&self) -> &SinceEnding {
+        &self.since
+    }
+
+    pub(crate) fn restore_since(&mut self, since: SinceEnding) {
+        self.since = since;
+    }
+
+    /// Notes that series end now. Returns the spans before the current ones that were written since the last time.
+    pub(crate) fn take_written(&mut self, next_id: u64) -> BTreeSet<i64> {
+        self.since.first_id = next_id;
+        std::mem::take(&mut self.since.written)
+    }
+
+    /// Takes series out of all spans.
+    pub(crate) fn forget(&mut self, ids: &RoaringBitmap) {
+        if ids.is_empty() {
+            return;
+        }
+        self.active -= ids;
+        self.spans.retain(|_, span| {
+            if !span.ids.is_disjoint(ids) {
+                *Arc::make_mut(&mut span.ids) -= ids;
+                span.grew = true;
+            }
+            !span.ids.is_empty()
+        });
     }
 
     /// The series that were active in a span that the inclusive window touches.
@@ -190,7 +265,6 @@ pub(crate) fn decode(row: &[u8]) -> Result<RoaringBitmap, &'static str> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
-    use std::collections::{BTreeMap, BTreeSet};
 
     const SPAN: i64 = ACTIVITY_SPAN_MS;
 

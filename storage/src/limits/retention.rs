@@ -14,18 +14,49 @@ use crate::limits::clock::Clock;
 /// common retention.
 pub type TenantRetentions = BTreeMap<String, u64>;
 
-/// A tenant's own retention. `None` if it was removed: samples that it hid stay hidden.
+/// A tenant's own retention. Before format level 6, `None` if it was removed: samples that it hid stay hidden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Own {
     retention_ms: Option<u64>,
     /// The cut when this was set.
     floor_ms: i64,
+    /// The cut stands still until then, because the retention was shortened.
+    held_until_ms: i64,
 }
 
 impl Own {
+    const NONE: Self = Self {
+        retention_ms: None,
+        floor_ms: i64::MIN,
+        held_until_ms: i64::MIN,
+    };
+
     fn cut_ms(&self, now_ms: i64) -> i64 {
+        if now_ms < self.held_until_ms {
+            return self.floor_ms;
+        }
+        self.visible_ms(now_ms)
+    }
+
+    fn visible_ms(&self, now_ms: i64) -> i64 {
         let cut_ms = self.retention_ms.map(|ms| now_ms.saturating_sub_unsigned(ms));
         self.floor_ms.max(cut_ms.unwrap_or(i64::MIN))
+    }
+
+    /// What it becomes with another retention, from format level 6 on.
+    fn changed_to(self, retention_ms: u64, clock: &Clock) -> Self {
+        let is_shorter = self.retention_ms.is_none_or(|old| retention_ms < old);
+        Self {
+            retention_ms: Some(retention_ms),
+            floor_ms: self
+                .cut_ms(clock.now_ms)
+                .min(clock.now_ms.saturating_sub_unsigned(retention_ms)),
+            held_until_ms: if is_shorter {
+                clock.grace_ends_ms()
+            } else {
+                self.held_until_ms
+            },
+        }
     }
 }
 
@@ -36,12 +67,20 @@ pub(crate) struct Retentions {
 }
 
 impl Retentions {
-    /// Samples of a tenant before it are gone. Never goes back.
+    /// Samples of a tenant before it are gone. Only a longer retention moves it back, from format level 6 on.
     pub(crate) fn cut_ms(&self, tenant: &str, clock: &Clock) -> i64 {
         let own = self.by_tenant.get(tenant);
         clock
             .cut_ms
             .max(own.map_or(i64::MIN, |own| own.cut_ms(clock.now_ms)))
+    }
+
+    /// Samples of a tenant before it are not read and not taken, though they may still be kept.
+    pub(crate) fn visible_ms(&self, tenant: &str, clock: &Clock) -> i64 {
+        let own = self.by_tenant.get(tenant);
+        clock
+            .visible_ms()
+            .max(own.map_or(i64::MIN, |own| own.visible_ms(clock.now_ms)))
     }
 
     /// The tenants whose samples may begin later than those of others, with the cut.
@@ -60,24 +99,32 @@ impl Retentions {
 
     /// The log's time at which a tenant's cut that is now `cut_ms` reaches another time.
     pub(crate) fn reaches(&self, tenant: &str, time_ms: i64) -> i64 {
-        let own = self.by_tenant.get(tenant).and_then(|own| own.retention_ms);
-        own.map_or(i64::MAX, |ms| time_ms.saturating_add_unsigned(ms))
+        let own = self.by_tenant.get(tenant).unwrap_or(&Own::NONE);
+        let reached_ms = own.retention_ms.map(|ms| time_ms.saturating_add_unsigned(ms));
+        reached_ms.unwrap_or(i64::MAX).max(own.held_until_ms)
     }
 
     /// Takes up what an entry sets, for all tenants at once.
     pub(crate) fn replace(&mut self, wanted: TenantRetentions, clock: &Clock) {
+        if clock.limits().active_series {
+            let changed = wanted.into_iter().map(|(tenant, ms)| {
+                let own = self
+                    .by_tenant
+                    .get(&tenant)
+                    .unwrap_or(&Own::NONE)
+                    .changed_to(ms, clock);
+                (tenant, own)
+            });
+            self.by_tenant = changed.collect();
+            return;
+        }
         self.by_tenant.retain(|_, own| {
             own.floor_ms = own.cut_ms(clock.now_ms);
             own.retention_ms = None;
             own.floor_ms > clock.cut_ms
         });
         for (tenant, ms) in wanted {
-            let floor_ms = i64::MIN;
-            let own = self.by_tenant.entry(tenant).or_insert(Own {
-                retention_ms: None,
-                floor_ms,
-            });
-            own.retention_ms = Some(ms);
+            self.by_tenant.entry(tenant).or_insert(Own::NONE).retention_ms = Some(ms);
         }
     }
 
@@ -107,10 +154,25 @@ impl Retentions {
                 Own {
                     retention_ms,
                     floor_ms,
+                    ..Own::NONE
                 },
             );
         }
         Some(Self { by_tenant })
+    }
+
+    /// Appends what format level 6 adds to each tenant.
+    pub(crate) fn encode_holds(&self, out: &mut Vec<u8>) {
+        self.by_tenant
+            .values()
+            .for_each(|own| put_i64(out, own.held_until_ms));
+    }
+
+    pub(crate) fn decode_holds(&mut self, reader: &mut Reader<'_>) -> Option<()> {
+        for own in self.by_tenant.values_mut() {
+            own.held_until_ms = reader.varint_i64()?;
+        }
+        Some(())
     }
 }
 
@@ -148,7 +210,7 @@ mod tests {
         Clock {
             now_ms: now_hours * HOUR_MS,
             cut_ms: cut_hours * HOUR_MS,
-            limits: None,
+            ..Clock::START
         }
     }
 

@@ -1,5 +1,8 @@
 //! Selection of series and their samples.
 
+mod ended;
 pub(crate) mod extras;
+pub(crate) mod held;
+mod labels;
 pub(crate) mod select;
 pub(crate) mod starts;

@@ -9,7 +9,7 @@
 
 use std::borrow::Cow;
 
-use quorate_series::{Labels, Matcher, labels::canonical_pairs};
+use quorate_series::{Labels, MatchOp, Matcher, labels::canonical_pairs};
 use roaring::RoaringBitmap;
 
 use crate::index::postings::TenantIndex;
@@ -67,6 +67,24 @@ pub(crate) fn leave_out(index: &TenantIndex, matchers: &[Matcher], ids: &mut Roa
             index.remove_labelled(name, value, ids);
         }
     }
+}
+
+/// The matchers with those that leave companions out in the same way.
+pub(crate) fn without_companions(matchers: &[Matcher]) -> Vec<Matcher> {
+    let names = [START_TIMESTAMP_LABEL.0, DELTA_LABEL.0].into_iter();
+    let names = names.filter(|name| matchers.iter().all(|matcher| matcher.name() != *name));
+    let without = names.filter_map(|name| Matcher::new(MatchOp::Eq, name, "").ok());
+    matchers.iter().cloned().chain(without).collect()
+}
+
+/// Matchers for the start timestamps of the series that `matchers` select.
+pub(crate) fn of_companions(matchers: &[Matcher]) -> Vec<Matcher> {
+    let (name, value) = START_TIMESTAMP_LABEL;
+    let others = matchers.iter().filter(|matcher| matcher.name() != name);
+    others
+        .cloned()
+        .chain(Matcher::new(MatchOp::Eq, name, value).ok())
+        .collect()
 }
 
 #[cfg(test)]

@@ -2,34 +2,33 @@
 //! or in RocksDB only changes where it is looked up.
 
 mod deltas;
+mod ended;
 mod extras;
 mod plain;
+mod register;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_fault::mutant;
-use quorate_series::{Labels, show_duration_ms, show_time_ms};
+use quorate_series::{show_duration_ms, show_time_ms};
 use roaring::RoaringBitmap;
 
 use crate::disk::lookups::{LookupCache, LookupSource};
 use crate::disk::tombstones::Tombstones;
-use crate::entry::{
-    self, Command, EntryError, HistogramRow, PartOutcome, PartView, RejectReason, SeriesRef, UNREGISTERED,
-    Value,
-};
+use crate::entry::{self, Command, HistogramRow, PartOutcome, PartView, RejectReason, SeriesRef, Value};
 use crate::error::StorageError;
 use crate::head::blocks::Blocks;
 use crate::head::histogram_chunk;
 use crate::head::histogram_head::encoded;
-use crate::head::series::{SERIES_MAX, SeriesTable};
+use crate::head::series::SeriesTable;
 use crate::head::{Head, find_in};
 use crate::index::activity::Activity;
-use crate::limits::Limits;
-use crate::limits::clock::Clock;
 use crate::shard::changes::Changes;
 use crate::shard::{Frozen, LogPosition, Shard, State};
+pub(crate) use ended::PredecessorCache;
 use plain::{append_plain, bits_of, is_newly_active};
+use register::Registration;
 
 /// About what one head sample takes in memory.
 const SAMPLE_BYTES: u64 = 4;
@@ -122,26 +121,14 @@ impl Shard {
         state.changes.begin(position.index);
         self.apply_cut(state)?;
         let parts = match entry.command {
-            Command::Limits(limits) => {
-                state.clock.limits = Some(limits);
-                state.quotas.enter(limits.quota_epoch);
-                state.extras.exemplars.trim(limits.max_exemplars_per_shard);
-                state.clock.advance(now_ms);
-                self.apply_cut(state)?;
-                return Ok(Vec::new());
-            }
+            Command::Limits(limits) => return self.apply_limits(state, limits).map(|()| Vec::new()),
             Command::Quota(tenant, quota) => {
                 let epoch = state.clock.limits().quota_epoch;
-                let registered = state.table.tenant_series(tenant);
+                let registered = state.counted_series(tenant);
                 state.quotas.set(tenant, quota, epoch, registered);
                 return Ok(Vec::new());
             }
-            Command::Retentions(wanted) => {
-                state.retentions.replace(wanted, &state.clock);
-                state.tenant_cuts_due_ms = i64::MIN;
-                self.apply_cut(state)?;
-                return Ok(Vec::new());
-            }
+            Command::Retentions(wanted) => return self.apply_retentions(state, wanted).map(|()| Vec::new()),
             Command::Delete(deletion) => {
                 state.changes.mark_all();
                 self.apply_deletion(state, &deletion)?;
@@ -153,16 +140,9 @@ impl Shard {
         for bytes in parts {
             let part = PartView::decode(bytes, &mut state.columns).map_err(unreadable)?;
             let mut outcome = PartOutcome::default();
-            let limits = state.clock.limits();
-            let quota = state.quotas.most(part.tenant, limits.quota_epoch);
-            let registry = Registry {
-                table: &mut state.table,
-                activity: &mut state.activity,
-                now_ms: state.clock.now_ms,
-            };
-            register(registry, &part, &limits, quota, &mut outcome).map_err(unreadable)?;
+            let registration = Registration::of(state, &part, &mut outcome).map_err(unreadable)?;
             state.columns.name_by_ids(&outcome.new_ids);
-            outcomes.push(self.apply_part(state, &part, outcome)?);
+            outcomes.push(self.apply_part(state, &registration, outcome)?);
         }
         Ok(outcomes)
     }
@@ -171,38 +151,28 @@ impl Shard {
     fn apply_part(
         &self,
         state: &mut State,
-        part: &PartView<'_>,
+        registration: &Registration<'_>,
         mut outcome: PartOutcome,
     ) -> Result<PartOutcome, StorageError> {
-        let limits = state.clock.limits();
-        let quota = state.quotas.most(part.tenant, limits.quota_epoch);
+        let part = registration.part;
         let tenant = state.table.tenant(part.tenant);
         let mut run = PartRun {
-            rules: Rules::new(
-                &state.clock,
-                state.retentions.cut_ms(part.tenant, &state.clock),
-                &limits,
-            ),
+            rules: Rules::new(state, part),
             frozen: state.frozen.as_deref(),
             lookups: &mut state.lookups,
             source: LookupSource {
                 db: &self.db,
                 key: self.key,
                 flushed: &state.flushed,
+                ended: None,
             },
+            predecessors: &mut state.predecessors,
+            deleted: &state.deleted,
             tombstones: &state.tombstones,
             vacant: &mut state.vacant,
             with_histograms: &mut state.with_histograms,
             late: 0,
             histogram_bytes: 0,
-        };
-        if part.backfill {
-            run.rules.ooo_window_ms = u64::MAX;
-        }
-        let registration = Registration {
-            part,
-            limits: &limits,
-            quota,
         };
         let columns = &state.columns;
         let mut at = 0;
@@ -224,11 +194,19 @@ impl Shard {
             };
             let (timestamp_ms, bits) = (columns.timestamps[at], bits_of(columns.values[at]));
             at += 1;
-            let Some(id) = registration.id_of(*reference, &state.table, &mut outcome) else {
+            let Some(id) = registration.id_of(*reference, &mut outcome) else {
                 continue;
             };
-            let Some((head, blocks)) = state.table.head_of(tenant, id) else {
-                outcome.unknown_ids.push(id);
+            let sample = (timestamp_ms, Value::Float(bits));
+            if !run.is_undecided(
+                (&mut state.table, &state.activity),
+                (tenant, id),
+                sample,
+                &mut outcome,
+            )? {
+                continue;
+            }
+            let Some((head, blocks)) = state.table.head_mut(id) else {
                 continue;
             };
             let verdict = if run.rules.in_order(timestamp_ms, head.newest_ms) {
@@ -254,10 +232,10 @@ impl Shard {
         // Floats first: of a series that has both in one part they count as sent before.
         let floats = outcome.stored + outcome.duplicates;
         let registry = (&mut state.table, &mut state.activity, &mut state.changes);
-        run.histograms(&registration, tenant, registry, &mut outcome)?;
+        run.histograms(registration, tenant, registry, &mut outcome)?;
         outcome.histograms = outcome.stored + outcome.duplicates - floats;
         let registry = (&mut state.table, &mut state.activity, &mut state.changes);
-        let sums = run.deltas(&registration, tenant, registry, &mut outcome)?;
+        let sums = run.deltas(registration, tenant, registry, &mut outcome)?;
         let late_bytes = run.late * LATE_BYTES + run.histogram_bytes;
         if part.exemplars.len() + part.metadata.len() > 0 {
             let time = run.rules.cut_ms..=run.rules.ahead_ms;
@@ -271,128 +249,28 @@ impl Shard {
     }
 }
 
-/// What registering changes.
-struct Registry<'a> {
-    table: &'a mut SeriesTable,
-    activity: &'a mut Activity,
-    now_ms: i64,
-}
-
-/// What is said of a series that was not registered.
-struct Registration<'a> {
-    part: &'a PartView<'a>,
-    limits: &'a Limits,
-    quota: u64,
-}
-
-impl Registration<'_> {
-    /// The id of the series that a sample is of. One of a series that was not registered is refused.
-    #[inline]
-    fn id_of(&self, reference: u64, table: &SeriesTable, outcome: &mut PartOutcome) -> Option<u64> {
-        match SeriesRef::of(reference) {
-            SeriesRef::Id(id) => Some(id),
-            SeriesRef::Ordinal(ordinal) => match outcome.new_ids[ordinal] {
-                UNREGISTERED => {
-                    self.reject(ordinal, table, outcome);
-                    None
-                }
-                id => Some(id),
-            },
-        }
-    }
-
-    /// Refuses one sample of the series.
-    #[cold]
-    fn reject(&self, ordinal: usize, table: &SeriesTable, outcome: &mut PartOutcome) {
-        let full = table.is_full(self.limits.max_series_per_shard);
-        let reason = match full {
-            true => RejectReason::SeriesLimit,
-            false => RejectReason::TenantSeriesLimit,
-        };
-        outcome.reject(reason, || {
-            describe_limit(self.part, ordinal, reason, self.limits, self.quota)
-        });
-    }
-}
-
-/// Gives every series of the part its id: the one it has, or the next. Checks the labels of those that
-/// have none; the others' equal ones that were checked.
-fn register(
-    registry: Registry<'_>,
-    part: &PartView<'_>,
-    limits: &Limits,
-    quota: u64,
-    outcome: &mut PartOutcome,
-) -> Result<(), EntryError> {
-    let table = registry.table;
-    if mutant!("ids_from_hash_order") {
-        register_in_hash_order(table, part);
-    }
-    if part.series.is_empty() {
-        return Ok(());
-    }
-    let of_tenant = match quota {
-        u64::MAX => 0,
-        _ => table.tenant_series(part.tenant),
-    };
-    let room = table.len().saturating_add(quota.saturating_sub(of_tenant));
-    let first_new = table.next_id();
-    let ids = table
-        .find_or_register(part.tenant, &part.series, limits.max_series_per_shard.min(room))
-        .map_err(|_| entry::malformed("part", "a series' labels are not canonical"))?;
-    outcome
-        .new_ids
-        .extend(ids.iter().map(|id| id.unwrap_or(UNREGISTERED)));
-    registry
-        .activity
-        .mark_all(first_new..table.next_id(), registry.now_ms);
-    Ok(())
-}
-
-/// Registers new series in the order in which a hash map of this process gives them.
-fn register_in_hash_order(table: &mut SeriesTable, part: &PartView<'_>) {
-    let series: std::collections::HashSet<&[u8]> = part.series.iter().map(|bytes| &bytes[..]).collect();
-    for bytes in series {
-        if table.find(part.tenant, bytes).is_none() {
-            table.register(part.tenant, bytes);
-        }
-    }
-}
-
-fn describe_limit(
-    part: &PartView<'_>,
-    ordinal: usize,
-    reason: RejectReason,
-    limits: &Limits,
-    quota: u64,
-) -> String {
-    let labels = Labels::from_canonical(part.series[ordinal]).unwrap_or_default();
-    match reason {
-        RejectReason::TenantSeriesLimit => format!(
-            "{labels}: tenant {} has used up its quota of {quota} series on the shard",
-            part.tenant
-        ),
-        _ => {
-            let max = limits.max_series_per_shard.min(SERIES_MAX);
-            format!("{labels}: the shard has its maximum of {max} series")
-        }
-    }
-}
-
 /// The bounds in force for one part.
 #[derive(Clone, Copy, Debug)]
 struct Rules {
     cut_ms: i64,
     ahead_ms: i64,
     ooo_window_ms: u64,
+    /// No ended series of the tenant has a later sample.
+    ended_ms: i64,
 }
 
 impl Rules {
-    fn new(clock: &Clock, cut_ms: i64, limits: &Limits) -> Self {
+    fn new(state: &State, part: &PartView<'_>) -> Self {
+        let limits = state.clock.limits();
         Self {
-            cut_ms,
-            ahead_ms: clock.now_ms.saturating_add_unsigned(limits.max_ahead_ms),
-            ooo_window_ms: limits.ooo_window_ms,
+            cut_ms: state.cut_ms(part.tenant),
+            ahead_ms: state.clock.now_ms.saturating_add_unsigned(limits.max_ahead_ms),
+            ooo_window_ms: if part.backfill {
+                u64::MAX
+            } else {
+                limits.ooo_window_ms
+            },
+            ended_ms: state.ended_ms(part.tenant),
         }
     }
 
@@ -481,6 +359,8 @@ struct PartRun<'a> {
     frozen: Option<&'a Frozen>,
     lookups: &'a mut LookupCache,
     source: LookupSource<'a>,
+    predecessors: &'a mut PredecessorCache,
+    deleted: &'a RoaringBitmap,
     tombstones: &'a Tombstones,
     vacant: &'a mut RoaringBitmap,
     with_histograms: &'a mut RoaringBitmap,
@@ -488,7 +368,49 @@ struct PartRun<'a> {
     histogram_bytes: u64,
 }
 
+/// Whether a series takes a sample of this time by its id. If not, the sender is asked for the labels: the series is not
+/// the tenant's, has ended, or has to get room under the limits first.
+fn takes_by_id(
+    (table, activity): (&mut SeriesTable, &Activity),
+    (tenant, id): (Option<u32>, u64),
+    timestamp_ms: i64,
+    outcome: &mut PartOutcome,
+) -> bool {
+    // Ids fit, see `SERIES_MAX`.
+    let has_room = || !activity.is_current(timestamp_ms) || activity.active().contains(id as u32);
+    let takes = table.head_of(tenant, id).is_some() && has_room();
+    if !takes {
+        outcome.unknown_ids.push(id);
+    }
+    takes
+}
+
 impl PartRun<'_> {
+    /// Whether it is for the series' own samples to decide on a sample. If not, `outcome` has the answer.
+    #[inline]
+    fn is_undecided(
+        &mut self,
+        (table, activity): (&mut SeriesTable, &Activity),
+        (tenant, id): (Option<u32>, u64),
+        (timestamp_ms, value): (i64, Value<'_>),
+        outcome: &mut PartOutcome,
+    ) -> Result<bool, StorageError> {
+        if !takes_by_id((table, activity), (tenant, id), timestamp_ms, outcome) {
+            return Ok(false);
+        }
+        match self.compare_with_ended(table, id, timestamp_ms, value)? {
+            None => return Ok(true),
+            Some(true) => outcome.duplicates += 1,
+            Some(false) => {
+                let reason = RejectReason::DuplicateTimestamp;
+                outcome.reject(reason, || {
+                    self.rules.describe(reason, table, id, timestamp_ms, timestamp_ms)
+                });
+            }
+        }
+        Ok(false)
+    }
+
     /// Decides the native histograms of a part.
     fn histograms(
         &mut self,
@@ -498,11 +420,14 @@ impl PartRun<'_> {
         outcome: &mut PartOutcome,
     ) -> Result<(), StorageError> {
         for row in &registration.part.histograms {
-            let Some(id) = registration.id_of(row.series, table, outcome) else {
+            let Some(id) = registration.id_of(row.series, outcome) else {
                 continue;
             };
-            let Some((head, blocks)) = table.head_of(tenant, id) else {
-                outcome.unknown_ids.push(id);
+            let sample = (row.timestamp_ms, Value::Histogram(row.encoded));
+            if !self.is_undecided((table, activity), (tenant, id), sample, outcome)? {
+                continue;
+            }
+            let Some((head, blocks)) = table.head_mut(id) else {
                 continue;
             };
             let verdict = self.histogram((&mut *head, blocks), id, row)?;

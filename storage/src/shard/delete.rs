@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
+use quorate_fault::mutant;
 use roaring::RoaringBitmap;
 
+use crate::disk::index::Selection;
 use crate::disk::tombstones::Tombstone;
 use crate::entry::Deletion;
 use crate::error::StorageError;
 use crate::head::chunk::{self, Chunk, ChunkError};
 use crate::head::histogram_chunk;
 use crate::head::series::{SeriesChunks, SeriesState};
+use crate::shard::apply::PredecessorCache;
 use crate::shard::{Frozen, Shard, State};
 
 impl Shard {
@@ -20,15 +23,32 @@ impl Shard {
         if start_ms > end_ms {
             return Ok(());
         }
-        let cut_ms = state.cut_ms(&deletion.tenant);
+        // Samples that a shorter retention only hides are deleted too, or they would come back with a longer one.
+        let cut_ms = state.retentions.cut_ms(&deletion.tenant, &state.clock);
         let mut series = matching(state, deletion);
         state.extras.exemplars.remove(&deletion.tenant, |exemplar| {
             let meant = u32::try_from(exemplar.series).is_ok_and(|id| series.contains(id));
             meant && (start_ms..=end_ms).contains(&exemplar.timestamp_ms)
         });
+        let mut whole = RoaringBitmap::new();
+        if state.clock.limits().active_series {
+            whole.extend(series.iter().filter(|id| {
+                let (oldest_ms, newest_ms) = state.table.life_ms(u64::from(*id));
+                // A series without samples goes if all that it could have would.
+                let life_ms = if oldest_ms > newest_ms {
+                    (cut_ms, state.clock.now_ms)
+                } else {
+                    (oldest_ms, newest_ms)
+                };
+                takes_whole(deletion, life_ms, cut_ms)
+            }));
+        }
         for id in matching_in_window(state, &mut series, start_ms, end_ms) {
             self.delete_from_head(state, id, (start_ms, end_ms), cut_ms)?;
         }
+        self.retire_series(state, &whole)?;
+        series |= self.delete_from_index(state, deletion, cut_ms)?;
+        series.optimize();
         if series.is_empty() {
             return Ok(());
         }
@@ -46,6 +66,42 @@ impl Shard {
         };
         Arc::make_mut(&mut state.tombstones).add(tombstone);
         Ok(())
+    }
+
+    /// Notes the series in index blocks that are deleted whole. Returns all that may lose samples.
+    fn delete_from_index(
+        &self,
+        state: &mut State,
+        deletion: &Deletion,
+        cut_ms: i64,
+    ) -> Result<RoaringBitmap, StorageError> {
+        state.predecessors = PredecessorCache::default();
+        let (mut series, mut whole) = (RoaringBitmap::new(), RoaringBitmap::new());
+        let window_ms = (deletion.start_ms, deletion.end_ms);
+        let blocks = self
+            .disk_index(&state.flushed)
+            .blocks(&deletion.tenant, window_ms);
+        for block in blocks.filter(|_| !mutant!("deletion_skips_ended_series")) {
+            for matchers in &deletion.matcher_sets {
+                let selection = Selection {
+                    matchers,
+                    window_ms,
+                    deleted: &state.deleted,
+                };
+                block.each(selection, |found| {
+                    let one = found.series;
+                    series.insert(one.id);
+                    if takes_whole(deletion, (one.oldest_ms, one.newest_ms), cut_ms) {
+                        whole.insert(one.id);
+                    }
+                    Ok(())
+                })?;
+            }
+        }
+        if !whole.is_empty() {
+            *Arc::make_mut(&mut state.deleted) |= whole;
+        }
+        Ok(series)
     }
 
     fn delete_from_head(
@@ -90,6 +146,11 @@ impl Shard {
     }
 }
 
+/// Whether a deletion leaves nothing of a series with these bounds.
+fn takes_whole(deletion: &Deletion, (oldest_ms, newest_ms): (i64, i64), cut_ms: i64) -> bool {
+    deletion.start_ms <= oldest_ms.max(cut_ms) && (deletion.start_ms..=deletion.end_ms).contains(&newest_ms)
+}
+
 fn matching(state: &State, deletion: &Deletion) -> RoaringBitmap {
     let table = &state.table;
     let mut all = RoaringBitmap::new();
@@ -106,9 +167,7 @@ fn matching(state: &State, deletion: &Deletion) -> RoaringBitmap {
 fn matching_in_window(state: &State, series: &mut RoaringBitmap, start_ms: i64, end_ms: i64) -> Vec<u64> {
     let table = &state.table;
     let inside = |id: &u32| {
-        let id = u64::from(*id);
-        let newest_ms = table.head(id).map_or(i64::MIN, |head| head.newest_ms);
-        let oldest_ms = table.oldest_ms(id).unwrap_or(i64::MAX);
+        let (oldest_ms, newest_ms) = table.life_ms(u64::from(*id));
         oldest_ms <= end_ms && newest_ms >= start_ms
     };
     *series = series.iter().filter(inside).collect();

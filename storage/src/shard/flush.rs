@@ -12,7 +12,10 @@ use quorate_fault::{crash_point, mutant};
 use quorate_series::{Histogram, Labels};
 use roaring::RoaringBitmap;
 
-use crate::disk::flushed::{Flushed, activity_range, cf, chunk_range, extras_range, state_range};
+use crate::disk::flushed::{
+    Flushed, activity_range, cf, chunk_range, extras_range, index_range, state_range,
+};
+use crate::disk::index::EndedState;
 use crate::disk::meta_row::{Generation, Level, ShardMeta};
 use crate::disk::recover::delete_range;
 use crate::disk::rows::{CF_SERIES, CF_SHARD_META, synced};
@@ -27,6 +30,7 @@ use crate::head::histogram_chunk;
 use crate::head::series::SeriesState;
 use crate::index::activity::Activity;
 use crate::index::metrics::Metrics;
+use crate::shard::index_flush::Moved;
 use crate::shard::{Frozen, Gate, LogPosition, Shard, State};
 
 /// A row to write together with the log's next synced batch.
@@ -53,6 +57,10 @@ pub struct PendingFlush {
     metrics: Arc<Metrics>,
     /// Series retired since the flush before.
     retired: RoaringBitmap,
+    /// Ended series that it has moved to index blocks.
+    moved: RoaringBitmap,
+    /// Deleted series that are in none of its index blocks.
+    left_out: RoaringBitmap,
     /// Numbers of the generations ingested for it.
     written: Vec<u64>,
     /// What a flush took out of the head.
@@ -85,6 +93,8 @@ impl PendingFlush {
             meta,
             metrics,
             retired: RoaringBitmap::new(),
+            moved: RoaringBitmap::new(),
+            left_out: RoaringBitmap::new(),
             written,
             frozen,
             shard: Arc::downgrade(shard),
@@ -113,6 +123,7 @@ struct Sealed {
     extras: Vec<Vec<u8>>,
     /// Series retired since the last flush.
     retired: RoaringBitmap,
+    moved: Moved,
     /// Metric numbers of all series that the flush may contain.
     metrics: Arc<Metrics>,
     buckets: Option<Buckets>,
@@ -198,6 +209,8 @@ impl Shard {
         };
         crash_point!("flush_before_slab");
         self.ingest_sealed(&mut sealed)?;
+        let (moved, deleted) = (sealed.moved.ids.clone(), sealed.meta.ended.deleted.clone());
+        self.write_index(&mut sealed.meta, sealed.moved)?;
         crash_point!("flush_after_ingest");
         let number = sealed.meta.state_generation;
         let written = sealed.meta.generations.iter().map(|g| g.number);
@@ -205,6 +218,8 @@ impl Shard {
         let frozen = Some(sealed.frozen);
         let mut pending = PendingFlush::new(self, sealed.meta, sealed.metrics, written, frozen);
         pending.retired = sealed.retired;
+        pending.moved = moved;
+        pending.left_out = deleted - &pending.meta.ended.deleted;
         Ok(Some(pending))
     }
 
@@ -212,10 +227,9 @@ impl Shard {
     /// heads as soon as this returns.
     fn seal_head(&self) -> Result<Option<Sealed>, StorageError> {
         let mut state = self.state.write();
-        let Some(position) = state
-            .applied
-            .filter(|applied| Some(*applied) != state.durable_position())
-        else {
+        let is_index_due = !state.deleted.is_empty() || !state.table.ended().is_empty();
+        let is_due = |applied: &LogPosition| is_index_due || Some(*applied) != state.durable_position();
+        let Some(position) = state.applied.filter(is_due) else {
             return Ok(None);
         };
         let frozen = Arc::new(self.freeze(&mut state)?);
@@ -232,6 +246,9 @@ impl Shard {
         state.activity.pack(now_ms);
         let previous = state.flushed.meta.as_ref();
         let extras = state.extras.rows();
+        let moved = Moved::of(&state);
+        let mut activity = state.activity.clone();
+        activity.forget(&moved.ids);
         let meta = ShardMeta {
             position,
             membership: state.membership.clone(),
@@ -239,8 +256,8 @@ impl Shard {
             next_id: state.table.next_id(),
             epoch: previous.map_or(0, |meta| meta.epoch),
             state_generation: number,
-            series: state.table.len(),
-            activity_rows: state.activity.len(),
+            series: state.table.len() - moved.ids.len(),
+            activity_rows: activity.len(),
             extra_rows: extras.len() as u64,
             next_generation: state.next_generation,
             generations,
@@ -248,26 +265,40 @@ impl Shard {
                 true => Tombstones::default(),
                 false => Tombstones::clone(&state.tombstones),
             },
-            vacant: state.vacant.clone(),
+            vacant: &state.vacant - &moved.ids,
             quotas: state.quotas.clone(),
-            with_histograms: state.with_histograms.clone(),
+            with_histograms: &state.with_histograms - &moved.ids,
             retentions: state.retentions.clone(),
+            ended: EndedState {
+                blocks: previous.map(|meta| meta.ended.blocks.clone()).unwrap_or_default(),
+                deleted: RoaringBitmap::clone(&state.deleted),
+                waiting: state.table.ended() - &moved.ids,
+                since: activity.since().clone(),
+            },
         };
         let first_new = previous.map_or(1, |meta| meta.next_id);
         let table = &state.table;
+        // Ids fit, see `SERIES_MAX`.
+        let stays = |id: &u64| !moved.ids.contains(*id as u32);
         let new_series = (first_new..table.next_id())
+            .filter(stays)
             .filter_map(|id| {
                 let tenant = table.tenant_name(table.tenant_of(id)?).to_owned();
                 Some((id, tenant, table.labels(id)?))
             })
             .collect();
-        let states = table.ids().filter_map(|id| table.state_of(id)).collect();
+        let states = table
+            .ids()
+            .filter(stays)
+            .filter_map(|id| table.state_of(id))
+            .collect();
         Ok(Some(Sealed {
             meta,
             frozen,
             new_series,
             states,
-            activity: state.activity.clone(),
+            activity,
+            moved,
             extras,
             retired: state.retired.clone(),
             metrics: state.flushed.metrics.clone(),
@@ -293,14 +324,23 @@ impl Shard {
 
     fn ingest_sealed(&self, sealed: &mut Sealed) -> Result<(), StorageError> {
         let number = sealed.meta.state_generation;
-        if !sealed.new_series.is_empty() || !sealed.retired.is_empty() {
+        let any_moved = !sealed.moved.ids.is_empty();
+        if any_moved || !sealed.new_series.is_empty() || !sealed.retired.is_empty() {
             let metrics = Arc::make_mut(&mut sealed.metrics);
             for (id, tenant, labels) in &sealed.new_series {
                 metrics.set(*id, metric_number(tenant, labels));
             }
+            sealed
+                .moved
+                .series()
+                .for_each(|series| metrics.set(series.id.into(), series.metric));
             sealed.retired.iter().for_each(|id| metrics.remove(u64::from(id)));
         }
         let mut written = self.write_generations(sealed)?;
+        if any_moved {
+            let metrics = Arc::make_mut(&mut sealed.metrics);
+            sealed.moved.ids.iter().for_each(|id| metrics.remove(id.into()));
+        }
         let generations = written.iter().map(|written| written.generation);
         sealed.meta.generations.extend(generations);
         // Labels and states in files of their own, so that those of all flushes have disjoint ranges.
@@ -430,9 +470,7 @@ impl Shard {
                         &state.flushed,
                     ));
                     if pending.frozen.is_some() {
-                        state.frozen = None;
-                        state.retired -= &pending.retired;
-                        self.forget_labels(pending.meta.epoch, &pending.retired);
+                        self.forget_flushed(&mut state, &pending);
                     } else if let Some(meta) = &new.meta {
                         Arc::make_mut(&mut state.tombstones).prune(&meta.generations);
                     }
@@ -442,6 +480,21 @@ impl Shard {
             });
         self.open_gate();
         result
+    }
+
+    /// Takes out of memory what a flush has made durable. Readers still have the durable state from before.
+    fn forget_flushed(&self, state: &mut State, pending: &PendingFlush) {
+        state.frozen = None;
+        state.retired -= &pending.retired;
+        state.forget(&pending.moved);
+        if !pending.left_out.is_empty() {
+            *Arc::make_mut(&mut state.deleted) -= &pending.left_out;
+        }
+        // Series that were registered since the flush before have got no label rows.
+        let first_new = state.flushed.meta.as_ref().map_or(1, |meta| meta.next_id);
+        let mut with_rows = pending.moved.clone();
+        with_rows.remove_range(first_new as u32..);
+        self.forget_labels(pending.meta.epoch, &(with_rows | &pending.retired));
     }
 
     /// Takes a flush back whose rows certainly never become durable: the samples return to the head.
@@ -472,6 +525,13 @@ impl Shard {
                             state.head_samples = state.head_samples.saturating_sub(samples);
                         }
                     }
+                    let first = state
+                        .flushed
+                        .meta
+                        .as_ref()
+                        .map_or(0, |meta| meta.ended.blocks.next_number);
+                    let blocks = first..pending.meta.ended.blocks.next_number;
+                    ranges.extend(blocks.map(|block| index_range(self.key, pending.meta.epoch, block)));
                     // Label rows stay: the next flush writes the same ones again.
                     ranges.push(state_range(self.key, pending.meta.epoch, number));
                     ranges.push(activity_range(self.key, pending.meta.epoch, number));

@@ -3,8 +3,11 @@
 pub(crate) mod apply;
 pub(crate) mod changes;
 pub(crate) mod compact;
+mod cuts;
 pub(crate) mod delete;
+mod end;
 pub(crate) mod flush;
+mod index_flush;
 pub(crate) mod open;
 pub(crate) mod retire;
 
@@ -12,11 +15,13 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use hashbrown::HashSet;
 use parking_lot::{Condvar, Mutex, RwLock};
 use quorate_series::Labels;
 use roaring::RoaringBitmap;
 
 use crate::disk::flushed::{Flushed, RowRange};
+use crate::disk::index::DiskIndex;
 use crate::disk::lookups::LookupCache;
 pub use crate::disk::meta_row::LogPosition;
 use crate::disk::recover::delete_range;
@@ -33,6 +38,7 @@ use crate::limits::Limits;
 use crate::limits::clock::Clock;
 use crate::limits::quota::Quotas;
 use crate::limits::retention::{Retentions, TenantRetentions};
+use crate::shard::apply::PredecessorCache;
 use crate::shard::changes::Changes;
 use crate::shard::retire::StaleLabels;
 
@@ -48,8 +54,16 @@ pub struct DurableState {
 /// Metrics of a shard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ShardStats {
-    /// Registered series.
+    /// Registered series that have not ended.
     pub series: u64,
+    /// The series that count for the limits: the active ones, and before format level 6 all.
+    pub active_series: u64,
+    /// Ended series that wait in memory for a flush.
+    pub ended_series: u64,
+    /// Ended series in index blocks.
+    pub indexed_series: u64,
+    /// Index blocks.
+    pub index_blocks: u64,
     /// Series that were retired since the shard was opened.
     pub retired_series: u64,
     /// Samples that are not durable in RocksDB yet.
@@ -130,6 +144,9 @@ pub(crate) struct State {
     /// Reused by apply.
     pub(crate) columns: Columns,
     pub(crate) lookups: LookupCache,
+    pub(crate) predecessors: PredecessorCache,
+    /// Ended series that are deleted whole or expired, and may be in an index block.
+    pub(crate) deleted: Arc<RoaringBitmap>,
     pub(crate) tombstones: Arc<Tombstones>,
     /// Series whose newest sample may have been deleted: `newest_bits` is not to be trusted. May hold
     /// more series than need be.
@@ -146,9 +163,42 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// Samples of a tenant before it are gone.
+    /// Samples of a tenant before it are not read and not taken.
     pub(crate) fn cut_ms(&self, tenant: &str) -> i64 {
-        self.retentions.cut_ms(tenant, &self.clock)
+        self.retentions.visible_ms(tenant, &self.clock)
+    }
+
+    /// How many series count for the shard's limit.
+    pub(crate) fn counted(&self) -> u64 {
+        if self.clock.limits().active_series {
+            return self.activity.active().len();
+        }
+        self.table.len()
+    }
+
+    /// How many series count for a tenant's limit.
+    pub(crate) fn counted_series(&self, tenant: &str) -> u64 {
+        let Some(index) = self.table.index_of(tenant) else {
+            return 0;
+        };
+        if self.clock.limits().active_series {
+            return index.all().intersection_len(self.activity.active());
+        }
+        index.all().len()
+    }
+
+    /// No ended series of a tenant has a later sample.
+    pub(crate) fn ended_ms(&self, tenant: &str) -> i64 {
+        let blocks = self
+            .flushed
+            .meta
+            .iter()
+            .flat_map(|meta| meta.ended.blocks.of(tenant));
+        blocks
+            .map(|block| block.max_ms)
+            .chain(self.table.ended_ms())
+            .max()
+            .unwrap_or(i64::MIN)
     }
 
     pub(crate) fn durable_position(&self) -> Option<LogPosition> {
@@ -205,6 +255,11 @@ impl Shard {
         }
     }
 
+    /// The index blocks of a durable state.
+    pub(crate) fn disk_index<'a>(&'a self, flushed: &'a Flushed) -> DiskIndex<'a> {
+        DiskIndex::new(&self.db, self.key, flushed.meta.as_ref())
+    }
+
     /// The shard's number.
     pub fn shard(&self) -> u32 {
         self.key.shard
@@ -248,11 +303,11 @@ impl Shard {
             .eq(retentions.iter().map(|(tenant, ms)| (tenant.as_str(), *ms)))
     }
 
-    /// The series of a tenant, and the quota that it has in the epoch in force, if any.
+    /// The series of a tenant that count for its limit, and the quota that it has in the epoch in force, if any.
     pub fn tenant_series(&self, tenant: &str) -> (u64, Option<u64>) {
         let state = self.state.read();
         let epoch = state.clock.limits().quota_epoch;
-        (state.table.tenant_series(tenant), state.quotas.get(tenant, epoch))
+        (state.counted_series(tenant), state.quotas.get(tenant, epoch))
     }
 
     /// Tenant and labels of a series.
@@ -274,9 +329,14 @@ impl Shard {
         let generations = state.flushed.generations();
         let (frozen_samples, frozen_bytes) = state.frozen.as_ref().map_or((0, 0), |f| (f.samples, f.bytes));
         let durable_index = state.durable_position().map_or(0, |position| position.index);
+        let blocks = state.flushed.meta.as_ref().map(|meta| &meta.ended.blocks);
         let behind = state.applied.is_some_and(|applied| applied.index > durable_index);
         ShardStats {
-            series: state.table.len(),
+            series: state.table.open_series(),
+            active_series: state.counted(),
+            ended_series: state.table.ended().len(),
+            indexed_series: blocks.map_or(0, |blocks| blocks.series()),
+            index_blocks: state.flushed.index.len() as u64,
             retired_series: state.retired_series,
             head_samples: state.head_samples + frozen_samples,
             head_bytes: state.head_bytes + frozen_bytes,
@@ -291,7 +351,7 @@ impl Shard {
             extras: state.extras.counts,
             tombstones: state.tombstones.len() as u64,
             now_ms: state.clock.now_ms,
-            cut_ms: state.clock.cut_ms,
+            cut_ms: state.clock.visible_ms(),
         }
     }
 
@@ -343,11 +403,8 @@ impl Shard {
     pub(crate) fn retire(&self, old: Arc<Flushed>, new: &Flushed) -> Result<(), StorageError> {
         {
             let mut retired = self.retired.lock();
-            for range in old.ranges() {
-                if !new.ranges().any(|kept| kept == range) {
-                    retired.push(range.clone());
-                }
-            }
+            let kept: HashSet<&Arc<RowRange>> = new.ranges().collect();
+            retired.extend(old.ranges().filter(|range| !kept.contains(range)).cloned());
         }
         drop(old);
         self.sweep()

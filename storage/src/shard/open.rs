@@ -21,6 +21,7 @@ use crate::limits::clock::Clock;
 use crate::limits::quota::Quotas;
 use crate::limits::retention::Retentions;
 use crate::shard::State;
+use crate::shard::apply::PredecessorCache;
 use crate::shard::changes::Changes;
 
 /// Reads the meta row, deletes unlisted rows, and loads the state at the durable position.
@@ -56,6 +57,8 @@ fn empty_state() -> State {
         next_epoch: 1,
         columns: Columns::default(),
         lookups: LookupCache::default(),
+        predecessors: PredecessorCache::default(),
+        deleted: Arc::default(),
         tombstones: Arc::default(),
         vacant: RoaringBitmap::new(),
         quotas: Quotas::default(),
@@ -69,7 +72,11 @@ fn empty_state() -> State {
 
 /// Builds the state that a meta row describes, with an empty head.
 pub(crate) fn load(db: &Db, key: ReplicaKey, meta: ShardMeta) -> Result<State, StorageError> {
-    let activity = load_activity(db, key, &meta)?;
+    let mut activity = load_activity(db, key, &meta)?;
+    if meta.clock.limits().active_series {
+        activity.count_active_at(meta.clock.now_ms);
+        activity.restore_since(meta.ended.since.clone());
+    }
     let live = activity.live();
     if live.len() != meta.series {
         let detail = format!("{} series were expected, {} found", meta.series, live.len());
@@ -78,12 +85,15 @@ pub(crate) fn load(db: &Db, key: ReplicaKey, meta: ShardMeta) -> Result<State, S
     let loaded = load_labels(db, key, &meta, &live)?;
     let mut table = loaded.table;
     load_states(db, key, &meta, &live, &mut table)?;
+    // Once more, now that their newest samples are known.
+    table.end(&meta.ended.waiting);
     Ok(State {
         applied: Some(meta.position),
         changes: Changes::after(meta.position.index),
         membership: meta.membership.clone(),
         clock: meta.clock,
         tombstones: Arc::new(meta.tombstones.clone()),
+        deleted: Arc::new(meta.ended.deleted.clone()),
         vacant: meta.vacant.clone(),
         quotas: meta.quotas.clone(),
         with_histograms: meta.with_histograms.clone(),
@@ -144,6 +154,10 @@ fn load_labels(
             Some(new) if new == id => {}
             Some(_) => return Err(damaged("another series has the same labels")),
             None => return Err(damaged("there are too many series")),
+        }
+        if meta.ended.waiting.contains(short) {
+            // A later series may have the same labels.
+            loaded.table.end([short]);
         }
         loaded.metrics.set(id, metric_number(tenant, &labels));
         Ok(())

@@ -1,11 +1,13 @@
-//! Retiring series: one that has no sample left within retention is forgotten, so that churn costs
-//! neither memory nor a tenant's limit.
+//! Retiring series: one in memory that has no sample left within retention is forgotten. From format level 6 on, so is
+//! one that is deleted whole.
 //!
 //! Which series go, and when, follows from the log alone: retention drops whole spans of activity
 //! (`activity.rs`), and a series goes with the last span that knows of it. Its id is never used again; a
 //! write that names it is answered like one with an unknown id, and labels that come again get a new one.
 //! On disk a series is there as long as an activity row names it. Its label row is deleted after the next
 //! flush, once nobody reads by an older one; its columns go with their generation, or at a merge.
+
+use std::sync::Arc;
 
 use roaring::RoaringBitmap;
 use rocksdb::WriteBatch;
@@ -37,27 +39,49 @@ fn drop_of_tenants(state: &mut State) -> RoaringBitmap {
     gone
 }
 
+impl State {
+    /// Takes series with empty heads out of memory.
+    pub(crate) fn forget(&mut self, ids: &RoaringBitmap) {
+        if ids.is_empty() {
+            return;
+        }
+        self.table.retire(ids);
+        self.activity.forget(ids);
+        self.vacant -= ids;
+        self.with_histograms -= ids;
+    }
+}
+
 impl Shard {
-    /// Brings what is kept to the retention cut: spans, and the series that were active in no later one.
+    /// Brings what is kept to the log's time: drops spans and the series that were active in no later one, and ends
+    /// series.
     pub(crate) fn apply_cut(&self, state: &mut State) -> Result<(), StorageError> {
         let mut gone = state.activity.drop_before(state.clock.cut_ms).unwrap_or_default();
         if state.clock.now_ms >= state.tenant_cuts_due_ms {
             gone |= drop_of_tenants(state);
         }
+        self.retire_series(state, &gone)?;
+        self.end_series(state)
+    }
+
+    /// Forgets series in memory that have no sample left that anyone can read.
+    pub(crate) fn retire_series(&self, state: &mut State, gone: &RoaringBitmap) -> Result<(), StorageError> {
         if gone.is_empty() {
             return Ok(());
         }
         for id in gone.iter().map(u64::from) {
-            // All of them lie before the cut.
             let chunks = state.table.take_head(id);
             let chunks = chunks.map_err(StorageError::chunk(self.key.shard, id))?;
             let chunks = chunks.floats.iter().chain(&chunks.histograms);
             let samples = chunks.map(|chunk| u64::from(chunk.samples)).sum();
             state.head_samples = state.head_samples.saturating_sub(samples);
         }
-        state.table.retire(&gone);
-        state.vacant -= &gone;
-        state.with_histograms -= &gone;
+        // A flush may be writing them to an index block.
+        let ended = gone & state.table.ended();
+        if !ended.is_empty() {
+            *Arc::make_mut(&mut state.deleted) |= ended;
+        }
+        state.forget(gone);
         state.retired_series += gone.len();
         state.retired |= gone;
         Ok(())

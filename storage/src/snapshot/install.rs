@@ -9,11 +9,12 @@ use quorate_fault::{crash_point, mutant};
 use quorate_series::varint::Reader;
 
 use crate::disk::flushed::{RowRange, cf, chunk_range};
+use crate::disk::index::check_row;
 use crate::disk::meta_row::ShardMeta;
 use crate::disk::recover::delete_range;
 use crate::disk::rows::{
-    CF_CHUNKS, CF_SERIES, CF_SHARD_META, KIND_ACTIVITY, KIND_EXTRAS, KIND_LABELS, KIND_STATE, KIND_TIMES,
-    SlabKind, successor, synced, trailing_span,
+    CF_CHUNKS, CF_SERIES, CF_SHARD_META, KIND_ACTIVITY, KIND_EXTRAS, KIND_INDEX, KIND_LABELS, KIND_STATE,
+    KIND_TIMES, SlabKind, successor, synced, trailing_span,
 };
 use crate::disk::series_rows::{decode_labels_row, decode_states};
 use crate::disk::slab::{Slab, TimesRow};
@@ -48,6 +49,8 @@ struct Incoming {
     /// The sender's generation numbers to ours.
     numbers: HashMap<u64, u64>,
     series: SstFile,
+    /// The index block whose rows came last.
+    index_block: Option<u64>,
     chunks: SstFile,
 }
 
@@ -158,6 +161,7 @@ impl SnapshotInstall {
             source,
             numbers,
             series,
+            index_block: None,
             chunks,
         });
         Ok(())
@@ -239,6 +243,10 @@ impl Incoming {
         }
         let kind = reader.u8();
         let first = reader.array().map(u64::from_be_bytes);
+        if let (Some(KIND_INDEX), Some(block)) = (kind, first) {
+            check_row(value).map_err(damaged)?;
+            return self.index_row(shard, block, &key[reader.position()..], value);
+        }
         let second = reader.array().map(u64::from_be_bytes);
         let (epoch, state_generation) = (self.meta.epoch, self.meta.state_generation);
         let key = match (kind, first, second, reader.is_empty()) {
@@ -267,6 +275,24 @@ impl Incoming {
             }
             _ => return Err(damaged("a row has a malformed key")),
         };
+        if self.index_block.take().is_some() {
+            self.series.ingest()?;
+        }
+        self.series.put(&key, value)
+    }
+
+    /// Each block gets a file of its own, as from a flush, so that it can be deleted whole.
+    fn index_row(
+        &mut self,
+        shard: &Shard,
+        block: u64,
+        tail: &[u8],
+        value: &[u8],
+    ) -> Result<(), StorageError> {
+        let key = [&shard.key.index_block(self.meta.epoch, block), tail].concat();
+        if self.index_block.replace(block) != Some(block) {
+            self.series.ingest()?;
+        }
         self.series.put(&key, value)
     }
 

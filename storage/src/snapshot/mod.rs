@@ -85,6 +85,7 @@ impl Shard {
         });
         let activity = pin.activity.iter().map(|range| copy(range));
         let ranges: Vec<RowRange> = activity
+            .chain(pin.index.iter().map(|range| copy(range)))
             .chain(labels)
             .chain(pin.state.iter().map(|range| copy(range)))
             .chain(pin.extras.iter().map(|range| copy(range)))

@@ -46,7 +46,7 @@ struct Label {
 pub struct Cardinality {
     /// Series that got a sample since the time asked for.
     pub active_series: u64,
-    /// All series of the tenant that the shards know.
+    /// The series of the tenant that have not ended.
     pub registered_series: u64,
     /// Unflushed chunks, of all tenants.
     pub head_chunks: u64,
@@ -85,7 +85,7 @@ impl Cardinality {
                     self.newest_ms = Some((low.min(newest_ms), high.max(newest_ms)));
                 }
             }
-            self.registered_series += index.all().len();
+            self.registered_series += index.all().difference_len(state.table.ended());
             index.names(None).map(str::to_owned).collect()
         };
         self.active_series += active.len();

@@ -4,14 +4,17 @@
 use quorate_series::{Labels, SampleColumns, varint::put_bytes};
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::disk::slab::{SlabReader, Window};
+use crate::disk::flushed::Flushed;
+use crate::disk::index::Selection;
+use crate::disk::slab::{SeriesKey, SlabReader, Window};
+use crate::disk::tombstones::Tombstones;
 use crate::error::StorageError;
 use crate::extras::exemplars::StoredExemplar;
 use crate::head::HeadCopy;
 use crate::head::histogram_chunk::{HistogramSample, HistogramWindow};
 use crate::head::histogram_head::encoded;
 use crate::read::extras::series_labels;
-use crate::read::select::copy_head;
+use crate::read::held::copy_head;
 use crate::shard::{LogPosition, Shard, State};
 
 /// Bytes of rows kept while all series are read.
@@ -25,7 +28,7 @@ pub struct LogicalChecksum {
     /// xxh3 over tenants, labels, timestamps, value bits and encoded histograms in canonical order, and over
     /// metadata and exemplars.
     pub checksum: u64,
-    /// Series with samples.
+    /// Series with samples. Labels that ended and came again count once for each time.
     pub series: u64,
     /// Samples.
     pub samples: u64,
@@ -35,8 +38,19 @@ struct Row {
     tenant: String,
     labels: Labels,
     id: u64,
+    key: Option<SeriesKey>,
+    life_ms: (i64, i64),
     head: HeadCopy,
     cut_ms: i64,
+}
+
+/// Reads the samples of series, and digests them.
+struct Pass<'a> {
+    shard: &'a Shard,
+    flushed: &'a Flushed,
+    tombstones: &'a Tombstones,
+    reader: SlabReader,
+    digest: Digest,
 }
 
 impl Shard {
@@ -44,81 +58,115 @@ impl Shard {
     /// The lock is held while unflushed chunks are copied.
     pub fn checksum(&self) -> Result<LogicalChecksum, StorageError> {
         self.check_poison()?;
-        let (mut rows, position, flushed, tombstones, extras) = {
-            let state = self.state.read();
-            let rows: Vec<Row> = state
-                .table
-                .ids()
-                .filter_map(|id| {
-                    let labels = state.table.labels(id)?;
-                    let tenant = state.table.tenant_name(state.table.tenant_of(id)?).to_owned();
-                    let cut_ms = state.cut_ms(&tenant);
-                    let head = copy_head(&state, id, cut_ms, i64::MAX);
-                    Some(Row {
-                        tenant,
-                        labels,
-                        id,
-                        head,
-                        cut_ms,
-                    })
-                })
-                .collect();
-            let tombstones = state.tombstones.clone();
-            let extras = extra_bytes(&state);
-            (rows, state.applied, state.flushed.clone(), tombstones, extras)
-        };
-        rows.sort_by(|a, b| (&a.tenant, a.labels.as_bytes()).cmp(&(&b.tenant, b.labels.as_bytes())));
-        let mut reader = SlabReader::new(self.key, READER_BYTES_MAX, false);
-        let mut columns = SampleColumns::new();
+        let state = self.state.read();
+        let rows = state.table.ids().filter_map(|id| {
+            let tenant = state.table.tenant_name(state.table.tenant_of(id)?).to_owned();
+            let cut_ms = state.cut_ms(&tenant);
+            Some(Row {
+                tenant,
+                labels: state.table.labels(id)?,
+                id,
+                key: state.flushed.series_key(id),
+                life_ms: state.table.life_ms(id),
+                head: copy_head(&state, id, cut_ms, i64::MAX),
+                cut_ms,
+            })
+        });
+        let mut rows: Vec<Row> = rows.collect();
+        let (flushed, tombstones, deleted) = (
+            state.flushed.clone(),
+            state.tombstones.clone(),
+            state.deleted.clone(),
+        );
+        let index = self.disk_index(&flushed);
+        let cuts: Vec<(&str, i64)> = index
+            .tenants()
+            .map(|tenant| (tenant, state.cut_ms(tenant)))
+            .collect();
         let mut digest = Digest {
             hasher: Xxh3::new(),
+            sum: state.clock.limits().active_series.then_some(0),
             series: 0,
             samples: 0,
         };
-        digest.extras(&extras);
-        let mut samples = Vec::new();
-        for row in &rows {
-            samples.clear();
-            let mut histograms = HistogramWindow::default();
-            let damaged = || StorageError::chunk(self.key.shard, row.id);
-            if let Some(key) = flushed.series_key(row.id) {
-                let mask = tombstones.over(row.id);
-                let window = Window {
-                    start_ms: row.cut_ms,
-                    end_ms: i64::MAX,
-                    mask: &mask,
-                };
-                columns.clear();
-                for generation in flushed.generations() {
-                    reader.read(&self.db, generation, key, window, &mut columns)?;
-                    reader.read_histograms(&self.db, generation, key, window, &mut histograms)?;
-                }
-                samples.extend(columns.iter().map(|(t, value)| (t, value.to_bits())));
+        digest.extras(&extra_bytes(&state));
+        let position = state.applied;
+        drop(state);
+        let mut pass = Pass {
+            shard: self,
+            flushed: &flushed,
+            tombstones: &tombstones,
+            reader: SlabReader::new(self.key, READER_BYTES_MAX, false),
+            digest,
+        };
+        rows.sort_by(|a, b| (&a.tenant, a.labels.as_bytes()).cmp(&(&b.tenant, b.labels.as_bytes())));
+        rows.iter().try_for_each(|row| pass.add(row))?;
+        for (tenant, cut_ms) in cuts {
+            let selection = Selection::within((cut_ms, i64::MAX), &deleted);
+            for block in index.blocks(tenant, selection.window_ms) {
+                block.each(selection, |mut found| {
+                    pass.add(&Row {
+                        tenant: tenant.to_owned(),
+                        labels: found.labels()?,
+                        id: found.series.id.into(),
+                        key: Some(found.series.key()),
+                        life_ms: (found.series.oldest_ms, found.series.newest_ms),
+                        head: HeadCopy::default(),
+                        cut_ms,
+                    })
+                })?;
             }
-            let mut add = |t: i64, bits: u64| {
-                if t >= row.cut_ms {
-                    samples.push((t, bits));
-                }
-                true
-            };
-            row.head.floats(&mut add).map_err(damaged())?;
-            let unflushed = &row.head.histograms;
-            unflushed
-                .decode(row.cut_ms, i64::MAX, &mut histograms)
-                .map_err(damaged())?;
-            digest.add(&row.tenant, &row.labels, &mut samples, &mut histograms.samples);
         }
         Ok(LogicalChecksum {
             position,
-            checksum: digest.hasher.digest(),
-            series: digest.series,
-            samples: digest.samples,
+            checksum: pass.digest.sum.unwrap_or_else(|| pass.digest.hasher.digest()),
+            series: pass.digest.series,
+            samples: pass.digest.samples,
         })
+    }
+}
+
+impl Pass<'_> {
+    fn add(&mut self, row: &Row) -> Result<(), StorageError> {
+        let (db, mut columns, mut histograms) =
+            (&self.shard.db, SampleColumns::new(), HistogramWindow::default());
+        let damaged = || StorageError::chunk(self.shard.key.shard, row.id);
+        if let Some(key) = row.key {
+            let mask = self.tombstones.over(row.id);
+            let window = Window {
+                start_ms: row.cut_ms,
+                end_ms: i64::MAX,
+                mask: &mask,
+            };
+            let generations = self.flushed.generations().iter();
+            for generation in generations.filter(|g| g.max_ms >= row.life_ms.0 && g.min_ms <= row.life_ms.1) {
+                self.reader.read(db, generation, key, window, &mut columns)?;
+                self.reader
+                    .read_histograms(db, generation, key, window, &mut histograms)?;
+            }
+        }
+        let mut samples: Vec<(i64, u64)> = columns.iter().map(|(t, value)| (t, value.to_bits())).collect();
+        let mut add = |t: i64, bits: u64| {
+            if t >= row.cut_ms {
+                samples.push((t, bits));
+            }
+            true
+        };
+        row.head.floats(&mut add).map_err(damaged())?;
+        let unflushed = &row.head.histograms;
+        unflushed
+            .decode(row.cut_ms, i64::MAX, &mut histograms)
+            .map_err(damaged())?;
+        self.digest
+            .add(&row.tenant, &row.labels, &mut samples, &mut histograms.samples);
+        Ok(())
     }
 }
 
 struct Digest {
     hasher: Xxh3,
+    /// From format level 6 on, each series is digested by itself and added: replicas find ended series in any order.
+    sum: Option<u64>,
     series: u64,
     samples: u64,
 }
@@ -147,6 +195,14 @@ fn extra_bytes(state: &State) -> Vec<u8> {
 impl Digest {
     fn extras(&mut self, bytes: &[u8]) {
         self.hasher.update(bytes);
+        self.add_to_sum();
+    }
+
+    fn add_to_sum(&mut self) {
+        if let Some(sum) = &mut self.sum {
+            *sum = sum.wrapping_add(self.hasher.digest());
+            self.hasher.reset();
+        }
     }
 
     /// Adds a series; one without samples leaves no trace.
@@ -177,6 +233,7 @@ impl Digest {
             self.hasher.update(&(encoded.len() as u64).to_le_bytes());
             self.hasher.update(&encoded);
         }
+        self.add_to_sum();
         self.series += 1;
         self.samples += (samples.len() + histograms.len()) as u64;
     }

@@ -4,8 +4,11 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use quorate_series::Labels;
 use roaring::RoaringBitmap;
 
+use crate::disk::index::{EndedSeries, Selection};
+use crate::error::StorageError;
 use crate::index::activity::{ACTIVITY_SPAN_MS, span_of};
 use crate::shard::{Shard, State};
 use crate::stats::cardinality::{METRIC, count_values, top};
@@ -30,7 +33,7 @@ struct Split {
 }
 
 /// The series of a label pair.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Pair {
     churned: u64,
     /// Whether a series that neither began nor ended has it too.
@@ -50,12 +53,29 @@ pub struct Churn {
 impl Churn {
     /// Looks at the spans that the last `window_ms` of each shard's log time touch. A series has ended when it got no
     /// sample in the last `ended_ms`. What a shard knows of its oldest span may have begun before.
-    pub fn of(shards: &[Arc<Shard>], tenant: &str, window_ms: i64, ended_ms: i64) -> Self {
+    pub fn of(
+        shards: &[Arc<Shard>],
+        tenant: &str,
+        window_ms: i64,
+        ended_ms: i64,
+    ) -> Result<Self, StorageError> {
         let mut churn = Self::default();
-        let splits: Vec<Split> = shards
-            .iter()
-            .map(|shard| churn.split(&shard.state.read(), tenant, window_ms, ended_ms))
-            .collect();
+        let mut splits = Vec::new();
+        for shard in shards {
+            let state = shard.state.read();
+            splits.push(churn.split(&state, tenant, window_ms, ended_ms));
+            let start_ms =
+                span_of(state.clock.now_ms.saturating_sub(window_ms)).saturating_mul(ACTIVITY_SPAN_MS);
+            let window_ms = (start_ms.max(state.cut_ms(tenant)), i64::MAX);
+            let (flushed, deleted) = (state.flushed.clone(), state.deleted.clone());
+            drop(state);
+            for block in shard.disk_index(&flushed).blocks(tenant, window_ms) {
+                block.each(Selection::within(window_ms, &deleted), |mut found| {
+                    churn.add_ended(&found.labels()?, found.series, span_of(start_ms));
+                    Ok(())
+                })?;
+            }
+        }
         for (shard, split) in shards.iter().zip(&splits) {
             churn.series += split.churned.len();
             churn.add_pairs(shard, tenant, &split.churned);
@@ -69,7 +89,23 @@ impl Churn {
                 });
             }
         }
-        churn
+        Ok(churn)
+    }
+
+    /// Counts a series of an index block as active from its oldest to its newest sample.
+    fn add_ended(&mut self, labels: &Labels, series: EndedSeries, first_span: i64) {
+        let (began, ended) = (span_of(series.oldest_ms), span_of(series.newest_ms));
+        for number in began.max(first_span)..=ended {
+            let span = self.spans.entry(number).or_default();
+            span.active += 1;
+            span.began += u64::from(number == began);
+            span.ended += u64::from(number == ended);
+        }
+        self.series += 1;
+        for (name, value) in labels {
+            let values = self.labels.entry(name.to_owned()).or_default();
+            values.entry(value.to_owned()).or_default().churned += 1;
+        }
     }
 
     fn split(&mut self, state: &State, tenant: &str, window_ms: i64, ended_ms: i64) -> Split {

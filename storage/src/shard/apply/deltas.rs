@@ -6,7 +6,8 @@
 use quorate_fault::mutant;
 use quorate_series::{CounterResetHint, Histogram};
 
-use super::{PartRun, Registration, Seen, Verdict};
+use super::ended::Stored;
+use super::{PartRun, Registration, Seen, Verdict, takes_by_id};
 use crate::codec::histograms::fits;
 use crate::entry::{DeltaRow, HistogramRow, PartOutcome, Value};
 use crate::error::StorageError;
@@ -30,18 +31,18 @@ impl PartRun<'_> {
         let mut sums = PartOutcome::default();
         for row in &registration.part.deltas {
             let mut known = |reference| {
-                let id = registration.id_of(reference, table, outcome)?;
-                if table.head_of(tenant, id).is_none() {
-                    outcome.unknown_ids.push(id);
-                    return None;
-                }
-                Some(id)
+                let id = registration.id_of(reference, outcome)?;
+                takes_by_id((table, activity), (tenant, id), row.timestamp_ms, outcome).then_some(id)
             };
             // Both or nothing: a delta that only the companion took would never be added.
             let Some(series) = known(row.series) else { continue };
             let Some(companion) = known(row.companion) else {
                 continue;
             };
+            let delta = (row.timestamp_ms, row.value);
+            if !self.is_undecided((table, activity), (tenant, companion), delta, outcome)? {
+                continue;
+            }
             let Some(head) = table.head_of(tenant, companion) else {
                 continue;
             };
@@ -50,16 +51,44 @@ impl PartRun<'_> {
                 || (matches!(verdict, Verdict::Duplicate) && mutant!("delta_added_twice"));
             self.rules
                 .note(verdict, &seen, (table, activity, changes), outcome);
-            if is_new && let Some(head) = table.head_of(tenant, series) {
+            if !is_new {
+                continue;
+            }
+            let newest = self.newest_sum(table, series, row.value)?;
+            if let Some(head) = table.head_of(tenant, series) {
                 // The delta was in time, so its sum is, even if it lies a little later.
                 let ahead_ms = std::mem::replace(&mut self.rules.ahead_ms, i64::MAX);
-                let (verdict, seen) = self.add(head, series, row)?;
+                let (verdict, seen) = self.add(head, series, row, newest)?;
                 self.rules.ahead_ms = ahead_ms;
                 self.rules
                     .note(verdict, &seen, (table, activity, changes), &mut sums);
             }
         }
         Ok(sums.stored)
+    }
+
+    /// The newest time of a series, and its sample there if a delta like this one can be added to it. A series without
+    /// samples goes on where the last one with its labels ended.
+    fn newest_sum(
+        &mut self,
+        table: &SeriesTable,
+        id: u64,
+        delta: Value<'_>,
+    ) -> Result<(i64, Option<Stored>), StorageError> {
+        let Some(head) = table.head(id).filter(|head| head.newest_ms != i64::MIN) else {
+            return Ok(self.newest_of_ended(table, id)?.unwrap_or((i64::MIN, None)));
+        };
+        let newest_ms = head.newest_ms;
+        let stored = match delta {
+            // Before the cut, one replica may still have what another has dropped.
+            _ if newest_ms < self.rules.cut_ms => None,
+            Value::Float(_) if self.newest_is_known(id) => Some(Stored::Float(head.newest_bits)),
+            Value::Float(_) => self
+                .lookup_float((head, table.blocks()), id, newest_ms)?
+                .map(Stored::Float),
+            Value::Histogram(_) => self.lookup_histogram(head, id, newest_ms)?.map(Stored::Histogram),
+        };
+        Ok((newest_ms, stored))
     }
 
     /// Appends the series' newest value plus the delta. Where there is none to add to, the sum begins anew, which
@@ -69,38 +98,22 @@ impl PartRun<'_> {
         (head, blocks): (&mut Head, &mut Blocks),
         id: u64,
         row: &DeltaRow<'_>,
+        (newest_ms, before): (i64, Option<Stored>),
     ) -> Result<(Verdict, Seen), StorageError> {
-        let newest_ms = head.newest_ms;
         // Stored samples never change, so a late delta counts from just after the newest.
         let timestamp_ms = row.timestamp_ms.max(newest_ms.saturating_add(1));
-        // Before the cut, one replica may still have what another has dropped.
-        let has_newest = newest_ms != i64::MIN && newest_ms >= self.rules.cut_ms;
-        match row.value {
-            Value::Float(delta) => {
-                let before = match has_newest {
-                    true if self.newest_is_known(id) => Some(head.newest_bits),
-                    true => self.lookup_float((head, blocks), id, newest_ms)?,
-                    false => None,
-                };
-                let before = before.map(f64::from_bits).filter(|before| before.is_finite());
-                let sum = before.map_or(delta, |before| (before + f64::from_bits(delta)).to_bits());
-                self.sample((head, blocks), id, timestamp_ms, Value::Float(sum))
+        match (row.value, before) {
+            (Value::Float(delta), Some(Stored::Float(before))) if f64::from_bits(before).is_finite() => {
+                let sum = f64::from_bits(before) + f64::from_bits(delta);
+                self.sample((head, blocks), id, timestamp_ms, Value::Float(sum.to_bits()))
             }
-            Value::Histogram(delta) => {
-                let before = match has_newest {
-                    true => self.lookup_histogram(head, id, newest_ms)?,
-                    false => None,
-                };
-                let sum = match before {
-                    Some(before) => {
-                        sum_of(&before, delta).map_err(StorageError::chunk(self.source.key.shard, id))?
-                    }
-                    None => None,
-                };
+            (Value::Histogram(delta), Some(Stored::Histogram(before))) => {
+                let sum = sum_of(&before, delta).map_err(StorageError::chunk(self.source.key.shard, id))?;
                 let sum = sum.as_ref().map(encoded);
                 let sum = Value::Histogram(sum.as_deref().unwrap_or(delta));
                 self.sample((head, blocks), id, timestamp_ms, sum)
             }
+            (delta, _) => self.sample((head, blocks), id, timestamp_ms, delta),
         }
     }
 

@@ -24,7 +24,7 @@ pub(super) fn apply_extras(
         };
         let verdict = if id == UNREGISTERED {
             ExemplarVerdict::NoSeries
-        } else if tenant.is_none() || state.table.tenant_of(id) != tenant {
+        } else if state.table.head_of(tenant, id).is_none() {
             outcome.unknown_ids.push(id);
             continue;
         } else if time.contains(&exemplar.timestamp_ms) {

@@ -25,6 +25,11 @@ pub(super) fn append_plain(
     // A reference that is no id finds no head.
     let ids = &columns.refs[..];
     let (timestamps, values) = (&columns.timestamps[..ids.len()], &columns.values[..ids.len()]);
+    // A sample at a time of ended series has to be compared with theirs.
+    let rules = Rules {
+        cut_ms: rules.cut_ms.max(rules.ended_ms.saturating_add(1)),
+        ..rules
+    };
     if from == 0 {
         ids.iter()
             .take(2 * LOOK_AHEAD)

@@ -10,6 +10,7 @@
 //! durable: what they hide is left out, and the number is above their bounds; a deletion that comes later
 //! has a higher bound and hides it in the result too.
 
+mod ended;
 mod merge;
 mod plan;
 
@@ -99,8 +100,9 @@ impl Shard {
             number,
             flushed,
             meta,
-            shorter,
+            mut shorter,
         } = begun;
+        let flushed = self.with_ended(&flushed, &plan.inputs, &mut shorter)?;
         let mut merged = MergedGeneration {
             shard: self.clone(),
             number,

@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use quorate_series::{Labels, Matcher, SampleColumns};
 
 use super::{StoredReplica, labels_rows};
+use crate::disk::index::{ALL_TIME, DiskIndex, Selection};
 use crate::disk::recover::load_activity;
 use crate::disk::rows::Db;
 use crate::disk::slab::{SeriesKey, SlabReader, Window, metric_number};
@@ -27,7 +28,8 @@ pub struct DumpedSeries<'a> {
     pub samples: &'a SampleColumns,
 }
 
-/// Calls `visit` with every series that passes all matchers, in order of ids, until it breaks off.
+/// Calls `visit` with every series that passes all matchers, until it breaks off: ended ones first, then the others in
+/// order of ids.
 pub fn dump(
     db: &Db,
     replica: &StoredReplica,
@@ -35,24 +37,24 @@ pub fn dump(
     visit: &mut dyn FnMut(DumpedSeries<'_>) -> ControlFlow<()>,
 ) -> Result<(), StorageError> {
     let Some(meta) = &replica.meta else { return Ok(()) };
-    let live = load_activity(db, replica.key(), meta)?.live();
     let mut reader = SlabReader::new(replica.key(), READER_BYTES_MAX, false);
     let mut samples = SampleColumns::new();
-    labels_rows(db, replica, &live, |series, tenant, labels| {
-        let value_of = |name: &str| labels.get(name).unwrap_or_default();
-        if !matchers.iter().all(|m| m.matches(value_of(m.name()))) {
-            return Ok(ControlFlow::Continue(()));
-        }
+    let mut dump_series = |series: u64, tenant: &str, labels: Labels, ended_ms: Option<(i64, i64)>| {
         let mask = meta.tombstones.over(series);
         let window = Window {
-            start_ms: meta.retentions.cut_ms(tenant, &meta.clock),
+            start_ms: meta.retentions.visible_ms(tenant, &meta.clock),
             end_ms: i64::MAX,
             mask: &mask,
         };
         let metric = metric_number(tenant, &labels);
         samples.clear();
         let mut histograms = HistogramWindow::default();
-        for generation in &meta.generations {
+        let (oldest_ms, newest_ms) = ended_ms.unwrap_or((i64::MIN, i64::MAX));
+        for generation in meta
+            .generations
+            .iter()
+            .filter(|g| g.max_ms >= oldest_ms && g.min_ms <= newest_ms)
+        {
             let key = SeriesKey { metric, series };
             reader.read(db, generation, key, window, &mut samples)?;
             reader.read_histograms(db, generation, key, window, &mut histograms)?;
@@ -67,5 +69,32 @@ pub fn dump(
             labels: &labels,
             samples: &samples,
         }))
+    };
+    let index = DiskIndex::new(db, replica.key(), Some(meta));
+    let selection = Selection {
+        matchers,
+        ..Selection::within(ALL_TIME, &meta.ended.deleted)
+    };
+    for tenant in index.tenants() {
+        for block in index.blocks(tenant, ALL_TIME) {
+            let mut ended = Vec::new();
+            block.each(selection, |mut found| {
+                found.labels().map(|labels| ended.push((found.series, labels)))
+            })?;
+            for (series, labels) in ended {
+                let life_ms = Some((series.oldest_ms, series.newest_ms));
+                if dump_series(series.id.into(), tenant, labels, life_ms)?.is_break() {
+                    return Ok(());
+                }
+            }
+        }
+    }
+    let live = load_activity(db, replica.key(), meta)?.live();
+    labels_rows(db, replica, &live, |series, tenant, labels| {
+        let value_of = |name: &str| labels.get(name).unwrap_or_default();
+        if !matchers.iter().all(|m| m.matches(value_of(m.name()))) {
+            return Ok(ControlFlow::Continue(()));
+        }
+        dump_series(series, tenant, labels, None)
     })
 }

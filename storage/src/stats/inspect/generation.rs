@@ -152,7 +152,10 @@ impl Pass<'_> {
             self.found.max_ms = self.found.max_ms.max(*last_ms);
             let Some(metric) = self.known.metrics.get(column.series) else {
                 let meta = self.known.meta;
-                if column.series >= meta.next_id || *last_ms >= meta.retentions.latest_cut_ms(&meta.clock) {
+                // From format level 6 on, a deletion retires series too, and the cut may have gone back since.
+                let may_be_retired = meta.clock.limits().active_series
+                    || *last_ms < meta.retentions.latest_cut_ms(&meta.clock);
+                if column.series >= meta.next_id || !may_be_retired {
                     problems.add(format!("{what}: no such series is registered"));
                 }
                 // It is retired.

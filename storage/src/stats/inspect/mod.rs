@@ -63,9 +63,11 @@ impl StoredReplica {
         Some((meta.position.term, meta.position.index))
     }
 
-    /// Registered series, without those that are retired.
+    /// Registered series, those in index blocks included.
     pub fn series(&self) -> u64 {
-        self.meta.as_ref().map_or(0, |meta| meta.series)
+        self.meta
+            .as_ref()
+            .map_or(0, |meta| meta.series + meta.ended.blocks.series())
     }
 
     /// Samples before it are gone, Unix milliseconds.

@@ -9,6 +9,7 @@ use roaring::{MultiOps, RoaringBitmap};
 use super::generation::{self, Known};
 use super::{StoredReplica, dump, labels_rows};
 use crate::disk::flushed::{activity_range, state_range};
+use crate::disk::index::{ALL_TIME, DiskIndex, Selection};
 use crate::disk::meta_row::ShardMeta;
 use crate::disk::recover::{load_extras, scan, unlisted};
 use crate::disk::rows::{Db, trailing_span};
@@ -25,7 +26,7 @@ const PROBLEMS_MAX: usize = 100;
 /// What a check of a replica found.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaReport {
-    /// Registered series.
+    /// Registered series, ended ones included.
     pub series: u64,
     /// Generations checked.
     pub generations: u64,
@@ -74,9 +75,19 @@ pub fn verify(db: &Db, replica: &StoredReplica) -> Result<ReplicaReport, Storage
         );
         Problems(&mut report).add(what);
     }
-    let metrics = check_labels(db, replica, &live, &mut Problems(&mut report))?;
-    let states = check_states(db, replica, meta, &live, &mut Problems(&mut report))?;
-    report.series = live.len();
+    let mut metrics = check_labels(db, replica, meta, &live, &mut Problems(&mut report))?;
+    let mut states = check_states(db, replica, meta, &live, &mut Problems(&mut report))?;
+    check_index(
+        DiskIndex::new(db, replica.key(), Some(meta)),
+        (&mut metrics, &mut states),
+        &mut Problems(&mut report),
+    );
+    report.series = live.len()
+        + meta
+            .ended
+            .blocks
+            .series()
+            .saturating_sub(meta.ended.deleted.len());
     report.generations = meta.generations.len() as u64;
     if let Err(error) = load_extras(db, replica.key(), meta) {
         Problems(&mut report).add(error.to_string());
@@ -92,14 +103,52 @@ pub fn verify(db: &Db, replica: &StoredReplica) -> Result<ReplicaReport, Storage
     }
     // With damaged rows the samples can't be put together.
     if report.problems.is_empty() {
-        check_samples(db, replica, &states, &active, &mut report)?;
+        check_samples(db, replica, &states, (&active, &live), &mut report)?;
     }
     Ok(report)
+}
+
+/// Checks the index blocks, and adds their series to those that are known.
+fn check_index(
+    index: DiskIndex<'_>,
+    (metrics, states): (&mut Metrics, &mut HashMap<u64, SeriesState>),
+    problems: &mut Problems<'_>,
+) {
+    let none = RoaringBitmap::new();
+    for (tenant, block) in index
+        .tenants()
+        .flat_map(|tenant| index.blocks(tenant, ALL_TIME).map(move |block| (tenant, block)))
+    {
+        let read = block.check_rows().and_then(|()| {
+            block.each(Selection::within(ALL_TIME, &none), |mut found| {
+                let (series, id) = (found.series, u64::from(found.series.id));
+                let state = SeriesState {
+                    oldest_ms: series.oldest_ms,
+                    newest_ms: series.newest_ms,
+                    newest_bits: 0,
+                };
+                if states.insert(id, state).is_some() {
+                    problems.add(format!("series {id}: it is registered twice"));
+                }
+                if series.metric != metric_number(tenant, &found.labels()?) {
+                    problems.add(format!(
+                        "series {id}: its metric number is not that of its labels"
+                    ));
+                }
+                metrics.set(id, series.metric);
+                Ok(())
+            })
+        });
+        if let Err(error) = read {
+            problems.add(error.to_string());
+        }
+    }
 }
 
 fn check_labels(
     db: &Db,
     replica: &StoredReplica,
+    meta: &ShardMeta,
     live: &RoaringBitmap,
     problems: &mut Problems<'_>,
 ) -> Result<Metrics, StorageError> {
@@ -113,7 +162,8 @@ fn check_labels(
         let mut identity = tenant.as_bytes().to_vec();
         identity.push(0xff);
         identity.extend_from_slice(labels.as_bytes());
-        if !seen.insert(xxhash_rust::xxh3::xxh3_128(&identity)) {
+        // Ids fit, since `live` has them.
+        if !meta.ended.waiting.contains(id as u32) && !seen.insert(xxhash_rust::xxh3::xxh3_128(&identity)) {
             problems.add(format!("series {id}: another one has the labels {labels}"));
         }
         metrics.set(id, metric_number(tenant, &labels));
@@ -194,7 +244,7 @@ fn check_samples(
     db: &Db,
     replica: &StoredReplica,
     states: &HashMap<u64, SeriesState>,
-    active: &BTreeMap<i64, RoaringBitmap>,
+    (active, live): (&BTreeMap<i64, RoaringBitmap>, &RoaringBitmap),
     report: &mut ReplicaReport,
 ) -> Result<(), StorageError> {
     let mut samples = 0;
@@ -212,7 +262,9 @@ fn check_samples(
             let ids = active.get(&span_of(*t));
             ids.is_some_and(|ids| u32::try_from(series.id).is_ok_and(|id| ids.contains(id)))
         };
-        if let Some(t) = timestamps.iter().find(|t| !known(t)) {
+        if u32::try_from(series.id).is_ok_and(|id| live.contains(id))
+            && let Some(t) = timestamps.iter().find(|t| !known(t))
+        {
             problems.add(format!(
                 "series {}: no activity row knows of its sample at {t}",
                 series.id

@@ -1,0 +1,19 @@
+//! The index of ended series, on disk.
+//!
+//! An index block is an immutable set of rows with ended series of one tenant: their labels, the bounds of their
+//! timestamps, and for each label value the series that have it. Series are in the order of slabs, by metric number
+//! and id, and the rows of a block name them by their position in that order. The samples stay in their generations.
+//! A reader fetches the rows that it needs through RocksDB's block cache, so a block takes no memory of its own.
+
+mod list;
+mod positions;
+mod reader;
+mod rows;
+#[cfg(test)]
+mod tests;
+mod writer;
+
+pub(crate) use list::{EndedState, IndexBlock, IndexBlocks};
+pub(crate) use reader::{ALL_TIME, BlockReader, DiskIndex, Selection};
+pub(crate) use rows::{EndedSeries, check_row};
+pub(crate) use writer::write_block;

@@ -1,0 +1,289 @@
+//! What a selection takes along of a series, and how its samples are merged from RocksDB and memory.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use quorate_series::SampleColumns;
+use roaring::RoaringBitmap;
+use smallvec::SmallVec;
+
+use crate::disk::flushed::Flushed;
+use crate::disk::index::EndedSeries;
+use crate::disk::meta_row::Generation;
+use crate::disk::rows::{Db, ReplicaKey};
+use crate::disk::slab::{SeriesKey, SlabReader, Window};
+use crate::disk::tombstones::Tombstones;
+use crate::error::StorageError;
+use crate::head::HeadCopy;
+use crate::head::chunk::Sample;
+use crate::head::histogram_chunk::HistogramWindow;
+use crate::head::histogram_head::HistogramCopy;
+use crate::shard::{Shard, State};
+
+/// Bytes of rows that a thread keeps between the series that it reads of a selection.
+const READER_BYTES_MAX: usize = 16 << 20;
+
+/// What a selection takes along of a series. Small, because instant queries select very many.
+#[derive(Clone, Debug)]
+pub(super) enum Held {
+    /// The only sample that is looked at, and how many series it stands for.
+    Newest(Sample, u32),
+    Window(Box<SeriesWindow>),
+    /// The series, and the one that holds the start timestamps of its samples.
+    WithStarts(Box<[Held; 2]>),
+    /// The parts of a series that ended and came again.
+    #[expect(clippy::box_collection, reason = "a vector would make every `Held` larger")]
+    Joined(Box<Vec<Held>>),
+}
+
+/// What is unflushed of a series; the rest is read when it is asked for.
+#[derive(Clone, Debug)]
+pub(super) struct SeriesWindow {
+    id: u64,
+    /// `None` if nothing of it was flushed.
+    key: Option<SeriesKey>,
+    /// No sample is older than the first or newer than the second.
+    life_ms: (i64, i64),
+    /// Whether it may have native histograms.
+    with_histograms: bool,
+    head: HeadCopy,
+    view: Arc<View>,
+}
+
+/// What the series of one selection share.
+#[derive(Debug)]
+pub(super) struct View {
+    db: Arc<Db>,
+    key: ReplicaKey,
+    /// Pins the rows that samples are read from.
+    pub(super) flushed: Arc<Flushed>,
+    /// Those that overlap the window, in order of time: by number, a merged one comes behind later flushes, and the
+    /// samples of every series would have to be sorted.
+    generations: Vec<Generation>,
+    tombstones: Arc<Tombstones>,
+    start_ms: i64,
+    end_ms: i64,
+    /// One for each thread that reads at the same time. Those that are here are used by none.
+    readers: Mutex<Vec<SlabReader>>,
+}
+
+impl View {
+    pub(super) fn new(shard: &Shard, state: &State, (start_ms, end_ms): (i64, i64)) -> Arc<Self> {
+        let mut generations = state.flushed.generations().to_vec();
+        generations.retain(|generation| generation.min_ms <= end_ms && generation.max_ms >= start_ms);
+        generations.sort_by_key(|generation| generation.min_ms);
+        Arc::new(Self {
+            db: shard.db.clone(),
+            key: shard.key,
+            flushed: state.flushed.clone(),
+            generations,
+            tombstones: state.tombstones.clone(),
+            start_ms,
+            end_ms,
+            readers: Mutex::default(),
+        })
+    }
+
+    pub(super) fn window_ms(&self) -> (i64, i64) {
+        (self.start_ms, self.end_ms)
+    }
+
+    /// Calls `read` with a reader of this thread's own for as long as that takes.
+    fn with_reader<T>(
+        &self,
+        read: impl FnOnce(&mut SlabReader) -> Result<T, StorageError>,
+    ) -> Result<T, StorageError> {
+        let idle = self.readers.lock().pop();
+        let mut reader = idle.unwrap_or_else(|| SlabReader::new(self.key, READER_BYTES_MAX, true));
+        let found = read(&mut reader);
+        self.readers.lock().push(reader);
+        found
+    }
+}
+
+impl Held {
+    /// About how much memory a part of a series takes.
+    pub(super) const PART_BYTES: u64 = (size_of::<Self>() + size_of::<SeriesWindow>()) as u64;
+
+    /// A series of an index block.
+    pub(super) fn on_disk(series: EndedSeries, view: &Arc<View>) -> Self {
+        Self::Window(Box::new(SeriesWindow {
+            id: series.id.into(),
+            key: Some(series.key()),
+            life_ms: (series.oldest_ms, series.newest_ms),
+            with_histograms: series.with_histograms,
+            head: HeadCopy::default(),
+            view: view.clone(),
+        }))
+    }
+
+    /// Adds another part of the same series.
+    pub(super) fn join(&mut self, part: Self) {
+        if let Self::Joined(parts) = self {
+            return parts.push(part);
+        }
+        let first = std::mem::replace(self, Self::Newest((0, 0), 0));
+        *self = Self::Joined(Box::new(vec![first, part]));
+    }
+
+    /// How many bytes of unflushed chunks were copied.
+    pub(super) fn copied_bytes(&self) -> u64 {
+        match self {
+            Held::Newest(..) => 0,
+            Held::Window(window) => window.head.bytes(),
+            Held::WithStarts(both) => both.iter().map(Held::copied_bytes).sum(),
+            Held::Joined(parts) => parts.iter().map(Held::copied_bytes).sum(),
+        }
+    }
+
+    fn oldest_ms(&self) -> i64 {
+        match self {
+            Held::Window(window) => window.life_ms.0,
+            _ => i64::MAX,
+        }
+    }
+
+    /// Appends the samples to `out`. It is empty, unless this is a part of a series.
+    pub(super) fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
+        match self {
+            Held::Newest((t, bits), _) => out.push(*t, f64::from_bits(*bits)),
+            Held::Window(window) => window.samples(out)?,
+            Held::WithStarts(both) => {
+                let mut starts = SampleColumns::new();
+                both[0].samples(out)?;
+                both[1].samples(&mut starts)?;
+                out.set_starts(&starts);
+            }
+            Held::Joined(parts) => {
+                // Parts mostly follow each other in time, and then nothing is left to sort.
+                let mut parts: SmallVec<[&Held; 8]> = parts.iter().collect();
+                parts.sort_by_key(|part| part.oldest_ms());
+                parts.iter().try_for_each(|part| part.samples(out))?;
+                out.put_in_order();
+            }
+        }
+        Ok(())
+    }
+}
+
+impl SeriesWindow {
+    fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
+        let view = &self.view;
+        let (start_ms, end_ms) = (view.start_ms, view.end_ms);
+        let mut ends = SmallVec::<[usize; 8]>::new();
+        if !view.generations.is_empty()
+            && let Some(key) = self.key
+        {
+            let mask = view.tombstones.over(self.id);
+            let window = Window {
+                start_ms,
+                end_ms,
+                mask: &mask,
+            };
+            view.with_reader(|reader| {
+                for generation in &view.generations {
+                    // To find that a series is not there costs more than to read it, and many live for a short time.
+                    if generation.max_ms < self.life_ms.0 || generation.min_ms > self.life_ms.1 {
+                        continue;
+                    }
+                    reader.read(&view.db, generation, key, window, out)?;
+                    ends.push(out.len());
+                }
+                Ok(())
+            })?;
+        }
+        // A column ascends; where two meet is looked at.
+        let mut sorted = ends.iter().all(|end| {
+            let two = end
+                .checked_sub(1)
+                .and_then(|before| out.timestamps.get(before..end + 1));
+            two.is_none_or(|two| two[0] < two[1])
+        });
+        let damaged = StorageError::chunk(view.key.shard, self.id);
+        sorted &= self
+            .head
+            .append_floats((start_ms, end_ms), out)
+            .map_err(damaged)?;
+        if self.with_histograms {
+            sorted &= !self.histograms(&self.head.histograms, out)?;
+        }
+        if !sorted {
+            out.put_in_order();
+        }
+        Ok(())
+    }
+
+    /// Appends the native histograms in the window; whether there are any.
+    fn histograms(&self, unflushed: &HistogramCopy, out: &mut SampleColumns) -> Result<bool, StorageError> {
+        let view = &self.view;
+        let (start_ms, end_ms) = (view.start_ms, view.end_ms);
+        let mut found = HistogramWindow::default();
+        if let Some(key) = self.key {
+            let mask = view.tombstones.over(self.id);
+            let window = Window {
+                start_ms,
+                end_ms,
+                mask: &mask,
+            };
+            view.with_reader(|reader| {
+                let is_in_life = |g: &&Generation| g.max_ms >= self.life_ms.0 && g.min_ms <= self.life_ms.1;
+                let mut generations = view.generations.iter().filter(is_in_life);
+                generations.try_for_each(|generation| {
+                    reader.read_histograms(&view.db, generation, key, window, &mut found)
+                })
+            })?;
+        }
+        let decoded = unflushed.decode(start_ms, end_ms, &mut found);
+        decoded.map_err(StorageError::chunk(view.key.shard, self.id))?;
+        if let Some((_, lead)) = found.lead {
+            out.lead = Some(lead);
+        }
+        let any = !found.samples.is_empty();
+        for (t, histogram) in found.samples {
+            out.push_histogram(t, histogram);
+        }
+        Ok(any)
+    }
+}
+
+/// The newest sample of a series, if it is in the window. A head knows it, unless it is a histogram or was deleted.
+#[inline(always)]
+pub(super) fn newest(state: &State, view: &View, id: u32) -> Option<Sample> {
+    let is_in = |set: &RoaringBitmap| !set.is_empty() && set.contains(id);
+    let head = state.table.head(u64::from(id))?;
+    let is_known = !is_in(&state.with_histograms) && !is_in(&state.vacant);
+    (is_known && (view.start_ms..=view.end_ms).contains(&head.newest_ms))
+        .then_some((head.newest_ms, head.newest_bits))
+}
+
+/// Takes along what is needed of a series.
+pub(super) fn hold(state: &State, view: &Arc<View>, id: u32, newest_only: bool) -> Held {
+    if newest_only && let Some(sample) = newest(state, view, id) {
+        return Held::Newest(sample, 1);
+    }
+    let with_histograms = state.with_histograms.contains(id);
+    let id = u64::from(id);
+    Held::Window(Box::new(SeriesWindow {
+        id,
+        key: view.flushed.series_key(id),
+        life_ms: state.table.life_ms(id),
+        with_histograms,
+        head: copy_head(state, id, view.start_ms, view.end_ms),
+        view: view.clone(),
+    }))
+}
+
+/// Copies what memory holds of a series in the window, frozen chunks first.
+pub(crate) fn copy_head(state: &State, id: u64, start_ms: i64, end_ms: i64) -> HeadCopy {
+    let mut copy = HeadCopy::default();
+    if let Some(frozen) = &state.frozen {
+        let chunks = frozen.chunks_of(id).iter();
+        copy.chunks
+            .extend(chunks.filter(|chunk| chunk.overlaps(start_ms, end_ms)).cloned());
+        let histograms = frozen.histograms_of(id).iter();
+        let histograms = histograms.filter(|chunk| chunk.overlaps(start_ms, end_ms));
+        copy.histograms.chunks.extend(histograms.cloned());
+    }
+    state.table.copy_head(id, start_ms, end_ms, &mut copy);
+    copy
+}

@@ -1,0 +1,135 @@
+//! Listing series, label names and label values, of the series in memory and of those in index blocks.
+
+use std::collections::BTreeSet;
+
+use quorate_series::{Labels, Matcher};
+use roaring::RoaringBitmap;
+
+use crate::disk::index::{BlockReader, Selection};
+use crate::error::StorageError;
+use crate::head::series::SeriesTable;
+use crate::index::postings::TenantIndex;
+use crate::read::starts;
+use crate::shard::Shard;
+
+impl Shard {
+    /// The label sets that pass any of the matcher sets and may have samples in the inclusive window,
+    /// sorted. No matcher set selects every series of the tenant.
+    pub fn series(
+        &self,
+        tenant: &str,
+        matcher_sets: &[Vec<Matcher>],
+        start_ms: i64,
+        end_ms: i64,
+    ) -> Result<Vec<Labels>, StorageError> {
+        let mut labels = self.list(
+            (tenant, matcher_sets, (start_ms, end_ms)),
+            |table, _, ids| labels_of(table, ids),
+            |block, selection, labels| {
+                block.each(selection, |mut found| {
+                    found.labels().map(|found| labels.push(found))
+                })
+            },
+        )?;
+        labels.sort();
+        labels.dedup();
+        Ok(labels)
+    }
+
+    /// The label names of those series, sorted.
+    pub fn label_names(
+        &self,
+        tenant: &str,
+        matcher_sets: &[Vec<Matcher>],
+        start_ms: i64,
+        end_ms: i64,
+    ) -> Result<Vec<String>, StorageError> {
+        let names: BTreeSet<String> = self.list(
+            (tenant, matcher_sets, (start_ms, end_ms)),
+            |table, index, ids| {
+                if index.are_few(ids) {
+                    return distinct(labels_of(table, ids).iter().flatten().map(|(name, _)| name));
+                }
+                index.names(index.unless_all(ids)).map(str::to_owned).collect()
+            },
+            |block, selection, names| block.add_names(selection, names),
+        )?;
+        Ok(names.into_iter().collect())
+    }
+
+    /// The values of a label on those series, sorted.
+    pub fn label_values(
+        &self,
+        tenant: &str,
+        name: &str,
+        matcher_sets: &[Vec<Matcher>],
+        start_ms: i64,
+        end_ms: i64,
+    ) -> Result<Vec<String>, StorageError> {
+        let mut values: Vec<String> = self.list(
+            (tenant, matcher_sets, (start_ms, end_ms)),
+            |table, index, ids| {
+                if index.are_few(ids) {
+                    return distinct(labels_of(table, ids).iter().filter_map(|labels| labels.get(name)));
+                }
+                index
+                    .values(name, index.unless_all(ids))
+                    .map(str::to_owned)
+                    .collect()
+            },
+            |block, selection, values| block.add_values(selection, name, values),
+        )?;
+        values.sort();
+        values.dedup();
+        Ok(values)
+    }
+
+    /// What `in_memory` makes of the series that are there, under the lock, and `on_disk` adds for each block.
+    fn list<T: Default>(
+        &self,
+        (tenant, matcher_sets, (start_ms, end_ms)): (&str, &[Vec<Matcher>], (i64, i64)),
+        in_memory: impl FnOnce(&SeriesTable, &TenantIndex, &RoaringBitmap) -> T,
+        on_disk: impl Fn(&BlockReader<'_>, Selection<'_>, &mut T) -> Result<(), StorageError>,
+    ) -> Result<T, StorageError> {
+        self.check_poison()?;
+        let all = [Vec::new()];
+        let matcher_sets = if matcher_sets.is_empty() {
+            &all
+        } else {
+            matcher_sets
+        };
+        let state = self.state.read();
+        let window_ms = (start_ms.max(state.cut_ms(tenant)), end_ms);
+        let mut ids = RoaringBitmap::new();
+        for matchers in matcher_sets {
+            ids |= Self::resolve(&state, tenant, matchers, window_ms);
+        }
+        let index = state.table.index_of(tenant);
+        let mut found = index.map_or_else(T::default, |index| in_memory(&state.table, index, &ids));
+        let (flushed, deleted) = (state.flushed.clone(), state.deleted.clone());
+        drop(state);
+        for block in self.disk_index(&flushed).blocks(tenant, window_ms) {
+            for matchers in matcher_sets {
+                let selection = Selection {
+                    matchers: &starts::without_companions(matchers),
+                    window_ms,
+                    deleted: &deleted,
+                };
+                on_disk(&block, selection, &mut found)?;
+            }
+        }
+        Ok(found)
+    }
+}
+
+fn labels_of(table: &SeriesTable, ids: &RoaringBitmap) -> Vec<Labels> {
+    ids.iter().filter_map(|id| table.labels(u64::from(id))).collect()
+}
+
+/// Sorted, each once.
+fn distinct<'t, T: FromIterator<String>>(texts: impl Iterator<Item = &'t str>) -> T {
+    BTreeSet::from_iter(texts)
+        .into_iter()
+        .map(str::to_owned)
+        .collect()
+}

@@ -1,0 +1,148 @@
+//! Samples at times at which an ended series with the same labels may have one. A resend stays harmless, and a stored
+//! sample never changes, though the labels have a new id. A current sample is later than all ended series, so it never
+//! comes here.
+
+use std::sync::Arc;
+
+use hashbrown::HashMap;
+use quorate_fault::mutant;
+use smallvec::SmallVec;
+
+use super::PartRun;
+use crate::disk::index::{DiskIndex, EndedSeries};
+use crate::disk::lookups::LookupSource;
+use crate::disk::slab::{BUCKET_MS, metric_number};
+use crate::entry::Value;
+use crate::error::StorageError;
+use crate::head::Head;
+use crate::head::series::SeriesTable;
+
+/// Series whose predecessors are remembered.
+const CACHED_MAX: usize = 1 << 16;
+
+/// The ended series that have the labels of a series.
+type Predecessors = SmallVec<[EndedSeries; 1]>;
+
+/// By id, the bucket of time that was asked about last and the predecessors in it. A series gets no further ones.
+#[derive(Debug, Default)]
+pub(crate) struct PredecessorCache(HashMap<u64, (i64, Predecessors)>);
+
+/// A sample that was looked up.
+pub(super) enum Stored {
+    Float(u64),
+    Histogram(Arc<[u8]>),
+}
+
+impl PartRun<'_> {
+    /// If a predecessor of a series has a sample at this time: whether it is the same.
+    #[inline]
+    pub(super) fn compare_with_ended(
+        &mut self,
+        table: &SeriesTable,
+        id: u64,
+        timestamp_ms: i64,
+        value: Value<'_>,
+    ) -> Result<Option<bool>, StorageError> {
+        if timestamp_ms > self.rules.ended_ms
+            || timestamp_ms < self.rules.cut_ms
+            || mutant!("ended_samples_not_compared")
+        {
+            return Ok(None);
+        }
+        let bucket = timestamp_ms.div_euclid(BUCKET_MS);
+        let predecessors = match self.predecessors.0.get(&id) {
+            Some((known, predecessors)) if *known == bucket => predecessors.clone(),
+            _ => {
+                let start_ms = bucket.saturating_mul(BUCKET_MS);
+                let found =
+                    self.predecessors_in(table, id, (start_ms, start_ms.saturating_add(BUCKET_MS - 1)))?;
+                if self.predecessors.0.len() >= CACHED_MAX {
+                    self.predecessors.0.clear();
+                }
+                self.predecessors.0.insert(id, (bucket, found.clone()));
+                found
+            }
+        };
+        for series in predecessors
+            .iter()
+            .filter(|series| series.overlaps((timestamp_ms, timestamp_ms)))
+        {
+            let is_same = match (self.stored_in(table, series, timestamp_ms)?, value) {
+                (None, _) => continue,
+                (Some(Stored::Float(stored)), Value::Float(bits)) => stored == bits,
+                (Some(Stored::Histogram(stored)), Value::Histogram(encoded)) => *stored == *encoded,
+                _ => false,
+            };
+            return Ok(Some(is_same));
+        }
+        Ok(None)
+    }
+
+    /// The newest time within the retention of all predecessors of a series, and the sample there unless it is deleted.
+    pub(super) fn newest_of_ended(
+        &mut self,
+        table: &SeriesTable,
+        id: u64,
+    ) -> Result<Option<(i64, Option<Stored>)>, StorageError> {
+        let predecessors = self.predecessors_in(table, id, (self.rules.cut_ms, i64::MAX))?;
+        let Some(last) = predecessors
+            .iter()
+            .max_by_key(|series| (series.newest_ms, series.id))
+        else {
+            return Ok(None);
+        };
+        Ok(Some((
+            last.newest_ms,
+            self.stored_in(table, last, last.newest_ms)?,
+        )))
+    }
+
+    fn predecessors_in(
+        &self,
+        table: &SeriesTable,
+        id: u64,
+        window_ms: (i64, i64),
+    ) -> Result<Predecessors, StorageError> {
+        let mut found = Predecessors::new();
+        let Some((number, labels)) = table.tenant_of(id).zip(table.labels(id)) else {
+            return Ok(found);
+        };
+        let tenant = table.tenant_name(number);
+        for id in table.find_ended(number, labels.as_bytes()) {
+            found.push(EndedSeries::in_memory(
+                table,
+                id,
+                metric_number(tenant, &labels),
+                self.with_histograms,
+            ));
+        }
+        let LookupSource { db, key, flushed, .. } = self.source;
+        for block in DiskIndex::new(db, key, flushed.meta.as_ref()).blocks(tenant, window_ms) {
+            block.find(&labels, |series| found.push(series))?;
+        }
+        found.retain(|series| series.overlaps(window_ms) && !self.deleted.contains(series.id));
+        Ok(found)
+    }
+
+    fn stored_in(
+        &mut self,
+        table: &SeriesTable,
+        series: &EndedSeries,
+        timestamp_ms: i64,
+    ) -> Result<Option<Stored>, StorageError> {
+        let id = u64::from(series.id);
+        let on_disk = Head::retired();
+        let head = table.head(id).unwrap_or(&on_disk);
+        self.source.ended = Some(series.key());
+        let mut stored = self
+            .lookup_float((head, table.blocks()), id, timestamp_ms)?
+            .map(Stored::Float);
+        if stored.is_none() && series.with_histograms {
+            stored = self
+                .lookup_histogram(head, id, timestamp_ms)?
+                .map(Stored::Histogram);
+        }
+        self.source.ended = None;
+        Ok(stored)
+    }
+}

@@ -1,0 +1,179 @@
+//! Giving the series that come with labels their ids, within the limits.
+
+use quorate_fault::mutant;
+use quorate_series::{LabelError, Labels};
+use roaring::RoaringBitmap;
+
+use crate::entry::{self, Columns, EntryError, PartOutcome, PartView, RejectReason, SeriesRef, UNREGISTERED};
+use crate::head::series::{SERIES_MAX, SeriesIds, SeriesTable};
+use crate::index::activity::Activity;
+use crate::limits::Limits;
+use crate::shard::State;
+
+/// What is said of a series that was not registered.
+pub(super) struct Registration<'a> {
+    pub(super) part: &'a PartView<'a>,
+    limits: Limits,
+    quota: u64,
+    /// Whether the shard's own limit is reached, and not only the tenant's.
+    is_full: bool,
+}
+
+impl<'a> Registration<'a> {
+    /// Gives every series of the part its id: the one it has, or the next. Checks the labels of those that
+    /// have none; the others' equal ones that were checked.
+    pub(super) fn of(
+        state: &mut State,
+        part: &'a PartView<'a>,
+        outcome: &mut PartOutcome,
+    ) -> Result<Self, EntryError> {
+        let limits = state.clock.limits();
+        let quota = state.quotas.most(part.tenant, limits.quota_epoch);
+        if mutant!("ids_from_hash_order") {
+            register_in_hash_order(&mut state.table, part);
+        }
+        let mut is_full = false;
+        if !part.series.is_empty() {
+            let of_tenant = match quota {
+                u64::MAX => 0,
+                _ => state.counted_series(part.tenant),
+            };
+            let of_shard = limits.max_series_per_shard.saturating_sub(state.counted());
+            let room = of_shard.min(quota.saturating_sub(of_tenant));
+            let ids = if limits.active_series {
+                register_active(state, part, room)
+            } else {
+                register_any(state, part, room)
+            };
+            let ids = ids.map_err(|_| entry::malformed("part", "a series' labels are not canonical"))?;
+            outcome
+                .new_ids
+                .extend(ids.iter().map(|id| id.unwrap_or(UNREGISTERED)));
+            is_full = state.counted() >= limits.max_series_per_shard || state.table.next_id() > SERIES_MAX;
+        }
+        Ok(Self {
+            part,
+            limits,
+            quota,
+            is_full,
+        })
+    }
+
+    /// The id of the series that a sample is of. One of a series that was not registered is refused.
+    #[inline]
+    pub(super) fn id_of(&self, reference: u64, outcome: &mut PartOutcome) -> Option<u64> {
+        match SeriesRef::of(reference) {
+            SeriesRef::Id(id) => Some(id),
+            SeriesRef::Ordinal(ordinal) => match outcome.new_ids[ordinal] {
+                UNREGISTERED => {
+                    self.reject(ordinal, outcome);
+                    None
+                }
+                id => Some(id),
+            },
+        }
+    }
+
+    /// Refuses one sample of the series.
+    #[cold]
+    fn reject(&self, ordinal: usize, outcome: &mut PartOutcome) {
+        let labels = || Labels::from_canonical(self.part.series[ordinal]).unwrap_or_default();
+        let series = if self.limits.active_series {
+            "active series"
+        } else {
+            "series"
+        };
+        if self.is_full {
+            let max = self.limits.max_series_per_shard.min(SERIES_MAX);
+            outcome.reject(RejectReason::SeriesLimit, || {
+                format!("{}: the shard has its maximum of {max} {series}", labels())
+            });
+        } else {
+            let (tenant, quota) = (self.part.tenant, self.quota);
+            outcome.reject(RejectReason::TenantSeriesLimit, || {
+                format!(
+                    "{}: tenant {tenant} has used up its quota of {quota} {series} on the shard",
+                    labels()
+                )
+            });
+        }
+    }
+}
+
+/// Before format level 6, each new series takes room.
+fn register_any(state: &mut State, part: &PartView<'_>, room: u64) -> Result<SeriesIds, LabelError> {
+    let first_new = state.table.next_id();
+    let admit = |_, id: u64| id < first_new.saturating_add(room);
+    let ids = state.table.find_or_register(part.tenant, &part.series, admit)?;
+    let new: RoaringBitmap = (first_new as u32..state.table.next_id() as u32).collect();
+    state.activity.mark_all(&new, state.clock.now_ms);
+    Ok(ids)
+}
+
+/// A series takes room when it becomes active, whether it is new or not. One with old samples only takes none.
+fn register_active(state: &mut State, part: &PartView<'_>, mut room: u64) -> Result<SeriesIds, LabelError> {
+    let times = newest_times(part, &state.columns, state.cut_ms(part.tenant));
+    let (table, activity): (&mut SeriesTable, &mut Activity) = (&mut state.table, &mut state.activity);
+    let first_new = table.next_id();
+    let mut activated = RoaringBitmap::new();
+    let admit = |ordinal: usize, id: u64| {
+        // Ids fit, see `SERIES_MAX`.
+        let short = id as u32;
+        if !activity.is_current(times[ordinal])
+            || activity.active().contains(short)
+            || activated.contains(short)
+        {
+            return true;
+        }
+        let is_admitted = room > 0 || (mutant!("returning_series_not_counted") && id < first_new);
+        if is_admitted {
+            room = room.saturating_sub(1);
+            activated.insert(short);
+        }
+        is_admitted
+    };
+    let ids = table.find_or_register(part.tenant, &part.series, admit)?;
+    // The last that was admitted may not have fitted into the index.
+    activated.remove(table.next_id() as u32);
+    activity.mark_all(&activated, state.clock.now_ms);
+    for (id, ms) in ids.iter().zip(times) {
+        if let Some(id) = id.filter(|id| *id >= first_new && !activity.is_current(ms)) {
+            activity.mark(id, ms);
+        }
+    }
+    Ok(ids)
+}
+
+/// By ordinal, the newest timestamp of each series, or the cut if that is later. A series without samples counts as
+/// one with the latest.
+fn newest_times(part: &PartView<'_>, columns: &Columns, cut_ms: i64) -> Vec<i64> {
+    let floats = columns
+        .refs
+        .iter()
+        .copied()
+        .zip(columns.timestamps.iter().copied());
+    let histograms = part.histograms.iter().map(|row| (row.series, row.timestamp_ms));
+    let deltas = part.deltas.iter();
+    let deltas = deltas.flat_map(|row| [(row.series, row.timestamp_ms), (row.companion, row.timestamp_ms)]);
+    let mut times = vec![None; part.series.len()];
+    floats
+        .chain(histograms)
+        .chain(deltas)
+        .for_each(|(reference, ms)| {
+            if let SeriesRef::Ordinal(ordinal) = SeriesRef::of(reference) {
+                times[ordinal] = times[ordinal].max(Some(ms));
+            }
+        });
+    let times = times.into_iter();
+    times.map(|ms| ms.map_or(i64::MAX, |ms| ms.max(cut_ms))).collect()
+}
+
+/// Registers new series in the order in which a hash map of this process gives them.
+fn register_in_hash_order(table: &mut SeriesTable, part: &PartView<'_>) {
+    let series: std::collections::HashSet<&[u8]> = part.series.iter().map(|bytes| &bytes[..]).collect();
+    for bytes in series {
+        if table.find(part.tenant, bytes).is_none() {
+            table.register(part.tenant, bytes);
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! What a merge has to know of the series in index blocks.
+
+use std::sync::Arc;
+
+use roaring::RoaringBitmap;
+
+use crate::disk::flushed::Flushed;
+use crate::disk::index::Selection;
+use crate::disk::meta_row::Generation;
+use crate::error::StorageError;
+use crate::shard::Shard;
+
+impl Shard {
+    /// The durable state with the metric numbers of the ended series that may have samples in `generations`. Adds those
+    /// of tenants with a shorter retention to `shorter`.
+    pub(super) fn with_ended(
+        &self,
+        flushed: &Flushed,
+        generations: &[Generation],
+        shorter: &mut Vec<(RoaringBitmap, i64)>,
+    ) -> Result<Flushed, StorageError> {
+        let mut all = flushed.clone();
+        let first_ms = generations.iter().map(|g| g.min_ms).min();
+        let last_ms = generations.iter().map(|g| g.max_ms).max();
+        let (Some(meta), Some(first_ms), Some(last_ms)) = (&flushed.meta, first_ms, last_ms) else {
+            return Ok(all);
+        };
+        let (index, metrics) = (self.disk_index(flushed), Arc::make_mut(&mut all.metrics));
+        for tenant in index.tenants() {
+            let cut_ms = meta.retentions.cut_ms(tenant, &meta.clock);
+            let selection = Selection::within((first_ms.max(cut_ms), last_ms), &meta.ended.deleted);
+            let mut ids = RoaringBitmap::new();
+            for block in index.blocks(tenant, selection.window_ms) {
+                block.each(selection, |found| {
+                    metrics.set(found.series.id.into(), found.series.metric);
+                    ids.insert(found.series.id);
+                    Ok(())
+                })?;
+            }
+            if cut_ms > meta.clock.cut_ms && !ids.is_empty() {
+                shorter.push((ids, cut_ms));
+            }
+        }
+        Ok(all)
+    }
+}

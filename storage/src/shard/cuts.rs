@@ -1,0 +1,66 @@
+//! Applying entries that change a retention.
+//!
+//! From format level 6 on, a longer retention moves the cut back. Replicas drop what has expired at different times, so
+//! all that lies before the old cut is deleted at that entry: no replica shows what another has lost.
+
+use std::collections::BTreeSet;
+
+use crate::entry::Deletion;
+use crate::error::StorageError;
+use crate::limits::Limits;
+use crate::limits::retention::TenantRetentions;
+use crate::shard::{Shard, State};
+
+impl Shard {
+    pub(crate) fn apply_limits(&self, state: &mut State, mut limits: Limits) -> Result<(), StorageError> {
+        let before = state.clock.limits();
+        limits.active_series |= before.active_series;
+        state.quotas.enter(limits.quota_epoch);
+        state.extras.exemplars.trim(limits.max_exemplars_per_shard);
+        if (limits.retention_ms, limits.active_series) == (before.retention_ms, before.active_series) {
+            state.clock.set_limits(limits);
+            return Ok(());
+        }
+        self.change_cuts(state, |state| {
+            state.clock.set_limits(limits);
+            if limits.active_series {
+                // The cuts of tenants may still stand where an earlier level left them.
+                let wanted = state.retentions.wanted();
+                let wanted = wanted.map(|(tenant, ms)| (tenant.to_owned(), ms)).collect();
+                state.retentions.replace(wanted, &state.clock);
+            }
+        })
+    }
+
+    pub(crate) fn apply_retentions(
+        &self,
+        state: &mut State,
+        wanted: TenantRetentions,
+    ) -> Result<(), StorageError> {
+        self.change_cuts(state, |state| state.retentions.replace(wanted, &state.clock))
+    }
+
+    fn change_cuts(&self, state: &mut State, change: impl FnOnce(&mut State)) -> Result<(), StorageError> {
+        let (clock, retentions) = (state.clock, state.retentions.clone());
+        change(state);
+        state.tenant_cuts_due_ms = i64::MIN;
+        if state.clock.limits().active_series {
+            state.changes.mark_all();
+            let on_disk = self.disk_index(&state.flushed).tenants();
+            let tenants: BTreeSet<String> = state.table.tenants().chain(on_disk).map(str::to_owned).collect();
+            for tenant in tenants {
+                let old_ms = retentions.cut_ms(&tenant, &clock);
+                if state.retentions.cut_ms(&tenant, &state.clock) < old_ms {
+                    let expired = Deletion {
+                        tenant,
+                        matcher_sets: vec![Vec::new()],
+                        start_ms: i64::MIN,
+                        end_ms: old_ms - 1,
+                    };
+                    self.apply_deletion(state, &expired)?;
+                }
+            }
+        }
+        self.apply_cut(state)
+    }
+}

@@ -1,0 +1,54 @@
+//! Ending series: one that is not active and that nobody writes to takes no more samples, and the next flush moves it
+//! to an index block. So memory follows the series that are written, not all that the retention holds.
+//!
+//! Which series end, and when, follows from the log alone. A write that names the id of an ended series is answered
+//! like one with an unknown id, and labels that come again get a new id. Readers join the parts by their labels.
+
+use roaring::RoaringBitmap;
+
+use crate::error::StorageError;
+use crate::index::activity::span_of;
+use crate::shard::{Shard, State};
+
+/// Series end after this many were registered, and half as many as there are. History can arrive much faster than the
+/// log's time passes.
+const REGISTERED_MIN: u64 = 16_384;
+
+impl Shard {
+    /// Ends series if a new span has begun, many series were registered, or the shard is full of inactive ones.
+    pub(crate) fn end_series(&self, state: &mut State) -> Result<(), StorageError> {
+        let limits = state.clock.limits();
+        if !limits.active_series {
+            return Ok(());
+        }
+        let is_new_span = state.activity.count_active_at(state.clock.now_ms);
+        let open = state.table.open_series();
+        let registered = state
+            .table
+            .next_id()
+            .saturating_sub(state.activity.since().first_id);
+        let inactive = open.saturating_sub(state.activity.active().len());
+        let is_full = registered > 0 && inactive >= limits.max_series_per_shard;
+        if !is_new_span && !is_full && registered < REGISTERED_MIN.max(open / 2) {
+            return Ok(());
+        }
+        let written = state.activity.take_written(state.table.next_id());
+        // Exemplars name their series by id, and there are few.
+        let exemplars = state.extras.exemplars.iter();
+        let mut stay: RoaringBitmap = exemplars.map(|(_, exemplar)| exemplar.series as u32).collect();
+        stay |= state.activity.active();
+        let (mut ended, mut empty) = (RoaringBitmap::new(), RoaringBitmap::new());
+        for (id, newest_ms) in state.table.newest_of_open().filter(|(id, _)| !stay.contains(*id)) {
+            // A sender that catches up, or an import, writes just behind the newest samples of its series.
+            let span = span_of(newest_ms);
+            let goes_on = written.contains(&span) || written.contains(&(span + 1));
+            if newest_ms == i64::MIN {
+                empty.insert(id);
+            } else if is_full || !goes_on {
+                ended.insert(id);
+            }
+        }
+        state.table.end(&ended);
+        self.retire_series(state, &empty)
+    }
+}

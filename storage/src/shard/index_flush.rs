@@ -1,0 +1,237 @@
+//! The part of a flush that moves ended series to index blocks, and rewrites blocks.
+//!
+//! A new block takes in the tenant's blocks that are at most twice as large, up to the size of a full block. So there
+//! are few small blocks, and a series is rewritten a few times only. Blocks with deleted series are rewritten without
+//! them. A block whose series have all expired is dropped.
+
+use std::collections::BTreeMap;
+
+use quorate_fault::mutant;
+use quorate_series::Labels;
+use roaring::RoaringBitmap;
+
+use crate::disk::index::{DiskIndex, EndedSeries, IndexBlock, IndexBlocks, Selection, write_block};
+use crate::disk::meta_row::ShardMeta;
+use crate::disk::rows::CF_SERIES;
+use crate::disk::slab::metric_number;
+use crate::disk::sst::SstFile;
+use crate::error::StorageError;
+use crate::shard::{Shard, State};
+
+/// A block is built in memory, and is full with this many series or bytes of labels.
+const BLOCK_SERIES_MAX: u64 = 1 << 17;
+const BLOCK_LABEL_BYTES_MAX: u64 = 32 << 20;
+/// One flush moves about so many full blocks out of memory, and rewrites about as many. The rest waits.
+const BLOCKS_PER_FLUSH: u64 = 2;
+/// Ended series in memory for which a flush pays before its time.
+const ENDED_MAX: u64 = 1 << 16;
+/// Files that are ingested in one step.
+const FILES_MAX: usize = 16;
+
+/// Series that are to be in a block.
+#[derive(Default)]
+struct Batch {
+    series: Vec<(EndedSeries, Labels)>,
+    label_bytes: u64,
+}
+
+impl Batch {
+    fn push(&mut self, series: EndedSeries, labels: Labels) {
+        self.label_bytes += labels.as_bytes().len() as u64;
+        self.series.push((series, labels));
+    }
+
+    fn is_full(&self) -> bool {
+        self.series.len() as u64 >= BLOCK_SERIES_MAX || self.label_bytes >= BLOCK_LABEL_BYTES_MAX
+    }
+
+    fn takes_in(&self, block: &IndexBlock) -> bool {
+        let (own, other) = (self.series.len() as u64, u64::from(block.series));
+        other <= 2 * own
+            && own + other <= BLOCK_SERIES_MAX
+            && self.label_bytes + block.label_bytes <= BLOCK_LABEL_BYTES_MAX
+    }
+}
+
+/// The ended series that a flush takes out of memory.
+#[derive(Default)]
+pub(super) struct Moved {
+    pub(super) ids: RoaringBitmap,
+    by_tenant: BTreeMap<String, Vec<(EndedSeries, Labels)>>,
+}
+
+impl Moved {
+    pub(super) fn of(state: &State) -> Self {
+        let (mut moved, mut bytes) = (Self::default(), 0);
+        let table = &state.table;
+        for id in table
+            .ended()
+            .iter()
+            .take((BLOCKS_PER_FLUSH * BLOCK_SERIES_MAX) as usize)
+        {
+            let Some((tenant, labels)) = table.tenant_of(id.into()).zip(table.labels(id.into())) else {
+                continue;
+            };
+            let tenant = table.tenant_name(tenant);
+            bytes += labels.as_bytes().len() as u64;
+            let series =
+                EndedSeries::in_memory(table, id, metric_number(tenant, &labels), &state.with_histograms);
+            match moved.by_tenant.get_mut(tenant) {
+                Some(known) => known.push((series, labels)),
+                None => _ = moved.by_tenant.insert(tenant.to_owned(), vec![(series, labels)]),
+            }
+            moved.ids.insert(id);
+            if bytes >= BLOCKS_PER_FLUSH * BLOCK_LABEL_BYTES_MAX {
+                break;
+            }
+        }
+        moved
+    }
+
+    pub(super) fn series(&self) -> impl Iterator<Item = &EndedSeries> {
+        self.by_tenant.values().flatten().map(|(series, _)| series)
+    }
+}
+
+impl Shard {
+    /// Whether labels of deleted series wait for a flush to take them off the disk. [`Self::begin_flush`] then begins
+    /// one though nothing new was applied.
+    pub fn index_rewrite_due(&self) -> bool {
+        !self.state.read().deleted.is_empty()
+    }
+
+    /// Whether so many ended series are in memory that a flush should come before its time.
+    pub fn has_many_ended(&self) -> bool {
+        self.state.read().table.ended().len() >= ENDED_MAX
+    }
+
+    /// Ingests the index blocks of a flush, and brings the blocks and the deleted series of its meta row up to date.
+    pub(super) fn write_index(&self, meta: &mut ShardMeta, mut moved: Moved) -> Result<(), StorageError> {
+        if mutant!("ended_series_not_flushed") {
+            moved.by_tenant.clear();
+        }
+        for tenant in meta.ended.blocks.by_tenant.keys() {
+            moved.by_tenant.entry(tenant.clone()).or_default();
+        }
+        let mut flush = IndexFlush {
+            shard: self,
+            meta,
+            blocks: IndexBlocks {
+                next_number: meta.ended.blocks.next_number,
+                by_tenant: BTreeMap::new(),
+            },
+            deleted: RoaringBitmap::new(),
+            rewritten: 0,
+            batch: Batch::default(),
+            files: Vec::new(),
+        };
+        for (tenant, series) in moved.by_tenant {
+            flush.tenant(&tenant, series)?;
+        }
+        SstFile::ingest_all(&mut flush.files)?;
+        (meta.ended.blocks, meta.ended.deleted) = (flush.blocks, flush.deleted);
+        Ok(())
+    }
+}
+
+struct IndexFlush<'a> {
+    shard: &'a Shard,
+    /// With the blocks from before.
+    meta: &'a ShardMeta,
+    blocks: IndexBlocks,
+    /// Deleted series in blocks that stay.
+    deleted: RoaringBitmap,
+    /// Series of the blocks that were rewritten for their deleted ones.
+    rewritten: u64,
+    batch: Batch,
+    files: Vec<SstFile>,
+}
+
+impl<'a> IndexFlush<'a> {
+    fn index(&self) -> DiskIndex<'a> {
+        DiskIndex::new(&self.shard.db, self.shard.key, Some(self.meta))
+    }
+
+    fn tenant(&mut self, tenant: &str, mut moved: Vec<(EndedSeries, Labels)>) -> Result<(), StorageError> {
+        let deleted = &self.meta.ended.deleted;
+        let kept_ms = (self.meta.retentions.cut_ms(tenant, &self.meta.clock), i64::MAX);
+        let mut clean = Vec::new();
+        for reader in self.index().blocks(tenant, kept_ms) {
+            let gone = if reader.block.may_hold(deleted) {
+                reader.ids()? & deleted
+            } else {
+                RoaringBitmap::new()
+            };
+            if gone.is_empty() {
+                clean.push(reader.block);
+            } else if gone.len() == u64::from(reader.block.series) {
+                continue;
+            } else if self.rewritten < BLOCKS_PER_FLUSH * BLOCK_SERIES_MAX {
+                self.rewritten += u64::from(reader.block.series);
+                self.take_in(tenant, reader.block, kept_ms)?;
+            } else {
+                self.deleted |= gone;
+                self.list(tenant, reader.block);
+            }
+        }
+        // A block then covers a short time.
+        moved.sort_by_key(|(series, _)| series.newest_ms);
+        for (series, labels) in moved {
+            self.push(tenant, series, labels)?;
+        }
+        clean.sort_by_key(|block| block.series);
+        for block in clean {
+            if self.batch.takes_in(&block) {
+                self.take_in(tenant, block, kept_ms)?;
+            } else {
+                self.list(tenant, block);
+            }
+        }
+        self.write(tenant)
+    }
+
+    fn take_in(&mut self, tenant: &str, block: IndexBlock, kept_ms: (i64, i64)) -> Result<(), StorageError> {
+        let selection = Selection::within(kept_ms, &self.meta.ended.deleted);
+        let reader = self.index().reader(block);
+        reader.each(selection, |mut found| {
+            self.push(tenant, found.series, found.labels()?)
+        })
+    }
+
+    fn push(&mut self, tenant: &str, series: EndedSeries, labels: Labels) -> Result<(), StorageError> {
+        self.batch.push(series, labels);
+        if self.batch.is_full() {
+            self.write(tenant)?;
+        }
+        Ok(())
+    }
+
+    /// Writes the batch as a block with a file of its own, which can be deleted whole.
+    fn write(&mut self, tenant: &str) -> Result<(), StorageError> {
+        let series = std::mem::take(&mut self.batch).series;
+        if series.is_empty() {
+            return Ok(());
+        }
+        let number = self.blocks.next_number;
+        self.blocks.next_number += 1;
+        let mut file = SstFile::new(self.shard.destination(), CF_SERIES, &format!("{number}-index"));
+        let prefix = self.shard.key.index_block(self.meta.epoch, number);
+        let block = write_block(number, series, &mut |key, row| {
+            file.put(&[&prefix, key].concat(), row)
+        })?;
+        self.list(tenant, block);
+        self.files.push(file);
+        if self.files.len() == FILES_MAX {
+            SstFile::ingest_all(&mut std::mem::take(&mut self.files))?;
+        }
+        Ok(())
+    }
+
+    fn list(&mut self, tenant: &str, block: IndexBlock) {
+        self.blocks
+            .by_tenant
+            .entry(tenant.to_owned())
+            .or_default()
+            .push(block);
+    }
+}
