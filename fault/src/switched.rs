@@ -23,6 +23,7 @@ pub const MUTANTS: &[&str] = &[
     "ended_series_not_flushed",
     "ends_forgotten_at_restart",
     "founds_over_data",
+    "grant_undoes_return",
     "histogram_sum_rounded",
     "ids_from_hash_order",
     "index_misses_two_matchers",

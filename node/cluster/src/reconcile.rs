@@ -9,7 +9,7 @@ use bytes::Bytes;
 use quorate_api::next_round;
 use quorate_raft_log::{GroupStatus, ReplicaId, Role};
 use quorate_replica::{Group, Shards};
-use quorate_storage::{Limits, Shard, encode_limits_entry, encode_retentions_entry};
+use quorate_storage::{Limits, Shard, encode_limits_entry, encode_retentions_entry, encode_write_entry};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -26,6 +26,8 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Leadership goes to the preferred node only after it was reachable for so long, so that a node that
 /// flaps does not take every group with it.
 const MIN_REACHABLE_TIME: Duration = Duration::from_secs(5);
+/// How far the time of a shard's log may fall behind while nobody writes to it.
+const MAX_IDLE_MS: i64 = 10 * 60_000;
 
 /// Keeps the groups that this node leads as they are wanted.
 pub struct Reconciler {
@@ -147,7 +149,7 @@ impl Reconciler {
             }
         }
         if group.group() != META_GROUP {
-            self.keep_limits(view, group).await;
+            self.keep_shard(group).await;
         }
     }
 
@@ -163,16 +165,26 @@ impl Reconciler {
         elsewhere.then(|| wanted.on(preferred)).flatten()
     }
 
-    /// Writes the cluster's limits into the shard's log when they differ: apply knows no others.
-    async fn keep_limits(&self, view: &View, group: &Group) {
+    /// Writes the cluster's limits into the shard's log when they differ, and the time when it is behind: apply knows
+    /// no others.
+    async fn keep_shard(&self, group: &Group) {
+        // The view of the round may be older than limits that a command has put into the log since.
+        let Some(view) = self.view.get() else { return };
         let shard = group.group();
         let mut open = self.shards.with_successors().into_iter();
         let Some(replica) = open.find(|open| open.replica() == group.replica()) else {
             return;
         };
-        let Ok(missing) = missing_limits(replica.storage(), view, || self.gate.stamp()) else {
+        let Ok(missing) = missing_limits(replica.storage(), &view, || self.gate.stamp()) else {
             return;
         };
+        if missing.is_empty()
+            && let Ok(now_ms) = self.gate.stamp()
+            && is_behind(replica.storage(), now_ms)
+            && let Err(e) = replica.group().propose(encode_write_entry(now_ms, &[])).await
+        {
+            tracing::debug!(shard, error = %e, "the time of the shard's log stays behind for now");
+        }
         for entry in missing {
             if let Err(e) = replica.group().propose(entry).await {
                 tracing::warn!(shard, error = %e, "the limits are not in the shard's log yet");
@@ -268,6 +280,15 @@ async fn membership(
     Ok(())
 }
 
+/// Whether a shard needs an entry only to learn the time, by which its samples expire and its series become inactive.
+fn is_behind(shard: &Shard, now_ms: i64) -> bool {
+    if now_ms.saturating_sub(shard.now_ms()) < MAX_IDLE_MS {
+        return false;
+    }
+    let stats = shard.stats();
+    stats.series > 0 || stats.generations > 0 || stats.head_samples > 0
+}
+
 /// The entries that bring a shard's log to the limits and retentions of the cluster; none when it has them.
 /// `stamp` is the time of the log, asked for when one is needed.
 pub fn missing_limits<E>(
@@ -277,9 +298,16 @@ pub fn missing_limits<E>(
 ) -> Result<Vec<Bytes>, E> {
     let mut entries = Vec::new();
     let wanted = storage_limits(view);
+    let is_newer = |limits: Limits| {
+        view.tenants.is_before(limits.quota_epoch) || (limits.active_series && !wanted.active_series)
+    };
+    // An earlier leader knew more than this node does.
+    if shard.limits().is_some_and(is_newer) {
+        return Ok(entries);
+    }
     if shard.limits() != Some(wanted) {
-        // Apply takes an entry's time before its limits, and the retention cut never goes back. So the first limits are
-        // dated back: else the default retention would rule out older samples for ever.
+        // Apply takes an entry's time before its limits, and below `level::ACTIVE_SERIES` the retention cut never goes
+        // back. So the first limits are dated back: else the default retention would rule out older samples for ever.
         let back_ms = match shard.limits() {
             None => wanted.retention_ms.saturating_sub(Limits::default().retention_ms),
             Some(_) => 0,

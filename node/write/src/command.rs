@@ -16,7 +16,7 @@ use quorate_proto::internal::{
 use quorate_replica::{ShardReplica, Shards};
 use quorate_storage::{Deletion, MAX_DELETION_MATCHERS, encode_deletion_entry};
 
-use super::quota::{Lease, Quotas};
+use super::quota::Quotas;
 
 /// Deletions of flushed samples that a shard remembers at most; each costs every read a little.
 const MAX_TOMBSTONES: u64 = 1_000;
@@ -84,9 +84,8 @@ impl ShardCommands {
         deadline: Instant,
     ) -> Result<bool, ApiError> {
         let request = QuotaRequest {
-            tenant: tenant.to_owned(),
             wanted,
-            epoch: self.quotas.epoch()?,
+            ..self.quotas.request(tenant)?
         };
         self.run(shard, &Body::Quota(request), deadline).await
     }
@@ -104,7 +103,11 @@ impl ShardCommands {
         tenant: Option<&str>,
         deadline: Instant,
     ) -> Result<(), ApiError> {
-        let runs = shards.map(|shard| self.raise_quota(shard, tenant.unwrap_or_default(), 0, deadline));
+        let body = Body::Quota(QuotaRequest {
+            meta_index: self.quotas.meta_index(),
+            ..self.quotas.request(tenant.unwrap_or_default())?
+        });
+        let runs = shards.map(|shard| self.run(shard, &body, deadline));
         let outcomes = futures_util::future::join_all(runs).await;
         outcomes.into_iter().try_for_each(|done| done.map(drop))
     }
@@ -201,66 +204,21 @@ impl ShardCommands {
         };
         match body {
             Body::Deletion(deletion) => self.delete_here(&replica, deletion).await.map(|()| true),
-            Body::Quota(request) if request.epoch > self.quotas.epoch()? => {
-                let what =
-                    format!("this node has not heard of the newest limits of shard {shard} yet; retry");
-                Err(ApiError::new(ErrorCode::Starting, what))
-            }
-            Body::Quota(QuotaRequest { tenant, .. }) if tenant.is_empty() => {
-                self.quotas.enter(&replica).await.map(|_| true)
-            }
-            Body::Quota(QuotaRequest {
-                tenant, wanted: 0, ..
-            }) => {
-                let held = self.quotas.held(&replica, &tenant).await?;
-                self.quotas.lease(shard, &tenant, held, 0).await.map(|_| true)
-            }
-            Body::Quota(QuotaRequest { tenant, wanted, .. }) => {
-                self.raise_here(&replica, &tenant, wanted, deadline).await
+            Body::Quota(request) => {
+                let ask = |other, request, until| self.ask_for_quota(other, request, until);
+                self.quotas.execute(&replica, request, &ask, deadline).await
             }
         }
     }
 
-    /// Waits, if need be, until every other shard has told the meta group what it holds.
-    fn raise_here<'a>(
-        &'a self,
-        replica: &'a ShardReplica,
-        tenant: &'a str,
-        wanted: u64,
+    /// Boxed, because the request of one shard leads to those of others.
+    fn ask_for_quota(
+        &self,
+        shard: u32,
+        request: QuotaRequest,
         deadline: Instant,
-    ) -> BoxFuture<'a, Result<bool, ApiError>> {
-        let raised = async move {
-            let shard = replica.id();
-            // One at a time for each shard, so that requests at the same moment don't each take a share.
-            let turn = self.quotas.turn(shard);
-            let _turn = turn.lock().await;
-            loop {
-                let held = self.quotas.held(replica, tenant).await?;
-                let (registered, _) = replica.storage().tenant_series(tenant);
-                let free = held.saturating_sub(registered);
-                if free >= wanted {
-                    return Ok(true);
-                }
-                match self.quotas.lease(shard, tenant, held, wanted - free).await? {
-                    Lease::Series(series) => {
-                        if series > held {
-                            self.quotas.put(replica, tenant, series).await?;
-                        }
-                        return Ok(series > registered);
-                    }
-                    Lease::Awaits(shards) => {
-                        // These calls take no turn, so shards can wait for each other.
-                        let told = shards
-                            .iter()
-                            .map(|other| self.raise_quota(*other, tenant, 0, deadline));
-                        let told = futures_util::future::join_all(told).await;
-                        told.into_iter()
-                            .try_for_each(|told: Result<bool, ApiError>| told.map(drop))?;
-                    }
-                }
-            }
-        };
-        raised.boxed()
+    ) -> BoxFuture<'_, Result<bool, ApiError>> {
+        async move { self.run(shard, &Body::Quota(request), deadline).await }.boxed()
     }
 
     async fn delete_here(&self, replica: &ShardReplica, deletion: SampleDeletion) -> Result<(), ApiError> {

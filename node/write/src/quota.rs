@@ -1,31 +1,60 @@
-//! The leader's part in sharing out a tenant's series: its shard's log, and the meta group.
+//! The leader's part in sharing out a tenant's series: its shard's log, the other shards, and the meta group.
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
+use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use quorate_api::ApiError;
-use quorate_cluster::meta::{Command, LeaseRequest, Reply};
-use quorate_cluster::{CurrentView, Gate, MetaReplica, Peers, missing_limits, propose_error};
+use quorate_cluster::meta::{Command, LeaseRequest, MetaState, QuotaReturn, Reply};
+use quorate_cluster::{CurrentView, Gate, MetaReplica, Peers, View, level, missing_limits, propose_error};
 use quorate_proto::ErrorCode;
+use quorate_proto::internal::QuotaRequest;
 use quorate_replica::ShardReplica;
-use quorate_storage::{Quota, encode_quota_entry};
+use quorate_storage::{ACTIVITY_SPAN_MS, HeldQuota, Quota, encode_quota_entry, encode_quota_return_entry};
 
-/// What the meta group answered.
-pub(super) enum Lease {
-    /// The number of series of the tenant that the shard may have.
-    Series(u64),
-    /// These shards have to tell first what they hold.
-    Awaits(Vec<u32>),
+/// How long a shard keeps new quota for the write that asked for it. Without that, shards would take the last of a
+/// limit from each other before any of them has used it.
+const RESERVED_FOR: Duration = Duration::from_secs(1);
+/// Longest wait for the other shards to return quota.
+const RECLAIM_TIMEOUT: Duration = Duration::from_secs(3);
+/// How often a request has quota returned that others then take, before its sender is told to retry.
+const MAX_RECLAIMS: u32 = 8;
+/// The first pause while something is awaited that sends no signal.
+const PAUSE: Duration = Duration::from_millis(4);
+
+/// Sends a request to the leader of a shard, with a deadline.
+type Ask<'a> = dyn Fn(u32, QuotaRequest, Instant) -> BoxFuture<'a, Result<bool, ApiError>> + Sync + 'a;
+
+/// What the requests of one tenant on one shard share.
+#[derive(Default)]
+struct Demand {
+    /// Taken in turns, so that requests at the same moment don't each take a share. Holds when the last search began
+    /// that found the limit used up.
+    turn: tokio::sync::Mutex<Option<Instant>>,
+    /// The number of series that the shard will have when the waiting write is in, and until when that is expected.
+    reserved: Mutex<Option<(u64, Instant)>>,
 }
 
-/// Gets shares of tenants' limits for shards that this node leads.
+impl Demand {
+    fn reserve(&self, series: u64) {
+        *self.reserved.lock() = Some((series, Instant::now() + RESERVED_FOR));
+    }
+
+    fn reserved_series(&self) -> u64 {
+        let reserved = self.reserved.lock().filter(|(_, until)| Instant::now() < *until);
+        reserved.map_or(0, |(series, _)| series)
+    }
+}
+
+/// Gets shares of tenants' limits for shards that this node leads, and returns them.
 pub struct Quotas {
     view: Arc<CurrentView>,
     meta: MetaReplica,
     peers: Arc<Peers>,
     gate: Arc<Gate>,
-    turns: Mutex<HashMap<u32, Arc<tokio::sync::Mutex<()>>>>,
+    demands: Mutex<HashMap<(u32, String), Arc<Demand>>>,
 }
 
 impl Quotas {
@@ -36,96 +65,299 @@ impl Quotas {
             meta,
             peers,
             gate,
-            turns: Mutex::default(),
+            demands: Mutex::default(),
         }
     }
 
-    /// What the requests of one shard take in turns.
-    pub(super) fn turn(&self, shard: u32) -> Arc<tokio::sync::Mutex<()>> {
-        self.turns.lock().entry(shard).or_default().clone()
-    }
-
-    /// The epoch of quotas as far as this node knows.
-    pub(super) fn epoch(&self) -> Result<u64, ApiError> {
-        Ok(self.view.known()?.quota_epoch())
-    }
-
-    /// Brings the limits of the cluster into the shard's log; their epoch.
-    pub(super) async fn enter(&self, replica: &ShardReplica) -> Result<u64, ApiError> {
-        let view = self.view.known()?;
-        for entry in missing_limits(replica.storage(), &view, || self.gate.stamp())? {
-            self.propose(replica, entry).await?;
-        }
-        Ok(view.quota_epoch())
-    }
-
-    /// The quota of a tenant by the shard's log. Brings the shard into the epoch of the cluster first, and
-    /// fixes the tenant's quota at what it has if it has none, so that it can be counted on.
-    pub(super) async fn held(&self, replica: &ShardReplica, tenant: &str) -> Result<u64, ApiError> {
-        if self.enter(replica).await? == 0 {
-            return Ok(u64::MAX);
-        }
-        if let (_, Some(held)) = replica.storage().tenant_series(tenant) {
-            return Ok(held);
-        }
-        self.put(replica, tenant, 0).await?;
-        let stale = || {
-            let what = format!("the limits of shard {} are changing; retry", replica.id());
-            ApiError::new(ErrorCode::Starting, what)
-        };
-        replica.storage().tenant_series(tenant).1.ok_or_else(stale)
-    }
-
-    /// Puts a quota into the shard's log.
-    pub(super) async fn put(
-        &self,
-        replica: &ShardReplica,
-        tenant: &str,
-        series: u64,
-    ) -> Result<(), ApiError> {
-        let epoch = self.view.known()?.quota_epoch();
-        let entry = encode_quota_entry(self.gate.stamp()?, tenant, Quota { epoch, series });
-        self.propose(replica, entry).await
-    }
-
-    async fn propose(&self, replica: &ShardReplica, entry: bytes::Bytes) -> Result<(), ApiError> {
-        let proposed = replica.group().propose(entry).await;
-        proposed.map(drop).map_err(|e| propose_error(&e))
-    }
-
-    /// Tells the meta group what the shard holds and asks for `wanted` more.
-    pub(super) async fn lease(
-        &self,
-        shard: u32,
-        tenant: &str,
-        held: u64,
-        wanted: u64,
-    ) -> Result<Lease, ApiError> {
-        let epoch = self.view.known()?.quota_epoch();
-        if epoch == 0 {
-            return Ok(Lease::Series(u64::MAX));
-        }
-        let command = Command::Lease(LeaseRequest {
+    /// A request that only has a shard tell what it holds, in the epoch that this node knows.
+    pub(super) fn request(&self, tenant: &str) -> Result<QuotaRequest, ApiError> {
+        Ok(QuotaRequest {
             tenant: tenant.to_owned(),
-            shard,
-            epoch,
-            held,
-            wanted,
-        });
-        match self.command(&command).await? {
-            Reply::Leased(series) => Ok(Lease::Series(series)),
-            Reply::LeaseAwaits(shards) => Ok(Lease::Awaits(shards)),
-            // Another epoch, most likely, which this node is about to learn of.
-            Reply::Refused(why) => Err(ApiError::new(ErrorCode::Starting, why)),
-            other => {
-                let what = format!("the meta group answered {other:?} to a lease");
-                Err(ApiError::new(ErrorCode::Internal, what))
-            }
-        }
+            epoch: self.view.known()?.quota_epoch(),
+            ..QuotaRequest::default()
+        })
+    }
+
+    /// How much this node knows of the meta group's log.
+    pub(super) fn meta_index(&self) -> u64 {
+        self.meta.machine.applied_index()
     }
 
     /// Has the meta group carry out a command.
     pub(super) async fn command(&self, command: &Command) -> Result<Reply, ApiError> {
         self.meta.command(&self.peers, command).await
+    }
+
+    /// Carries out a request for a shard that this node leads.
+    pub(super) async fn execute(
+        &self,
+        replica: &ShardReplica,
+        request: QuotaRequest,
+        ask: &Ask<'_>,
+        deadline: Instant,
+    ) -> Result<bool, ApiError> {
+        if !self.has_heard(&request)? {
+            let shard = replica.id();
+            let what = format!("this node has not heard of the newest limits of shard {shard} yet; retry");
+            return Err(ApiError::new(ErrorCode::Starting, what));
+        }
+        let view = self.enter(replica).await?;
+        let tenant = request.tenant.as_str();
+        if tenant.is_empty() || view.quota_epoch() == 0 {
+            return Ok(true);
+        }
+        if request.give_back {
+            return self.give_back(replica, tenant, &view).await;
+        }
+        if request.wanted == 0 {
+            let held = self.held(replica, tenant, &view).await?;
+            return self.lease(replica, tenant, held, 0).await.map(|_| true);
+        }
+        self.raise(replica, tenant, request.wanted, ask, deadline).await
+    }
+
+    /// Whether the view has limits that are as new as those of the caller.
+    fn has_heard(&self, request: &QuotaRequest) -> Result<bool, ApiError> {
+        let view = self.view.known()?;
+        // The view follows the state machine after a moment.
+        let is_in_view = |state: &MetaState| {
+            state.cluster.as_ref().is_some_and(|cluster| {
+                cluster.limits == view.limits
+                    && cluster.tenants.retentions(&cluster.limits) == view.retentions
+            })
+        };
+        let has_entry = || self.meta_index() >= request.meta_index && self.meta.machine.is(is_in_view);
+        Ok(!view.tenants.is_before(request.epoch) && (request.meta_index == 0 || has_entry()))
+    }
+
+    /// Brings the limits of the cluster into the shard's log, and returns the view that they are from.
+    async fn enter(&self, replica: &ShardReplica) -> Result<Arc<View>, ApiError> {
+        let view = self.view.known()?;
+        for entry in missing_limits(replica.storage(), &view, || self.gate.stamp())? {
+            propose(replica, entry).await?;
+        }
+        Ok(view)
+    }
+
+    /// Gets room for `wanted` more series, or for some of them. `false` if the tenant is at its limit.
+    async fn raise(
+        &self,
+        replica: &ShardReplica,
+        tenant: &str,
+        wanted: u64,
+        ask: &Ask<'_>,
+        deadline: Instant,
+    ) -> Result<bool, ApiError> {
+        let (shard, arrived) = (replica.id(), Instant::now());
+        let demand = self.demand(shard, tenant);
+        let mut used_up_at = demand.turn.lock().await;
+        let mut reclaims = 0;
+        loop {
+            let view = self.enter(replica).await?;
+            if view.quota_epoch() == 0 {
+                return Ok(true);
+            }
+            let mut held = self.held(replica, tenant, &view).await?;
+            let (active, _) = replica.storage().tenant_series(tenant);
+            let missing = wanted.saturating_sub(held.most().saturating_sub(active));
+            // A tenant that stays at its limit costs the meta group no entries.
+            let may_get_more = reclaims > 0
+                || !view.used_up(tenant)
+                || view.tenants.granted(tenant, shard) != held.granted
+                || view.level < level::ACTIVE_SERIES;
+            if missing > 0 && may_get_more {
+                demand.reserve(active.saturating_add(wanted));
+                let awaited = self.lease(replica, tenant, held, missing).await?;
+                if !awaited.is_empty() {
+                    // These calls take no turn, so shards can wait for each other.
+                    let request = self.request(tenant)?;
+                    let told = awaited.iter().map(|other| ask(*other, request.clone(), deadline));
+                    join_all(told)
+                        .await
+                        .into_iter()
+                        .try_for_each(|told| told.map(drop))?;
+                    continue;
+                }
+                held = self.held(replica, tenant, &view).await?;
+            }
+            if held.most() > active {
+                demand.reserve(active.saturating_add(wanted));
+                return Ok(true);
+            }
+            *demand.reserved.lock() = None;
+            // A search that began after this request arrived answers it too.
+            if view.level < level::ACTIVE_SERIES || used_up_at.is_some_and(|at| at > arrived) {
+                return Ok(false);
+            }
+            if reclaims == MAX_RECLAIMS {
+                let what = format!("other shards take the series that tenant {tenant} has left; retry");
+                return Err(ApiError::new(ErrorCode::Overloaded, what));
+            }
+            if reclaims > 0 {
+                // Other leaders may not have heard yet that the rest is given out.
+                tokio::time::sleep(PAUSE * (1 << reclaims)).await;
+            }
+            let began = Instant::now();
+            if !self.reclaim(tenant, &view, ask, deadline).await? {
+                *used_up_at = Some(began);
+                return Ok(false);
+            }
+            reclaims += 1;
+        }
+    }
+
+    /// Has all shards return what a tenant doesn't use. Whether the meta group may have quota to give out now.
+    async fn reclaim(
+        &self,
+        tenant: &str,
+        view: &View,
+        ask: &Ask<'_>,
+        deadline: Instant,
+    ) -> Result<bool, ApiError> {
+        let request = QuotaRequest {
+            give_back: true,
+            ..self.request(tenant)?
+        };
+        let deadline = deadline.min(Instant::now() + RECLAIM_TIMEOUT);
+        let asked = view.shards().map(|shard| ask(shard, request.clone(), deadline));
+        let mut found = Ok(false);
+        for (answer, shard) in join_all(asked).await.into_iter().zip(view.shards()) {
+            match answer {
+                Ok(true) => return Ok(true),
+                // It may have unused quota, so the write is not refused for good.
+                Err(e) if view.tenants.granted(tenant, shard) > view.tenants.returned(tenant, shard) => {
+                    found = Err(e);
+                }
+                _ => {}
+            }
+        }
+        found
+    }
+
+    /// Returns the quota that a tenant doesn't use on this shard; it takes no entry if there is none. Whether the meta
+    /// group may have quota to give out now.
+    async fn give_back(&self, replica: &ShardReplica, tenant: &str, view: &View) -> Result<bool, ApiError> {
+        let (shard, storage) = (replica.id(), replica.storage());
+        let held = self.held(replica, tenant, view).await?;
+        // The answer to a lease may have been lost.
+        self.put(replica, tenant, held, view.tenants.granted(tenant, shard))
+            .await?;
+        let (demand, until) = (self.demand(shard, tenant), Instant::now() + RESERVED_FOR);
+        let (mut held, active) = loop {
+            let held = self.held(replica, tenant, view).await?;
+            let (active, _) = storage.tenant_series(tenant);
+            if active >= demand.reserved_series().min(held.most()) || Instant::now() >= until {
+                break (held, active);
+            }
+            tokio::time::sleep(PAUSE).await;
+        };
+        let now_ms = self.gate.stamp()?;
+        // Series become inactive only when an entry takes the log's time into another span.
+        let is_behind = now_ms.div_euclid(ACTIVITY_SPAN_MS) > storage.now_ms().div_euclid(ACTIVITY_SPAN_MS);
+        if held.unused(active) > 0 || (active > 0 && is_behind) {
+            propose(replica, encode_quota_return_entry(now_ms, tenant, held.epoch)).await?;
+            held = self.held(replica, tenant, view).await?;
+        }
+        let newest = self.view.known()?;
+        if held.returned <= newest.tenants.returned(tenant, shard) {
+            return Ok(!newest.used_up(tenant));
+        }
+        let told = QuotaReturn {
+            tenant: tenant.to_owned(),
+            shard,
+            epoch: held.epoch,
+            returned: held.returned,
+        };
+        match self.command(&Command::ReturnQuota(told)).await? {
+            Reply::Done => Ok(true),
+            other => Err(unexpected(other)),
+        }
+    }
+
+    /// The quota of a tenant by the shard's log, in the epoch of `view`. If it has none, it is fixed at the series
+    /// that there are, so that it can be counted on.
+    async fn held(&self, replica: &ShardReplica, tenant: &str, view: &View) -> Result<HeldQuota, ApiError> {
+        let epoch = view.quota_epoch();
+        if let Some(held) = replica.storage().held_quota(tenant, epoch) {
+            return Ok(held);
+        }
+        let entry = match view.level {
+            level::ACTIVE_SERIES.. => encode_quota_return_entry(self.gate.stamp()?, tenant, epoch),
+            _ => encode_quota_entry(self.gate.stamp()?, tenant, Quota { epoch, series: 0 }),
+        };
+        propose(replica, entry).await?;
+        replica.storage().held_quota(tenant, epoch).ok_or_else(|| {
+            let what = format!("the limits of shard {} are changing; retry", replica.id());
+            ApiError::new(ErrorCode::Starting, what)
+        })
+    }
+
+    /// Tells the meta group what the shard holds, asks for `wanted` more, and puts what it gets into the shard's log.
+    /// Returns the shards that have to tell first what they hold.
+    async fn lease(
+        &self,
+        replica: &ShardReplica,
+        tenant: &str,
+        held: HeldQuota,
+        wanted: u64,
+    ) -> Result<Vec<u32>, ApiError> {
+        let command = Command::Lease(LeaseRequest {
+            tenant: tenant.to_owned(),
+            shard: replica.id(),
+            epoch: held.epoch,
+            held: held.granted,
+            wanted,
+        });
+        match self.command(&command).await? {
+            Reply::Leased(granted) => self
+                .put(replica, tenant, held, granted)
+                .await
+                .map(|()| Vec::new()),
+            Reply::LeaseAwaits(shards) => Ok(shards),
+            other => Err(unexpected(other)),
+        }
+    }
+
+    /// Puts a grant into the shard's log, unless the shard has it.
+    async fn put(
+        &self,
+        replica: &ShardReplica,
+        tenant: &str,
+        held: HeldQuota,
+        granted: u64,
+    ) -> Result<(), ApiError> {
+        if granted <= held.granted {
+            return Ok(());
+        }
+        let quota = Quota {
+            epoch: held.epoch,
+            series: granted,
+        };
+        propose(replica, encode_quota_entry(self.gate.stamp()?, tenant, quota)).await
+    }
+
+    fn demand(&self, shard: u32, tenant: &str) -> Arc<Demand> {
+        let mut demands = self.demands.lock();
+        // Idle ones go before the map would grow.
+        if demands.len() == demands.capacity() {
+            demands.retain(|_, demand| Arc::strong_count(demand) > 1 || demand.reserved_series() > 0);
+        }
+        demands.entry((shard, tenant.to_owned())).or_default().clone()
+    }
+}
+
+async fn propose(replica: &ShardReplica, entry: bytes::Bytes) -> Result<(), ApiError> {
+    let proposed = replica.group().propose(entry).await;
+    proposed.map(drop).map_err(|e| propose_error(&e))
+}
+
+fn unexpected(reply: Reply) -> ApiError {
+    match reply {
+        // Another epoch, most likely, which this node is about to learn of.
+        Reply::Refused(why) => ApiError::new(ErrorCode::Starting, why),
+        other => {
+            let what = format!("the meta group answered {other:?} about a quota");
+            ApiError::new(ErrorCode::Internal, what)
+        }
     }
 }

@@ -24,7 +24,7 @@ use super::{Batchers, Committed, Origin, ShardCommands};
 const LOST_TRIES: u32 = 2;
 /// Rounds of "send labels": one for stale ids, one more for ids retired meanwhile, and some for quotas of
 /// series that others use up meanwhile.
-const LABEL_ROUNDS: u32 = 6;
+const LABEL_ROUNDS: u32 = 8;
 
 /// Batches of at least this size are placed on a thread that may block: it takes some milliseconds.
 const LARGE_BATCH_SAMPLES: usize = 50_000;
@@ -262,8 +262,10 @@ impl WritePath {
                     if more_quota {
                         continue;
                     }
-                    let limit = view.limits_of(placer.tenant).max_series;
-                    rejection.first += &how_to_raise("max_series", limit, placer.tenant);
+                    rejection.first += &tenant_limit_advice(view, placer.tenant);
+                } else if rejection.reason == RejectReason::SeriesLimit {
+                    rejection.first +=
+                        "; to raise the limit: quorate cluster limits set max_series_per_shard=N";
                 }
                 let reason = rejection.reason.as_str();
                 refuse(&mut outcome.report.rejections, reason, rejection.samples, || {
@@ -310,8 +312,8 @@ impl WritePath {
             return Ok(false);
         }
         // The newest, not the one that the request began with.
-        let used_up = self.view.get().is_some_and(|view| view.used_up(placer.tenant));
-        if used_up {
+        let view = self.view.known()?;
+        if view.level < level::ACTIVE_SERIES && view.used_up(placer.tenant) {
             return Ok(false);
         }
         let without_id = |s: &&Placed| matches!(s.name, Name::New(at) if !registered(&outcome.new_ids, at));
@@ -413,10 +415,15 @@ fn advise_backfill(refusals: &mut [Refused], format_level: u32) {
     }
 }
 
-fn how_to_raise(name: &str, limit: u64, tenant: &str) -> String {
+fn tenant_limit_advice(view: &View, tenant: &str) -> String {
+    let limit = view.limits_of(tenant).max_series;
+    let (counted, remedy) = match view.level {
+        level::ACTIVE_SERIES.. => ("active series", "delete series, or raise it"),
+        _ => ("series within the retention", "to raise it"),
+    };
     format!(
-        "; the limit of all shards together is {name}={limit}; to raise it: \
-         quorate cluster limits set {name}=N --for {tenant}"
+        "; the limit of all shards together is max_series={limit} {counted}; {remedy}: \
+         quorate cluster limits set max_series=N --for {tenant}"
     )
 }
 

@@ -163,7 +163,7 @@ impl ShardMeta {
         }
         self.tombstones.encode(&mut out);
         put_bitmap(&mut out, &self.vacant);
-        self.quotas.encode(&mut out);
+        self.quotas.encode(self.clock.limits().active_series, &mut out);
         put_bitmap(&mut out, &self.with_histograms);
         self.retentions.encode(&mut out);
         if with_ended {
@@ -247,7 +247,7 @@ impl ShardMeta {
         }
         let tombstones = Tombstones::decode(reader)?;
         let vacant = take_bitmap(reader)?;
-        let quotas = Quotas::decode(reader)?;
+        let quotas = Quotas::decode(limits.is_some_and(|limits| limits.active_series), reader)?;
         let with_histograms = take_bitmap(reader)?;
         let retentions = Retentions::decode(reader)?;
         let clock = Clock {

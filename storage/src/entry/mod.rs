@@ -39,6 +39,7 @@ const KIND_LIMITS: u8 = 2;
 const KIND_DELETION: u8 = 3;
 const KIND_QUOTA: u8 = 4;
 const KIND_RETENTIONS: u8 = 5;
+const KIND_QUOTA_RETURN: u8 = 6;
 
 /// Why bytes are not an entry, a part or an outcome.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -98,6 +99,15 @@ pub fn encode_quota_entry(now_ms: i64, tenant: &str, quota: Quota) -> Bytes {
     seal(out)
 }
 
+/// An entry that makes the shard return the quota that a tenant doesn't use in `epoch`. Only for shards with
+/// [`Limits::active_series`]. `now_ms` is the leader's clock, Unix milliseconds.
+pub fn encode_quota_return_entry(now_ms: i64, tenant: &str, epoch: u64) -> Bytes {
+    let mut out = header(KIND_QUOTA_RETURN, now_ms, 160);
+    put_bytes(&mut out, tenant.as_bytes());
+    put_u64(&mut out, epoch);
+    seal(out)
+}
+
 /// An entry that replaces the retentions that tenants have of their own. `now_ms` is the leader's clock,
 /// Unix milliseconds.
 pub fn encode_retentions_entry(now_ms: i64, retentions: &TenantRetentions) -> Bytes {
@@ -106,14 +116,20 @@ pub fn encode_retentions_entry(now_ms: i64, retentions: &TenantRetentions) -> By
     seal(out)
 }
 
-fn decode_quota<'a>(reader: &mut Reader<'a>) -> Option<Command<'a>> {
+fn decode_quota<'a>(kind: u8, reader: &mut Reader<'a>) -> Option<Command<'a>> {
     let tenant = std::str::from_utf8(reader.bytes()?).ok()?;
-    let quota = Quota {
-        epoch: reader.varint()?,
-        series: reader.varint()?,
+    let epoch = reader.varint()?;
+    let command = match kind {
+        KIND_QUOTA_RETURN => Command::QuotaReturn(tenant, epoch),
+        _ => Command::Quota(
+            tenant,
+            Quota {
+                epoch,
+                series: reader.varint()?,
+            },
+        ),
     };
-    let fits = !tenant.is_empty() && tenant.len() <= MAX_TENANT_BYTES;
-    fits.then_some(Command::Quota(tenant, quota))
+    (!tenant.is_empty() && tenant.len() <= MAX_TENANT_BYTES).then_some(command)
 }
 
 fn header(kind: u8, now_ms: i64, capacity: usize) -> Vec<u8> {
@@ -143,6 +159,8 @@ pub(crate) enum Command<'a> {
     Limits(Limits),
     Delete(Deletion),
     Quota(&'a str, Quota),
+    /// The tenant and the epoch.
+    QuotaReturn(&'a str, u64),
     Retentions(TenantRetentions),
 }
 
@@ -182,7 +200,9 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Entry<'_>, EntryError> {
             Command::Write(parts)
         }
         KIND_LIMITS => Command::Limits(Limits::decode(&mut reader).ok_or_else(cut)?),
-        KIND_QUOTA => decode_quota(&mut reader).ok_or_else(|| malformed("quota", "its fields do not fit"))?,
+        KIND_QUOTA | KIND_QUOTA_RETURN => {
+            decode_quota(kind, &mut reader).ok_or_else(|| malformed("quota", "its fields do not fit"))?
+        }
         KIND_RETENTIONS => {
             let retentions = take_retentions(&mut reader);
             Command::Retentions(retentions.ok_or_else(|| malformed("retentions", "its fields do not fit"))?)

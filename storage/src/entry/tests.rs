@@ -408,6 +408,17 @@ fn golden_quota_entry() {
 }
 
 #[test]
+fn golden_quota_return_entry() {
+    let entry = encode_quota_return_entry(1_700_000_020_000, "acme", 3);
+    crate::golden::check("entry-quota-return-v1", &entry);
+    assert!(matches!(
+        decode(&entry).unwrap().command,
+        Command::QuotaReturn("acme", 3)
+    ));
+    assert!(decode(&encode_quota_return_entry(0, "", 3)).is_err());
+}
+
+#[test]
 fn golden_retentions_entry() {
     let retentions: crate::TenantRetentions = [("acme".into(), 86_400_000), ("zoo".into(), 3_600_000)].into();
     let entry = encode_retentions_entry(1_700_000_020_000, &retentions);

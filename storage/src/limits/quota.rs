@@ -1,32 +1,90 @@
 //! How many series a shard may register for each tenant. The cluster's limit of a tenant is shared out
 //! to shards as quotas, whose sum never exceeds it. Quotas come by the log, so every replica of a shard
 //! refuses the same series.
+//!
+//! A quota is the difference of two totals that only grow within an epoch: what the meta group has granted, and what
+//! the shard has returned. So no late or repeated grant undoes a return.
 
 use std::collections::BTreeMap;
 
 use quorate_fault::mutant;
 use quorate_series::varint::{Reader, put_bytes, put_u64};
 
-/// A shard's share of a tenant's limit.
+/// What a shard was granted of a tenant's limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quota {
     /// The setting of limits that it belongs to; see [`crate::Limits::quota_epoch`].
     pub epoch: u64,
-    /// Series that may be registered, those that are included. `u64::MAX`: any number.
+    /// All series that were granted in the epoch, including those that were there when it began. `u64::MAX`: any number.
     pub series: u64,
+}
+
+/// What a shard holds of a tenant's limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HeldQuota {
+    /// The epoch that the totals belong to.
+    pub epoch: u64,
+    /// See [`Quota::series`].
+    pub granted: u64,
+    /// All series that the shard has returned of them.
+    pub returned: u64,
+    /// The quota only counts the series that were there when the epoch began. They may be more than the limit, so no
+    /// new series takes the place of one that goes.
+    pub is_inherited: bool,
+}
+
+impl HeldQuota {
+    fn new(epoch: u64, granted: u64) -> Self {
+        Self {
+            epoch,
+            granted,
+            returned: 0,
+            is_inherited: false,
+        }
+    }
+
+    /// The series that count against the tenant's limit.
+    pub fn series(&self) -> u64 {
+        self.granted.saturating_sub(self.returned)
+    }
+
+    /// The number of series up to which new ones are registered.
+    pub fn most(&self) -> u64 {
+        if self.is_inherited { 0 } else { self.series() }
+    }
+
+    /// What the shard can return while it has `active` series.
+    pub fn unused(&self, active: u64) -> u64 {
+        match self.granted {
+            u64::MAX => 0,
+            _ => self.series().saturating_sub(active),
+        }
+    }
+
+    /// Whether it knows more than the meta group can tell the shard again.
+    fn is_irreplaceable(&self) -> bool {
+        self.returned > 0 || self.is_inherited
+    }
 }
 
 /// The quotas of all tenants.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Quotas {
-    by_tenant: BTreeMap<String, Quota>,
+    by_tenant: BTreeMap<String, HeldQuota>,
 }
 
 impl Quotas {
+    /// What the shard holds of a tenant in an epoch.
+    pub(crate) fn held(&self, tenant: &str, epoch: u64) -> Option<HeldQuota> {
+        self.by_tenant
+            .get(tenant)
+            .filter(|held| held.epoch == epoch)
+            .copied()
+    }
+
     /// The quota of a tenant in an epoch.
     pub(crate) fn get(&self, tenant: &str, epoch: u64) -> Option<u64> {
-        let quota = self.by_tenant.get(tenant).filter(|quota| quota.epoch == epoch);
-        quota.map(|quota| quota.series)
+        self.held(tenant, epoch).map(|held| held.series())
     }
 
     /// How many series a tenant may have here.
@@ -34,42 +92,80 @@ impl Quotas {
         match epoch {
             0 => u64::MAX,
             _ if mutant!("quota_ignored") => u64::MAX,
-            epoch => self.get(tenant, epoch).unwrap_or(0),
+            epoch => self.held(tenant, epoch).map_or(0, |held| held.most()),
         }
     }
 
-    /// Applies a quota if it belongs to the current epoch. Within an epoch quotas only grow, and never go below the
-    /// `registered` series: the meta group has to count those when it shares the limit out.
+    /// Applies a grant if it belongs to the current epoch. Grants never go below the `registered` series: the meta
+    /// group has to count those when it shares the limit out.
     pub(crate) fn set(&mut self, tenant: &str, quota: Quota, epoch: u64, registered: u64) {
-        if quota.epoch != epoch || epoch == 0 {
-            return;
+        if quota.epoch == epoch
+            && let Some(held) = self.held_or(tenant, HeldQuota::new(epoch, registered))
+            && quota.series > held.granted
+        {
+            held.granted = quota.series;
+            held.is_inherited = false;
+            if mutant!("grant_undoes_return") {
+                held.returned = 0;
+            }
         }
-        let held = self.get(tenant, epoch).unwrap_or(registered);
-        let series = quota.series.max(held);
-        self.by_tenant.insert(tenant.to_owned(), Quota { epoch, series });
     }
 
-    /// Forgets quotas of other epochs.
+    /// Returns what the tenant's `active` series leave of its quota, if `of_epoch` is the current one. A tenant without
+    /// a quota inherits one of these series.
+    pub(crate) fn give_back(&mut self, tenant: &str, of_epoch: u64, epoch: u64, active: u64) {
+        let inherited = HeldQuota {
+            is_inherited: true,
+            ..HeldQuota::new(epoch, active)
+        };
+        if of_epoch == epoch
+            && let Some(held) = self.held_or(tenant, inherited)
+        {
+            held.returned += held.unused(active);
+        }
+    }
+
+    /// The tenant's quota in the epoch of `first`, which it gets if it has none. `None` if it can't have one.
+    fn held_or(&mut self, tenant: &str, first: HeldQuota) -> Option<&mut HeldQuota> {
+        if first.epoch == 0 {
+            return None;
+        }
+        let held = self.by_tenant.entry(tenant.to_owned()).or_insert(first);
+        (held.epoch == first.epoch).then_some(held)
+    }
+
+    /// Forgets quotas of other epochs. A leader that is behind may take the shard to an earlier epoch for a moment, and
+    /// what was returned in the later one has to outlast that.
     pub(crate) fn enter(&mut self, epoch: u64) {
-        self.by_tenant.retain(|_, quota| quota.epoch == epoch);
+        self.by_tenant
+            .retain(|_, held| held.epoch == epoch || (held.epoch > epoch && held.is_irreplaceable()));
     }
 
-    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+    /// `with_returns` is [`crate::Limits::active_series`]: no quota is returned before, and earlier releases read no more.
+    pub(crate) fn encode(&self, with_returns: bool, out: &mut Vec<u8>) {
         put_u64(out, self.by_tenant.len() as u64);
-        for (tenant, quota) in &self.by_tenant {
+        for (tenant, held) in &self.by_tenant {
             put_bytes(out, tenant.as_bytes());
-            put_u64(out, quota.epoch);
-            put_u64(out, quota.series);
+            put_u64(out, held.epoch);
+            put_u64(out, held.granted);
+            if with_returns {
+                put_u64(out, held.returned);
+                out.push(u8::from(held.is_inherited));
+            }
         }
     }
 
-    pub(crate) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
+    pub(crate) fn decode(with_returns: bool, reader: &mut Reader<'_>) -> Option<Self> {
         let count = reader.varint_usize().filter(|n| *n <= reader.remaining())?;
         let mut by_tenant = BTreeMap::new();
         for _ in 0..count {
             let tenant = std::str::from_utf8(reader.bytes()?).ok()?.to_owned();
-            let (epoch, series) = (reader.varint()?, reader.varint()?);
-            by_tenant.insert(tenant, Quota { epoch, series });
+            let mut held = HeldQuota::new(reader.varint()?, reader.varint()?);
+            if with_returns {
+                held.returned = reader.varint().filter(|returned| *returned <= held.granted)?;
+                held.is_inherited = reader.u8().filter(|flag| *flag <= 1)? == 1;
+            }
+            by_tenant.insert(tenant, held);
         }
         Some(Self { by_tenant })
     }
@@ -98,7 +194,59 @@ mod tests {
         assert_eq!((quotas.get("t", 3), quotas.most("t", 3)), (None, 0));
         let mut bytes = Vec::new();
         quotas.set("t", quota(3, u64::MAX), 3, 9);
-        quotas.encode(&mut bytes);
-        assert_eq!(Quotas::decode(&mut Reader::new(&bytes)), Some(quotas));
+        quotas.encode(false, &mut bytes);
+        assert_eq!(Quotas::decode(false, &mut Reader::new(&bytes)), Some(quotas));
+    }
+
+    fn grant(quotas: &mut Quotas, series: u64) {
+        quotas.set("t", Quota { epoch: 2, series }, 2, 0);
+    }
+
+    #[test]
+    fn nothing_undoes_a_return() {
+        let mut quotas = Quotas::default();
+        grant(&mut quotas, 100);
+        quotas.give_back("t", 1, 2, 0);
+        assert_eq!(quotas.most("t", 2), 100, "the return is of another epoch");
+        quotas.give_back("t", 2, 2, 30);
+        grant(&mut quotas, 100);
+        assert_eq!(quotas.most("t", 2), 30, "the grant is repeated");
+        grant(&mut quotas, 105);
+        assert_eq!(quotas.most("t", 2), 35);
+        for earlier in [1, 0] {
+            quotas.enter(earlier);
+            quotas.give_back("t", earlier, earlier, 0);
+            quotas.enter(2);
+            grant(&mut quotas, 105);
+            assert_eq!(quotas.most("t", 2), 35, "after a moment in epoch {earlier}");
+        }
+        quotas.enter(3);
+        assert_eq!(quotas, Quotas::default());
+    }
+
+    #[test]
+    fn an_inherited_quota_admits_nothing_until_it_is_raised() {
+        let mut quotas = Quotas::default();
+        quotas.give_back("t", 2, 2, 50);
+        grant(&mut quotas, 50);
+        assert_eq!((quotas.get("t", 2), quotas.most("t", 2)), (Some(50), 0));
+        quotas.give_back("t", 2, 2, 10);
+        grant(&mut quotas, 51);
+        assert_eq!(quotas.most("t", 2), 11);
+    }
+
+    #[test]
+    fn golden_quotas_with_returns() {
+        let mut quotas = Quotas::default();
+        grant(&mut quotas, 5_000);
+        quotas.give_back("t", 2, 2, 300);
+        quotas.give_back("u", 2, 2, 7);
+        let mut bytes = Vec::new();
+        quotas.encode(true, &mut bytes);
+        crate::golden::check("quotas-v2", &bytes);
+        assert_eq!(Quotas::decode(true, &mut Reader::new(&bytes)), Some(quotas));
+        for end in 0..bytes.len() {
+            assert_eq!(Quotas::decode(true, &mut Reader::new(&bytes[..end])), None);
+        }
     }
 }

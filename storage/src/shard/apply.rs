@@ -128,6 +128,12 @@ impl Shard {
                 state.quotas.set(tenant, quota, epoch, registered);
                 return Ok(Vec::new());
             }
+            Command::QuotaReturn(tenant, of_epoch) => {
+                let epoch = state.clock.limits().quota_epoch;
+                let active = state.counted_series(tenant);
+                state.quotas.give_back(tenant, of_epoch, epoch, active);
+                return Ok(Vec::new());
+            }
             Command::Retentions(wanted) => return self.apply_retentions(state, wanted).map(|()| Vec::new()),
             Command::Delete(deletion) => {
                 state.changes.mark_all();

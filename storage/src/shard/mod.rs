@@ -36,7 +36,7 @@ use crate::head::series::SeriesTable;
 use crate::index::activity::Activity;
 use crate::limits::Limits;
 use crate::limits::clock::Clock;
-use crate::limits::quota::Quotas;
+use crate::limits::quota::{HeldQuota, Quotas};
 use crate::limits::retention::{Retentions, TenantRetentions};
 use crate::shard::apply::PredecessorCache;
 use crate::shard::changes::Changes;
@@ -308,6 +308,16 @@ impl Shard {
         let state = self.state.read();
         let epoch = state.clock.limits().quota_epoch;
         (state.counted_series(tenant), state.quotas.get(tenant, epoch))
+    }
+
+    /// What the shard holds of a tenant's limit in an epoch.
+    pub fn held_quota(&self, tenant: &str, epoch: u64) -> Option<HeldQuota> {
+        self.state.read().quotas.held(tenant, epoch)
+    }
+
+    /// The log's time: the highest "now" applied, Unix milliseconds.
+    pub fn now_ms(&self) -> i64 {
+        self.state.read().clock.now_ms
     }
 
     /// Tenant and labels of a series.

@@ -6,6 +6,9 @@
 //! the limit, so that little of it lies unused on shards when it is used up. After every change of such a
 //! limit a new epoch begins: old quotas are void, and nothing is given out before every shard has said
 //! how many series it has already.
+//!
+//! From [`level::ACTIVE_SERIES`] on, shards return what they don't use. Grants and returns are totals that only grow. The
+//! meta group knows of a grant before the shard, and of a return after it, so it never counts less than a shard holds.
 
 use std::collections::BTreeMap;
 
@@ -16,6 +19,7 @@ use quorate_storage::TenantRetentions;
 use serde::{Deserialize, Serialize};
 
 use super::state::{Cluster, ClusterLimits, Reply, is_shard};
+use crate::level;
 
 /// Of a tenant's limit, all shards together may hold 1/40 unused: 2.5 %.
 const UNUSED_SHARE: u64 = 40;
@@ -42,10 +46,21 @@ pub struct TenantLimits {
 pub struct Tenants {
     /// Limits that differ from those of all, by tenant and name.
     limits: BTreeMap<String, BTreeMap<String, u64>>,
-    /// The quota of each shard that has told its own, by tenant.
-    leases: BTreeMap<String, BTreeMap<GroupId, u64>>,
+    /// What was granted to each shard that has told its own quota.
+    leases: Totals,
     /// How often a limit of series changed.
     changes: u64,
+    /// What shards have returned of `leases`. Stored behind the rest, as earlier releases lack it.
+    #[serde(skip)]
+    pub(super) returned: Totals,
+}
+
+/// Numbers of series since the epoch began, by tenant and shard.
+type Totals = BTreeMap<String, BTreeMap<GroupId, u64>>;
+
+fn total(totals: &Totals, tenant: &str, shard: GroupId) -> u64 {
+    let of_shard = totals.get(tenant).and_then(|of_tenant| of_tenant.get(&shard));
+    of_shard.copied().unwrap_or(0)
 }
 
 /// A shard asks for a larger share of a tenant's series.
@@ -57,10 +72,23 @@ pub struct LeaseRequest {
     pub shard: GroupId,
     /// The epoch that the shard is in.
     pub epoch: u64,
-    /// Its quota by its own log.
+    /// All that it was granted in the epoch, by its own log.
     pub held: u64,
     /// How many more series it has to take; 0 only tells what is held.
     pub wanted: u64,
+}
+
+/// A shard tells what it has returned of a tenant's series.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuotaReturn {
+    /// The tenant.
+    pub tenant: String,
+    /// The shard.
+    pub shard: GroupId,
+    /// The epoch that the shard is in.
+    pub epoch: u64,
+    /// All that it has returned in the epoch, by its own log.
+    pub returned: u64,
 }
 
 impl Tenants {
@@ -108,12 +136,39 @@ impl Tenants {
         own.filter(|(_, ms)| *ms < all.retention_ms).collect()
     }
 
+    /// Whether `epoch` began after this state: whoever knows of it has newer limits.
+    pub fn is_before(&self, epoch: u64) -> bool {
+        self.changes + 1 < epoch
+    }
+
     /// The sum of a tenant's quotas.
     pub fn leased(&self, tenant: &str) -> u64 {
-        let leases = self.leases.get(tenant);
-        leases.map_or(0, |leases| {
-            leases.values().fold(0, |sum, held| sum.saturating_add(*held))
+        let leases = self.leases.get(tenant).into_iter().flatten();
+        leases.fold(0, |sum, (shard, granted)| {
+            sum.saturating_add(granted.saturating_sub(self.returned(tenant, *shard)))
         })
+    }
+
+    /// All that was granted to a shard in this epoch.
+    pub fn granted(&self, tenant: &str, shard: GroupId) -> u64 {
+        total(&self.leases, tenant, shard)
+    }
+
+    /// All that a shard is known to have returned in this epoch.
+    pub fn returned(&self, tenant: &str, shard: GroupId) -> u64 {
+        total(&self.returned, tenant, shard)
+    }
+
+    /// The tenants of which some shard has a quota in this epoch.
+    pub fn with_quotas(&self) -> impl Iterator<Item = &str> {
+        self.leases.keys().map(String::as_str)
+    }
+
+    /// Makes all quotas void.
+    pub(super) fn begin_epoch(&mut self) {
+        self.changes += 1;
+        self.leases.clear();
+        self.returned.clear();
     }
 }
 
@@ -190,8 +245,7 @@ pub(super) fn set_limits(
         }
     }
     if before != (cluster.limits.max_series, own_series(cluster)) {
-        cluster.tenants.changes += 1;
-        cluster.tenants.leases.clear();
+        cluster.tenants.begin_epoch();
     }
     Ok(())
 }
@@ -224,6 +278,33 @@ fn check(tenant: Option<&str>, name: &str, value: Option<u64>) -> Result<(), Str
     }
 }
 
+/// The refusal of a request that belongs to another epoch.
+fn other_epoch(cluster: &Cluster, epoch: u64) -> Option<Reply> {
+    let current = cluster.tenants.quota_epoch(&cluster.limits);
+    (epoch != current).then(|| {
+        Reply::Refused(format!(
+            "the limits have changed (epoch {current}, not {epoch}); retry"
+        ))
+    })
+}
+
+/// Notes what a shard has returned, so that others can have it.
+pub(super) fn take_back(cluster: &mut Cluster, told: QuotaReturn) -> Reply {
+    if let Some(refused) = other_epoch(cluster, told.epoch) {
+        return refused;
+    }
+    let tenants = &mut cluster.tenants;
+    let returned = told.returned.min(tenants.granted(&told.tenant, told.shard));
+    if returned > tenants.returned(&told.tenant, told.shard) {
+        tenants
+            .returned
+            .entry(told.tenant)
+            .or_default()
+            .insert(told.shard, returned);
+    }
+    Reply::Done
+}
+
 /// Notes what a shard holds, and gives it more while there is some.
 pub(super) fn lease(cluster: &mut Cluster, request: LeaseRequest) -> Reply {
     let LeaseRequest {
@@ -233,11 +314,8 @@ pub(super) fn lease(cluster: &mut Cluster, request: LeaseRequest) -> Reply {
         held,
         wanted,
     } = request;
-    let current = cluster.tenants.quota_epoch(&cluster.limits);
-    if epoch != current {
-        return Reply::Refused(format!(
-            "the limits have changed (epoch {current}, not {epoch}); retry"
-        ));
+    if let Some(refused) = other_epoch(cluster, epoch) {
+        return refused;
     }
     let limit = cluster.tenants.limits_of(&tenant, &cluster.limits).max_series;
     if limit == 0 {
@@ -272,7 +350,11 @@ pub(super) fn lease(cluster: &mut Cluster, request: LeaseRequest) -> Reply {
         return Reply::LeaseAwaits(missing);
     }
     let left = limit.saturating_sub(cluster.tenants.leased(&tenant));
-    let step = limit / (UNUSED_SHARE * shards.len() as u64);
+    let mut step = limit / (UNUSED_SHARE * shards.len() as u64);
+    if cluster.level >= level::ACTIVE_SERIES {
+        // Otherwise shards would take the last step from each other for every new series.
+        step = step.min(left / (2 * shards.len() as u64));
+    }
     series = series.saturating_add(wanted.max(step).min(left));
     if let Some(lease) = cluster
         .tenants
@@ -380,6 +462,37 @@ mod tests {
         assert_eq!(held.iter().sum::<u64>(), 10_000);
         // A shard has at most one step that it does not use, and all shards together 2.5 %.
         const { assert!(3 * (10_000 / (UNUSED_SHARE * 3)) <= 250) };
+    }
+
+    fn give_back(cluster: &mut Cluster, shard: GroupId, returned: u64) {
+        let told = QuotaReturn {
+            tenant: "t".into(),
+            shard,
+            epoch: cluster.tenants.quota_epoch(&cluster.limits),
+            returned,
+        };
+        assert_eq!(take_back(cluster, told), Reply::Done);
+    }
+
+    #[test]
+    fn what_is_returned_is_given_out_once() {
+        let mut cluster = three_shards();
+        cluster.level = level::ACTIVE_SERIES;
+        set(&mut cluster, Some("t"), "max_series", Some(100)).unwrap();
+        for (shard, held) in [(1, 100), (2, 0), (3, 0)] {
+            ask(&mut cluster, shard, held, 0);
+        }
+        give_back(&mut cluster, 1, 60);
+        assert_eq!(ask(&mut cluster, 2, 0, 50), Reply::Leased(50));
+        assert_eq!(ask(&mut cluster, 1, 100, 50), Reply::Leased(110));
+        // Messages come again, and late.
+        give_back(&mut cluster, 1, 60);
+        give_back(&mut cluster, 1, 20);
+        assert_eq!(ask(&mut cluster, 1, 100, 50), Reply::Leased(110));
+        assert_eq!(ask(&mut cluster, 3, 0, 1), Reply::Leased(0));
+        assert_eq!(cluster.tenants.leased("t"), 100);
+        set(&mut cluster, Some("t"), "max_series", Some(200)).unwrap();
+        assert_eq!(cluster.tenants.returned("t", 1), 0);
     }
 
     #[test]

@@ -117,6 +117,16 @@ impl MetaMachine {
         self.0.inner.lock().state.clone()
     }
 
+    /// The index of the last entry applied; 0 before the first.
+    pub fn applied_index(&self) -> u64 {
+        self.0.inner.lock().position.map_or(0, |position| position.index)
+    }
+
+    /// Whether `wanted` holds of the state as applied.
+    pub fn is(&self, wanted: impl FnOnce(&MetaState) -> bool) -> bool {
+        wanted(&self.0.inner.lock().state)
+    }
+
     /// Writes the current state durably. Returns the index up to which the log may be purged.
     pub fn flush(&self) -> io::Result<Option<u64>> {
         let _turn = self.0.storing.lock();

@@ -12,7 +12,7 @@ pub use access::{Access, StoredChange, StoredToken, StoredUser};
 pub use documents::{
     Document, DocumentBody, DocumentChange, DocumentKind, DocumentOutcome, Documents, DocumentsByName,
 };
-pub use limits::{LeaseRequest, TenantLimits, Tenants};
+pub use limits::{LeaseRequest, QuotaReturn, TenantLimits, Tenants};
 pub(crate) use machine::key as row_key;
 pub use machine::{META_CF, MetaMachine, column_family, decode_command, decode_reply, encode_command};
 pub use scraping::{ScrapeText, ScrapeTexts};

@@ -18,6 +18,8 @@ const VERSION_3: u8 = 3;
 const VERSION_4: u8 = 4;
 /// As before, and behind it the documents.
 const VERSION_5: u8 = 5;
+/// As before, and behind it the quotas that shards have returned.
+const VERSION_6: u8 = 6;
 
 /// A state, and how far in the log it is.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -61,7 +63,11 @@ impl Row {
                     access: cluster.access.clone(),
                 };
                 match cluster.level {
-                    level::DOCUMENTS.. => framed::encode(
+                    level::ACTIVE_SERIES.. => {
+                        let since_4 = (&cluster.scraping, &cluster.documents, &cluster.tenants.returned);
+                        framed::encode(MAGIC, VERSION_6, &(self, since_3, since_4))
+                    }
+                    level::DOCUMENTS => framed::encode(
                         MAGIC,
                         VERSION_5,
                         &(self, since_3, &cluster.scraping, &cluster.documents),
@@ -79,7 +85,7 @@ impl Row {
         let (version, body) = framed::open(MAGIC, bytes).map_err(RowError::Damaged)?;
         match version {
             VERSION_2 => postcard::from_bytes(body).map_err(damaged),
-            VERSION_3..=VERSION_5 => {
+            VERSION_3..=VERSION_6 => {
                 let ((mut row, since_3), rest): ((Row, Since3), _) =
                     postcard::take_from_bytes(body).map_err(damaged)?;
                 level::check(since_3.level).map_err(RowError::OtherVersion)?;
@@ -91,12 +97,15 @@ impl Row {
                     } else if version == VERSION_5 {
                         (cluster.scraping, cluster.documents) =
                             postcard::from_bytes(rest).map_err(damaged)?;
+                    } else if version == VERSION_6 {
+                        (cluster.scraping, cluster.documents, cluster.tenants.returned) =
+                            postcard::from_bytes(rest).map_err(damaged)?;
                     }
                 }
                 Ok(row)
             }
             _ => Err(RowError::OtherVersion(format!(
-                "it has format version {version}, and this version reads {VERSION_2} to {VERSION_5}; start the node with \
+                "it has format version {version}, and this version reads {VERSION_2} to {VERSION_6}; start the node with \
                  the version that ran here before"
             ))),
         }
@@ -144,6 +153,9 @@ mod tests {
                 Arc::make_mut(&mut cluster.documents).change(put(kind, "a", "name", b"body"));
             }
         }
+        if level >= level::ACTIVE_SERIES {
+            cluster.tenants.returned = [("a".into(), [(1, 300)].into())].into();
+        }
         // The ring has golden files of its own.
         cluster.ring = vec![7; 3];
         Row {
@@ -165,6 +177,7 @@ mod tests {
             ("meta_row_v3.bin", row(2)),
             ("meta_row_v4.bin", row(4)),
             ("meta_row_v5.bin", row(5)),
+            ("meta_row_v6.bin", row(6)),
         ] {
             let path = golden.join(name);
             let written = row.encode().unwrap();

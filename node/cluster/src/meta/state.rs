@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::access::{Access, StoredChange, StoredToken, StoredUser};
 use super::documents::{DocumentChange, DocumentOutcome, Documents};
-use super::limits::{LeaseRequest, Tenants, lease, set_limits};
+use super::limits::{LeaseRequest, QuotaReturn, Tenants, lease, set_limits, take_back};
 use super::scraping::{self, ScrapeText, ScrapeTexts};
 use crate::level;
 
@@ -223,6 +223,8 @@ pub enum Command {
         /// The nodes, the best first. Those that hold a replica already are passed over.
         nodes: Vec<u64>,
     },
+    /// A shard has returned quota. Not to be proposed below [`level::ACTIVE_SERIES`]: it would stop older nodes.
+    ReturnQuota(QuotaReturn),
 }
 
 /// The answer to a [`Command`].
@@ -268,7 +270,12 @@ impl MetaState {
                 set_limits(cluster, tenant.as_deref(), &changes).map_or_else(Reply::Refused, |()| Reply::Done)
             }
             (Command::Lease(request), Some(cluster)) => lease(cluster, request),
+            (Command::ReturnQuota(told), Some(cluster)) => take_back(cluster, told),
             (Command::RaiseLevel(level), Some(cluster)) => {
+                // Shards count other series from here on.
+                if cluster.level < level::ACTIVE_SERIES && level >= level::ACTIVE_SERIES {
+                    cluster.tenants.begin_epoch();
+                }
                 cluster.level = cluster.level.max(level);
                 Reply::Done
             }
