@@ -88,6 +88,61 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind in group {{ $labels.group }}"
 
+      # Each node counts the series of the shards that it leads. For five minutes those of a dead node count twice.
+      - alert: QuorateTenantSeriesLimitNear
+        expr: sum by (tenant) (quorate_tenant_active_series) / max by (tenant) (quorate_tenant_max_series) >= 0.8
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Tenant {{ $labels.tenant }} has {{ $value | humanizePercentage }} of its max_series
+          description: At the limit its new series are refused. See what has the most in `quorate tsdb analyze`, or raise the limit.
+
+      - alert: QuorateTenantSeriesLimitReached
+        expr: sum by (tenant) (quorate_tenant_active_series) / max by (tenant) (quorate_tenant_max_series) >= 0.99
+        for: 6m
+        labels:
+          severity: critical
+        annotations:
+          summary: Tenant {{ $labels.tenant }} has reached its max_series
+          description: Its new series are refused, and senders drop them. Delete series, or raise the limit with `quorate cluster limits set`.
+
+      - alert: QuorateShardSeriesLimitNear
+        expr: max by (group) (quorate_group_active_series) / on () group_left () max(quorate_max_series_per_shard) >= 0.8
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Shard {{ $labels.group }} has {{ $value | humanizePercentage }} of max_series_per_shard
+          description: At the limit its new series are refused. See what has the most in `quorate tsdb analyze`, or raise the limit.
+
+      - alert: QuorateShardSeriesLimitReached
+        expr: max by (group) (quorate_group_active_series) / on () group_left () max(quorate_max_series_per_shard) >= 0.99
+        labels:
+          severity: critical
+        annotations:
+          summary: Shard {{ $labels.group }} has reached max_series_per_shard
+          description: Its new series are refused, and senders drop them. Delete series, or raise the limit with `quorate cluster limits set`.
+
+      # One refused request is no reason to wake anybody.
+      - alert: QuorateSamplesRefused
+        expr: sum by (reason) (rate(quorate_rejected_samples_total[5m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Samples are refused as {{ $labels.reason }}, {{ $value | humanize }} a second
+          description: Senders drop them. Their logs have the answer, which names a series and the limit.
+
+      - alert: QuorateSampleRateLimited
+        expr: sum(rate(quorate_limited_samples_total{limit="max_samples_per_second"}[5m])) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A tenant keeps sending more than its max_samples_per_second
+          description: Its senders retry and fall behind. Raise the limit with `quorate cluster limits set`.
+
       - alert: QuorateNotificationsFail
         # Up to 10 minutes lie between two attempts.
         expr: |

@@ -39,6 +39,81 @@ tests:
               description: Samples of its series are refused until another of its nodes is back. Senders keep them.
       - {eval_time: 3m, alertname: QuorateMajorityLost}
 
+  - name: a tenant and a shard grow to their limits, and series are deleted
+    interval: 1m
+    input_series:
+      - series: quorate_tenant_active_series{instance="a:7400", tenant="shop"}
+        values: 450x20 600x9 100x9
+      - series: quorate_tenant_active_series{instance="b:7400", tenant="shop"}
+        values: 400x40
+      - series: quorate_tenant_max_series{instance="a:7400", tenant="shop"}
+        values: 1000x40
+      - series: quorate_tenant_max_series{instance="b:7400", tenant="shop"}
+        values: 1000x40
+      - series: quorate_group_active_series{instance="a:7400", group="3"}
+        values: 1800x20 2000x9 100x9
+      - series: quorate_group_active_series{instance="b:7400", group="3"}
+        values: 1800x20 2000x9 100x9
+      - series: quorate_group_active_series{instance="a:7400", group="4"}
+        values: 1500x40
+      - series: quorate_max_series_per_shard{instance="a:7400"}
+        values: 2000x40
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: QuorateTenantSeriesLimitNear
+        exp_alerts:
+          - exp_labels: {severity: warning, tenant: shop}
+            exp_annotations:
+              summary: Tenant shop has 85% of its max_series
+              description: &near At the limit its new series are refused. See what has the most in `quorate tsdb analyze`, or raise the limit.
+      - eval_time: 20m
+        alertname: QuorateShardSeriesLimitNear
+        exp_alerts:
+          - exp_labels: {severity: warning, group: "3"}
+            exp_annotations: {summary: Shard 3 has 90% of max_series_per_shard, description: *near}
+      - {eval_time: 20m, alertname: QuorateTenantSeriesLimitReached}
+      - {eval_time: 20m, alertname: QuorateShardSeriesLimitReached}
+      - eval_time: 30m
+        alertname: QuorateTenantSeriesLimitReached
+        exp_alerts:
+          - exp_labels: {severity: critical, tenant: shop}
+            exp_annotations:
+              summary: Tenant shop has reached its max_series
+              description: &reached Its new series are refused, and senders drop them. Delete series, or raise the limit with `quorate cluster limits set`.
+      - eval_time: 30m
+        alertname: QuorateShardSeriesLimitReached
+        exp_alerts:
+          - exp_labels: {severity: critical, group: "3"}
+            exp_annotations: {summary: Shard 3 has reached max_series_per_shard, description: *reached}
+      - {eval_time: 32m, alertname: QuorateTenantSeriesLimitNear}
+      - {eval_time: 32m, alertname: QuorateShardSeriesLimitNear}
+
+  - name: samples are refused all the time for one reason and once for another, and a tenant sends too fast
+    interval: 1m
+    input_series:
+      - series: quorate_rejected_samples_total{instance="a:7400", reason="too_old"}
+        values: 0+120x20
+      - series: quorate_rejected_samples_total{instance="a:7400", reason="out_of_order"}
+        values: 0x8 5x12
+      - series: quorate_limited_samples_total{instance="a:7400", limit="max_samples_per_second"}
+        values: 0+600x20
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: QuorateSamplesRefused
+        exp_alerts:
+          - exp_labels: {severity: warning, reason: too_old}
+            exp_annotations:
+              summary: Samples are refused as too_old, 2 a second
+              description: Senders drop them. Their logs have the answer, which names a series and the limit.
+      - {eval_time: 12m, alertname: QuorateSampleRateLimited}
+      - eval_time: 20m
+        alertname: QuorateSampleRateLimited
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: A tenant keeps sending more than its max_samples_per_second
+              description: Its senders retry and fall behind. Raise the limit with `quorate cluster limits set`.
+
   - name: a receiver can't be reached
     interval: 1m
     input_series:

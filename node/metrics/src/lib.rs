@@ -22,7 +22,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use quorate_api::{BytesInFlight, WriteObserver, WriteReport, limit_behind};
 
-pub use source::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons};
+pub use source::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons, TenantMetrics};
 
 use quorate_config::Config;
 

@@ -20,6 +20,8 @@ pub trait MetricSource: Send + Sync + Debug + 'static {
 pub struct CoreMetrics {
     /// Each group with a replica on this node.
     pub groups: Vec<GroupMetrics>,
+    /// Tenants that have a limit of series. Their number has to be bounded.
+    pub tenants: Vec<TenantMetrics>,
     /// How long the log writer's synced writes took, in seconds.
     pub log_sync: HistogramMetrics,
     /// Gauges of the whole node: full name with unit, help, value.
@@ -28,6 +30,17 @@ pub struct CoreMetrics {
     pub counters: Vec<(&'static str, &'static str, u64)>,
     /// Counters of the whole node by reason: full name without `_total`, help, reasons and values.
     pub by_reason: Vec<(&'static str, &'static str, Reasons)>,
+}
+
+/// A tenant's series and their limit.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TenantMetrics {
+    /// Its name.
+    pub tenant: String,
+    /// Its series that count for the limit, on the shards that this node leads.
+    pub active_series: u64,
+    /// Its limit in the whole cluster.
+    pub max_series: u64,
 }
 
 /// The values of a counter by reason.
@@ -68,6 +81,8 @@ pub struct GroupMetrics {
     pub purged_index: u64,
     /// Series that are not retired.
     pub series: u64,
+    /// Those of them that count for `max_series_per_shard`.
+    pub active_series: u64,
     /// Memory of samples that aren't flushed, in bytes.
     pub head_bytes: u64,
     /// Sets of stored samples that a read of everything goes through.
@@ -86,7 +101,7 @@ pub(super) struct MetricCollector(pub(super) Arc<dyn MetricSource>);
 
 type GroupGauge = (&'static str, &'static str, fn(&GroupMetrics) -> Option<u64>);
 
-const GROUP_GAUGES: [GroupGauge; 15] = [
+const GROUP_GAUGES: [GroupGauge; 16] = [
     ("quorate_group_term", "Raft term", |group| Some(group.term)),
     (
         "quorate_group_leader_node",
@@ -130,6 +145,11 @@ const GROUP_GAUGES: [GroupGauge; 15] = [
         Some(group.series)
     }),
     (
+        "quorate_group_active_series",
+        "Series that count for max_series_per_shard",
+        |group| Some(group.active_series),
+    ),
+    (
         "quorate_group_head_bytes",
         "Memory of unflushed samples",
         |group| Some(group.head_bytes),
@@ -154,6 +174,21 @@ const GROUP_GAUGES: [GroupGauge; 15] = [
     ),
 ];
 
+type TenantGauge = (&'static str, &'static str, fn(&TenantMetrics) -> u64);
+
+const TENANT_GAUGES: [TenantGauge; 2] = [
+    (
+        "quorate_tenant_active_series",
+        "Series that count for a tenant's max_series, on the shards that this node leads",
+        |tenant| tenant.active_series,
+    ),
+    (
+        "quorate_tenant_max_series",
+        "A tenant's max_series in the whole cluster",
+        |tenant| tenant.max_series,
+    ),
+];
+
 impl Collector for MetricCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let metrics = self.0.metrics();
@@ -163,6 +198,13 @@ impl Collector for MetricCollector {
                 let Some(value) = read(group) else { continue };
                 let labels = [("group", group.group)];
                 ConstGauge::<u64>::new(value).encode(family.encode_family(&labels)?)?;
+            }
+        }
+        for (name, help, read) in TENANT_GAUGES {
+            let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            for tenant in &metrics.tenants {
+                let labels = [("tenant", tenant.tenant.as_str())];
+                ConstGauge::<u64>::new(read(tenant)).encode(family.encode_family(&labels)?)?;
             }
         }
         for (name, help, value) in &metrics.gauges {
@@ -212,6 +254,7 @@ mod tests {
             };
             CoreMetrics {
                 groups: vec![GroupMetrics::default(), led],
+                tenants: Vec::new(),
                 log_sync: HistogramMetrics {
                     buckets: vec![(0.001, 2), (f64::INFINITY, 1)],
                     sum: 0.5,

@@ -1,15 +1,20 @@
 //! The node's own metrics for `/metrics`.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, Weak};
 
-use quorate_metrics::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons};
+use quorate_metrics::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons, TenantMetrics};
 use quorate_raft_log::WriterStats;
 use quorate_replica::Group;
 use quorate_storage::{ExtraCounts, ShardStats};
 use quorate_write::InvalidExtras;
 
 use super::Node;
+
+/// Tenants that get metrics of their limit: those that are closest to it.
+const MAX_TENANTS: usize = 100;
 
 /// Reads metrics of a node while it lives.
 pub(super) struct NodeMetrics(Weak<Node>);
@@ -40,6 +45,7 @@ impl MetricSource for NodeMetrics {
             let mut metrics = group_metrics(&node, replica.group());
             metrics.flushed_index = replica.storage().durable().position.map_or(0, |p| p.index);
             metrics.series = stats.series;
+            metrics.active_series = stats.series;
             metrics.head_bytes = stats.head_bytes;
             metrics.generations = stats.generations;
             metrics.stored_samples = stats.flushed_samples;
@@ -62,6 +68,7 @@ impl MetricSource for NodeMetrics {
         });
         CoreMetrics {
             groups,
+            tenants: limited_tenants(&node),
             log_sync: HistogramMetrics {
                 buckets: buckets.collect(),
                 sum: log.sync.sum_us as f64 / 1e6,
@@ -99,8 +106,46 @@ impl MetricSource for NodeMetrics {
     }
 }
 
-fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64); 11] {
+fn limited_tenants(node: &Node) -> Vec<TenantMetrics> {
+    let Some(view) = node.groups.view.get() else {
+        return Vec::new();
+    };
+    let mut led = node.groups.shards.all();
+    led.retain(|replica| replica.leads());
+    let known: BTreeSet<&str> = view
+        .tenants
+        .with_limits()
+        .chain(view.tenants.with_quotas())
+        .collect();
+    let of_tenant = |tenant: &str| {
+        let max_series = view.limits_of(tenant).max_series;
+        (max_series > 0).then(|| TenantMetrics {
+            tenant: tenant.to_owned(),
+            active_series: led
+                .iter()
+                .map(|replica| replica.storage().tenant_series(tenant).0)
+                .sum(),
+            max_series,
+        })
+    };
+    let mut tenants: Vec<TenantMetrics> = known.into_iter().filter_map(of_tenant).collect();
+    tenants.sort_by_key(|tenant| Reverse(tenant.active_series.saturating_mul(1_000) / tenant.max_series));
+    tenants.truncate(MAX_TENANTS);
+    tenants
+}
+
+fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64); 12] {
+    let max_series = node
+        .groups
+        .view
+        .get()
+        .map(|view| view.limits.max_series_per_shard);
     [
+        (
+            "quorate_max_series_per_shard",
+            "The cluster's limit of active series on one shard",
+            max_series.map_or(f64::NAN, |series| series as f64),
+        ),
         (
             "quorate_log_journal_bytes",
             "Bytes of the logs in the journal, with those that are purged and not removed yet",
