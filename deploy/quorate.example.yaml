@@ -326,14 +326,14 @@ limits:
   max_label_name_bytes: 1024
   # Longest label value in bytes.
   max_label_value_bytes: 4096
-  # Most series of one shard. Samples that would need another are refused.
+  # Most active series of one shard. Samples that would need another are refused.
   max_series_per_shard: 2000000
   # Most exemplars that a shard keeps of a tenant; the oldest make room for new ones. 0: none are kept.
   max_exemplars_per_shard: 10000
   # Most metric families of a tenant of which a shard keeps type, help and unit. Further ones are dropped.
   max_metadata_per_shard: 20000
-  # Most series of one tenant in the whole cluster, 0 for any number. It is never exceeded, and may be
-  # refused from 95 % of it, as shards hold shares of it.
+  # Most active series of one tenant in the whole cluster, 0 for any number. It is never exceeded. A series is
+  # active until 2 h 20 min to 4 h 40 min after its newest sample.
   max_series: 0
   # Most samples a second that one node takes of one tenant, 0 for any number. Beyond it, senders get 503 and
   # are told when to try again.

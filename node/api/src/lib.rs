@@ -49,7 +49,7 @@ pub use cluster::{
 pub use error::ApiError;
 pub use external_alerting::{AlertLabeling, ExternalAlerting, NoExternalAlerting, RuleAlerts};
 pub use inflight::{BytesInFlight, Charge};
-pub use limits::{LIMITS, Limit};
+pub use limits::{LIMITS, Limit, RETENTION};
 pub use matcher::{matcher_from_proto, matcher_to_proto};
 pub use overview::{NodeReport, ReplicaReport};
 pub use pushgateway::{GroupPush, GroupingKey, PushedGroup, PushgatewayApi};

@@ -30,10 +30,13 @@ const fn limit(name: &'static str, by_tenant: bool, is_time: bool, least: u64, m
 const YEARS_MS: u64 = 100 * 365 * 24 * HOUR_MS;
 const U32: u64 = u32::MAX as u64;
 
+/// How long samples are kept. That of all tenants is the upper bound of a tenant's own.
+pub const RETENTION: Limit = limit("retention", true, true, HOUR_MS, YEARS_MS);
+
 /// Every limit that can be changed.
 pub const LIMITS: &[Limit] = &[
     limit("ooo_window", false, true, 0, YEARS_MS),
-    limit("retention", true, true, HOUR_MS, YEARS_MS),
+    RETENTION,
     limit("max_ahead", false, true, 0, YEARS_MS),
     limit("max_series_per_shard", false, false, 1, U32),
     limit("max_exemplars_per_shard", false, false, 0, U32),

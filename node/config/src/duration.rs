@@ -58,6 +58,11 @@ pub fn format(duration: Duration) -> String {
     out
 }
 
+/// As [`format()`], of milliseconds.
+pub fn format_ms(duration_ms: u64) -> String {
+    format(Duration::from_millis(duration_ms))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

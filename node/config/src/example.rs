@@ -36,6 +36,15 @@ pub fn effective(config: &Config) -> Vec<(String, String)> {
     found
 }
 
+/// The value of a limit as the configuration has it.
+pub fn show_limit(limit: &quorate_api::Limit, value: u64) -> String {
+    if limit.is_time {
+        crate::duration::format_ms(value)
+    } else {
+        value.to_string()
+    }
+}
+
 /// The text of `deploy/quorate.example.yaml`.
 pub fn example() -> String {
     let mut out = String::from(INTRODUCTION);

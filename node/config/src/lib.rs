@@ -29,7 +29,7 @@ use quorate_query::Features;
 
 pub use args::ServerArgs;
 pub use args::{read_file, report};
-pub use example::{effective, example};
+pub use example::{effective, example, show_limit};
 pub use kafka::{KafkaConfig, KafkaTopic, MessageFormat};
 pub use load::{Environment, Loaded, Sources, environment_variable, flag, load};
 pub use mistake::{Mistake, Origin};
@@ -284,7 +284,7 @@ section! {
 }
 
 section! {
-    /// Limits kept in the replicated log.
+    /// The first limits of a new cluster. Change them later with `quorate cluster limits set`.
     pub struct LimitsConfig {
         /// How much older than its series' newest sample a sample may be.
         pub ooo_window: Duration = Duration::from_secs(1_800),
@@ -298,14 +298,14 @@ section! {
         pub max_label_name_bytes: u32 = 1_024,
         /// Longest label value in bytes.
         pub max_label_value_bytes: u32 = 4_096,
-        /// Most series of one shard. Samples that would need another are refused.
+        /// Most active series of one shard. Samples that would need another are refused.
         pub max_series_per_shard: u64 = 2_000_000,
         /// Most exemplars that a shard keeps of a tenant; the oldest make room for new ones. 0: none are kept.
         pub max_exemplars_per_shard: u64 = 10_000,
         /// Most metric families of a tenant of which a shard keeps type, help and unit. Further ones are dropped.
         pub max_metadata_per_shard: u64 = 20_000,
-        /// Most series of one tenant in the whole cluster, 0 for any number. It is never exceeded, and may be
-        /// refused from 95 % of it, as shards hold shares of it.
+        /// Most active series of one tenant in the whole cluster, 0 for any number. It is never exceeded. A series is
+        /// active until 2 h 20 min to 4 h 40 min after its newest sample.
         pub max_series: u64 = 0,
         /// Most samples a second that one node takes of one tenant, 0 for any number. Beyond it, senders get 503 and
         /// are told when to try again.

@@ -4,12 +4,12 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use http::header::{ALLOW, CONTENT_ENCODING, CONTENT_LENGTH};
-use http::{HeaderMap, HeaderValue, Method, StatusCode};
-use quorate_api::{ApiError, Need};
+use http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode};
+use quorate_api::{ApiError, LimitValue, Need};
 use quorate_proto::ErrorCode;
 
 use super::formats::{Format, Wanted};
-use super::{App, admission, body, query};
+use super::{App, admission, body, grant, query};
 
 /// The Prometheus whose API this is. Grafana switches features by it.
 const BUILD_INFO: &str = concat!(
@@ -73,14 +73,27 @@ pub(super) const EMPTY: [(&str, &str); 3] = [
     ("/api/v1/status/walreplay", "{\"min\":0,\"max\":0,\"current\":0}"),
 ];
 
+/// Every key of the configuration and its value. Limits are those in force for the tenant, or for all, as soon as the
+/// node knows them: the configuration only gives a new cluster its first ones.
+fn settings(app: &App, tenant: Option<&str>) -> Vec<(String, String)> {
+    let in_force = app.backend.apis().and_then(|apis| apis.cluster.limits(tenant));
+    let mut settings = app.limits.settings.to_vec();
+    for LimitValue { limit, value, .. } in in_force.map(|found| found.limits).unwrap_or_default() {
+        let is_its = |key: &str| key.strip_prefix("limits.") == Some(limit.name);
+        if let Some((_, shown)) = settings.iter_mut().find(|(key, _)| is_its(key)) {
+            *shown = quorate_config::show_limit(limit, value);
+        }
+    }
+    settings
+}
+
 /// The process, as far as Prometheus's shape has room for it.
-pub(super) async fn runtime_info(State(app): State<App>) -> Response {
+pub(super) async fn runtime_info(State(app): State<App>, extensions: Extensions) -> Response {
     let now = jiff::Timestamp::from_millisecond(app.clock.now_ms()).unwrap_or_default();
     let started = jiff::Timestamp::from_millisecond(app.started_ms).unwrap_or_default();
-    let setting = |name: &str| {
-        let found = app.limits.settings.iter().find(|(key, _)| key == name);
-        found.map_or("", |(_, value)| value.as_str()).to_owned()
-    };
+    let tenant = grant(&extensions).ok().map(|grant| grant.tenant.clone());
+    let mut settings = settings(&app, tenant.as_deref()).into_iter();
+    let retention = settings.find_map(|(key, value)| (key == "limits.retention").then_some(value));
     let directory = std::env::current_dir().unwrap_or_default();
     let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let data = serde_json::json!({
@@ -96,7 +109,7 @@ pub(super) async fn runtime_info(State(app): State<App>) -> Response {
         "GOMEMLIMIT": i64::MAX,
         "GOGC": "",
         "GODEBUG": "",
-        "storageRetention": setting("limits.retention"),
+        "storageRetention": retention.unwrap_or_default(),
     });
     query::constant(data.to_string())
 }
@@ -105,7 +118,8 @@ pub(super) async fn runtime_info(State(app): State<App>) -> Response {
 pub(super) async fn config(State(app): State<App>) -> Response {
     let mut yaml = String::new();
     let mut section = "";
-    for (path, value) in app.limits.settings.iter() {
+    let settings = settings(&app, None);
+    for (path, value) in &settings {
         let (outer, name) = path.rsplit_once('.').unwrap_or(("", path));
         if outer != section && !outer.is_empty() {
             yaml.push_str(&format!("{outer}:\n"));
@@ -120,9 +134,7 @@ pub(super) async fn config(State(app): State<App>) -> Response {
 
 /// The same as flags.
 pub(super) async fn flags(State(app): State<App>) -> Response {
-    let flags: serde_json::Map<String, serde_json::Value> = app
-        .limits
-        .settings
+    let flags: serde_json::Map<String, serde_json::Value> = settings(&app, None)
         .iter()
         .map(|(path, value)| {
             let flag = quorate_config::flag(path);

@@ -1,10 +1,16 @@
 //! Limits are changed in the meta group, and count once every shard's log has them.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_api::{ApiError, Change, LIMITS, Limit, LimitChanges, LimitValue, LimitsInForce, check_tenant};
-use quorate_cluster::View;
+use quorate_api::{
+    ApiError, Change, LIMITS, Limit, LimitChanges, LimitValue, LimitsInForce, RETENTION, Readiness,
+    check_tenant, next_round,
+};
 use quorate_cluster::meta::{Command, Reply};
+use quorate_cluster::{ClusterLimits, CurrentView, View};
+use quorate_config::{Origin, duration, show_limit};
 use quorate_proto::ErrorCode;
 
 use super::Administration;
@@ -14,7 +20,8 @@ const LEARNED_WITHIN: Duration = Duration::from_secs(2);
 
 /// The limits that count for all tenants, or for one.
 pub(super) fn in_force(view: &View, tenant: Option<&str>) -> LimitsInForce {
-    let own = tenant.map(|tenant| view.tenants.own(tenant)).unwrap_or_default();
+    let mut own = tenant.map(|tenant| view.tenants.own(tenant)).unwrap_or_default();
+    own.retain(|name, value| name != RETENTION.name || *value <= view.limits.retention_ms);
     let value = |limit: &'static Limit| LimitValue {
         limit,
         value: own
@@ -39,6 +46,7 @@ pub(super) async fn set(
     if let Some(tenant) = &wanted.tenant {
         check_tenant(tenant)?;
     }
+    let before_ms = retention_ms(&*node.view.known()?, wanted.tenant.as_deref());
     let command = Command::SetLimits {
         tenant: wanted.tenant.clone(),
         changes: wanted.changes.clone(),
@@ -49,6 +57,7 @@ pub(super) async fn set(
     }
     node.view.learn(LEARNED_WITHIN, |view| has(view, &wanted)).await;
     let tenant = wanted.tenant.as_deref();
+    warn_of_retention(&*node.view.known()?, &wanted, before_ms);
     let shards: Vec<u32> = node.view.get().map(|v| v.shards().collect()).unwrap_or_default();
     let deadline = Instant::now() + node.timeout;
     let spread = node.commands.spread_limits(shards.into_iter(), tenant, deadline);
@@ -58,6 +67,59 @@ pub(super) async fn set(
         ApiError::new(e.code, what)
     })?;
     Ok(in_force(&*node.view.known()?, tenant))
+}
+
+fn retention_ms(view: &View, tenant: Option<&str>) -> u64 {
+    let own = tenant.and_then(|tenant| view.retentions.get(tenant));
+    own.copied().unwrap_or(view.limits.retention_ms)
+}
+
+/// Logs what the command line says of a changed retention, for callers that use gRPC.
+fn warn_of_retention(view: &View, wanted: &LimitChanges, before_ms: u64) {
+    let Some((_, Some(wanted_ms))) = wanted.changes.iter().rfind(|(name, _)| name == RETENTION.name) else {
+        return;
+    };
+    let tenant = wanted.tenant.as_deref();
+    let in_force_ms = retention_ms(view, tenant);
+    let [before, in_force] = [before_ms, in_force_ms].map(duration::format_ms);
+    if in_force_ms < before_ms {
+        tracing::warn!(
+            tenant,
+            "the retention was shortened from {before} to {in_force}; older samples go"
+        );
+    } else if in_force_ms < *wanted_ms {
+        tracing::warn!(
+            tenant,
+            "a tenant's retention is longer than that of all, so it keeps samples for {in_force}"
+        );
+    }
+}
+
+/// Warns once of every limit that the configuration gives and the cluster doesn't have.
+pub(crate) async fn warn_of_unused_limits(
+    view: Arc<CurrentView>,
+    readiness: Arc<Readiness>,
+    configured: ClusterLimits,
+    origins: BTreeMap<String, Origin>,
+) {
+    // Until then this node may have missed a change.
+    while !readiness.pending().is_empty() {
+        next_round(Duration::from_millis(200)).await;
+    }
+    let view = view.until(|_| true).await;
+    for limit in LIMITS {
+        let name = limit.name;
+        if let Some(origin) = origins.get(&format!("limits.{name}"))
+            && let Some((given, in_force)) = configured.value(name).zip(view.limits.value(name))
+            && given != in_force
+        {
+            let (given, in_force) = (show_limit(limit, given), show_limit(limit, in_force));
+            tracing::warn!(
+                "{origin}: limits.{name} is {given}, but the cluster has {in_force}: the configuration gives limits only to \
+                 a new cluster. Remove the key, or change the limit: quorate cluster limits set {name}={given}"
+            );
+        }
+    }
 }
 
 /// Whether the limits are as they were changed. They never will be if somebody else has changed them again.

@@ -25,6 +25,7 @@ use quorate_write::ShardCommands;
 
 pub(crate) use audit::Audit;
 pub(crate) use credentials::{Credentials, follow_tokens};
+pub(crate) use limits::warn_of_unused_limits;
 pub(crate) use refusals::own_refusals;
 pub(crate) use reports::{Reports, sent};
 

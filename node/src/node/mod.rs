@@ -30,7 +30,7 @@ use quorate_write::{Admin, Batchers, Forwarder, Quotas, ShardCommands, WriteFron
 
 use crate::bootstrap::bootstrap;
 use crate::cleaning::CleaningGround;
-use crate::cluster_api::{Administration, Credentials, Reports, follow_tokens};
+use crate::cluster_api::{Administration, Credentials, Reports, follow_tokens, warn_of_unused_limits};
 use crate::grpc;
 use crate::own_metrics::OwnMetrics;
 use crate::scraping::{ClusterGround, Scraping};
@@ -70,6 +70,7 @@ struct Node {
 pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
     let Start {
         config,
+        origins,
         grpc: listener,
         metrics,
         tasks,
@@ -146,6 +147,11 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
     let _ = cells.node.set(Arc::new(node.for_peers()));
     let _ = cells.public.apis.set(node.apis());
     node.opened().await;
+    let configured = settings::cluster_limits(&config.limits);
+    let (view, readiness) = (node.groups.view.clone(), node.readiness.clone());
+    tasks.spawn("unused limits", Kind::Passing, move |stop| {
+        until(stop, warn_of_unused_limits(view, readiness, configured, origins))
+    });
     tracing::info!(
         cluster = peers.cluster_id().unwrap_or_default(),
         "every replica of this node is open"

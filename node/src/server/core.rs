@@ -1,12 +1,13 @@
 //! The seam between the process and the database in it.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use quorate_access::{AccessControl, GrpcPort};
 use quorate_api::{Apis, Readiness};
-use quorate_config::Config;
+use quorate_config::{Config, Origin};
 use quorate_metrics::Metrics;
 
 use super::Tasks;
@@ -15,6 +16,8 @@ use super::Tasks;
 pub struct Start {
     /// The configuration, checked.
     pub config: Arc<Config>,
+    /// Where its keys were given; one without an entry has its default.
+    pub origins: BTreeMap<String, Origin>,
     /// Bound already; the core serves its gRPC services on it.
     pub grpc: GrpcPort,
     /// Where HTTP is served, with the port that was taken if 0 was configured.

@@ -94,6 +94,7 @@ where
 
     let start = start(Start {
         config: config.clone(),
+        origins: loaded.origins,
         grpc: GrpcPort::new(listeners.grpc, tls, &config, &metrics),
         http_address: listeners.http_address,
         grpc_address: listeners.grpc_address,

@@ -1,10 +1,10 @@
 //! `quorate cluster limits`: what tenants may send, looked at and changed while the cluster runs.
 
-use std::time::Duration;
+mod shorter;
 
 use anyhow::{Context as _, bail};
 use clap::Subcommand;
-use quorate_api::LIMITS;
+use quorate_api::{LIMITS, RETENTION};
 use quorate_client::{LimitValue, LimitsResponse};
 use quorate_config::duration;
 use serde_json::{Value, json};
@@ -29,14 +29,20 @@ pub(super) enum LimitsCommand {
         nodes: NodesArgs,
     },
     /// Change limits, at once and in the whole cluster.
+    ///
+    /// Before it shortens a retention, it says which samples will go, and at a terminal it asks.
     Set {
         /// NAME=VALUE, such as max_series=500000 or retention=30d. NAME=default gives a tenant the limit of
-        /// all again. 0 is no limit for max_series and max_samples_per_second.
+        /// all again. max_series and max_series_per_shard count active series. 0 is no limit for max_series and
+        /// max_samples_per_second.
         #[arg(required = true, value_name = "NAME=VALUE")]
         changes: Vec<String>,
         /// The tenant; absent: all that have none of their own.
         #[arg(long = "for", visible_alias = "tenant", value_name = "TENANT")]
         of: Option<String>,
+        /// Shorten a retention without asking.
+        #[arg(long, short)]
+        yes: bool,
         #[command(flatten)]
         nodes: NodesArgs,
     },
@@ -52,16 +58,47 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
                 false => print::text(describe(&limits)),
             }
         }
-        LimitsCommand::Set { changes, of, nodes } => {
+        LimitsCommand::Set {
+            changes,
+            of,
+            yes,
+            nodes,
+        } => {
             let changes = changes
                 .iter()
                 .map(|change| parse(change))
                 .collect::<anyhow::Result<Vec<_>>>()?;
             let client = nodes.client().await?;
+            let change = changes.iter().rfind(|(name, _)| name == RETENTION.name);
+            let retention_ms = change.and_then(|(_, ms)| *ms);
+            if let Some(wanted_ms) = retention_ms
+                && let Some(before) = retention(&client.limits(of.as_deref()).await?)
+            {
+                shorter::confirm(&client, of.as_deref(), before, wanted_ms, yes).await?;
+            }
             let limits = client.set_limits(of.as_deref(), &changes).await?;
+            if let (Some(tenant), Some(wanted_ms)) = (&of, retention_ms) {
+                print::warnings(capped(tenant, wanted_ms, &limits).as_slice());
+            }
             print::text(describe(&limits))
         }
     }
+}
+
+/// The warning for a tenant that was given a longer retention than all have.
+fn capped(tenant: &str, wanted_ms: u64, limits: &LimitsResponse) -> Option<String> {
+    let in_force_ms = retention(limits)?.value;
+    (in_force_ms < wanted_ms).then(|| {
+        let (wanted, in_force) = (duration::format_ms(wanted_ms), duration::format_ms(in_force_ms));
+        format!(
+            "tenant {tenant} keeps samples for {in_force}, not {wanted}: no tenant keeps them longer than all do. To \
+             raise that: quorate cluster limits set retention={wanted}"
+        )
+    })
+}
+
+fn retention(limits: &LimitsResponse) -> Option<&LimitValue> {
+    limits.limits.iter().find(|limit| limit.name == RETENTION.name)
 }
 
 fn parse(change: &str) -> anyhow::Result<(String, Option<u64>)> {
@@ -90,7 +127,7 @@ fn parse(change: &str) -> anyhow::Result<(String, Option<u64>)> {
 
 fn show(limit: &LimitValue) -> String {
     match (limit.time, limit.value) {
-        (true, ms) => duration::format(Duration::from_millis(ms)),
+        (true, ms) => duration::format_ms(ms),
         (false, 0) => "none".to_owned(),
         (false, value) => value.to_string(),
     }

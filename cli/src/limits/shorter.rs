@@ -1,0 +1,101 @@
+//! What is said and asked before a retention is shortened.
+
+use std::io::{self, IsTerminal as _, Write as _};
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use quorate_api::RETENTION;
+use quorate_client::{Client, LabelOptions, LimitValue};
+use quorate_config::duration;
+use quorate_proto::DEFAULT_TENANT;
+use quorate_series::show_time_ms;
+
+use crate::print;
+use crate::time::now_ms;
+
+/// From this format level on, a shorter retention can be undone.
+const UNDO_LEVEL: u32 = 6;
+/// Series are counted up to here, and for this long, so that the question comes at once.
+const MAX_COUNTED: usize = 10_000;
+const COUNT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Says what goes if `wanted_ms` is shorter than the retention `before`, and asks a person at the terminal unless `yes`.
+///
+/// # Errors
+/// When the answer isn't yes, or the cluster can't be asked.
+pub(super) async fn confirm(
+    client: &Client,
+    tenant: Option<&str>,
+    before: &LimitValue,
+    wanted_ms: u64,
+    yes: bool,
+) -> anyhow::Result<()> {
+    // The cluster refuses one that is too short, and says why.
+    if !(RETENTION.least..before.value).contains(&wanted_ms) {
+        return Ok(());
+    }
+    let show = duration::format_ms;
+    let now_ms = now_ms() / 1_000 * 1_000;
+    let [start_ms, end_ms] = [before.value, wanted_ms].map(|ms| now_ms.saturating_sub_unsigned(ms));
+    print::note(format_args!(
+        "This shortens the retention of {} from {} to {}.\nIt deletes {} of samples: those from {} to {}.",
+        tenant.map_or_else(|| "all tenants".to_owned(), |tenant| format!("tenant {tenant}")),
+        show(before.value),
+        show(wanted_ms),
+        show(before.value - wanted_ms),
+        show_time_ms(start_ms),
+        show_time_ms(end_ms),
+    ));
+    let counted_of = tenant.unwrap_or(DEFAULT_TENANT);
+    if let Some(series) = count_series(client, counted_of, start_ms, end_ms).await {
+        let others = if tenant.is_some() {
+            ""
+        } else {
+            "; other tenants were not counted"
+        };
+        print::note(format_args!(
+            "Tenant {counted_of} has {series} series in that time{others}."
+        ));
+    }
+    let undo = match tenant {
+        None => show(before.value),
+        Some(tenant) if before.own => format!("{} --for {tenant}", show(before.value)),
+        Some(tenant) => format!("default --for {tenant}"),
+    };
+    match client.status().await?.format_level {
+        UNDO_LEVEL.. => print::note(format_args!(
+            "They are hidden at once. To undo it within an hour: quorate cluster limits set retention={undo}"
+        )),
+        _ => print::note(
+            "It can't be undone, because an upgrade isn't finished; see `quorate cluster finalize`.",
+        ),
+    }
+    if yes || !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+        return Ok(());
+    }
+    write!(io::stderr(), "Shorten it? [y/N] ").context("can't ask")?;
+    let mut answer = String::new();
+    io::stdin()
+        .read_line(&mut answer)
+        .context("can't read the answer")?;
+    let agrees = matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes");
+    ensure!(agrees, "no limit was changed");
+    Ok(())
+}
+
+/// How many series a tenant has in a time, as text. `None` if that takes long, or the login may not read.
+async fn count_series(client: &Client, tenant: &str, start_ms: i64, end_ms: i64) -> Option<String> {
+    let options = LabelOptions {
+        matches: vec!["{__name__!=\"\"}".into()],
+        start_ms,
+        end_ms,
+        limit: MAX_COUNTED as u64 + 1,
+        ..LabelOptions::default()
+    };
+    let client = client.with_tenant(tenant).ok()?.with_timeout(COUNT_TIMEOUT);
+    let (series, _) = client.series(&options).await.ok()?;
+    Some(match series.len() {
+        count @ ..=MAX_COUNTED => count.to_string(),
+        _ => format!("more than {MAX_COUNTED}"),
+    })
+}
