@@ -45,7 +45,7 @@ impl MetricSource for NodeMetrics {
             let mut metrics = group_metrics(&node, replica.group());
             metrics.flushed_index = replica.storage().durable().position.map_or(0, |p| p.index);
             metrics.series = stats.series;
-            metrics.active_series = stats.series;
+            metrics.active_series = stats.active_series;
             metrics.head_bytes = stats.head_bytes;
             metrics.generations = stats.generations;
             metrics.stored_samples = stats.flushed_samples;

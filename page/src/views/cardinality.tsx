@@ -84,7 +84,7 @@ function Summary({ data }: { data: Answer }) {
     data.flushedSamples > 0 ? `, ${(data.flushedBytes / data.flushedSamples).toFixed(1)} B each` : '';
   const figures: [string, string, string][] = [
     ['Active series', count(data.head.headStats.numSeries), 'in the last hour'],
-    ['All series', count(data.registeredSeries), 'within the retention'],
+    ['All series', count(data.registeredSeries), 'without those that have ended'],
     ['Came or went', count(data.churn.series), 'in the last day'],
   ];
   if (data.hasTotals) {

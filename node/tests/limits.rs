@@ -1,0 +1,211 @@
+//! Limits of series and the retention, as an operator changes and watches them on real nodes.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod support;
+
+use std::io::Write as _;
+use std::ops::Range;
+use std::process::{Command, Output, Stdio};
+
+use quorate_proto::v1::Sample;
+use support::{Cluster, agent, data, get, is_missing, now_ms, quorate, remote_write, series, wait_for};
+
+const ADMIN: [(&str, &str); 1] = [("QUORATE_ENABLE_ADMIN_API", "true")];
+const DAY_MS: i64 = 86_400_000;
+
+fn set(cluster: &Cluster, arguments: &str) -> Output {
+    let mut command = quorate();
+    command.args(["cluster", "limits", "set", "--endpoint", cluster.grpc(0)]);
+    let output = command.args(arguments.split(' ')).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    output
+}
+
+/// Writes a series for each number. All of one target are on one shard.
+fn write(
+    cluster: &Cluster,
+    node: usize,
+    name: &str,
+    numbers: Range<u32>,
+    targets: u32,
+    at_ms: i64,
+) -> (u16, String) {
+    let one = |number: u32| {
+        let (target, number) = (format!("{name}-{}", number % targets), number.to_string());
+        let labels = [
+            ("__name__", name),
+            ("instance", &target),
+            ("job", "j"),
+            ("n", &number),
+        ];
+        let sample = Sample {
+            timestamp: at_ms,
+            ..Sample::default()
+        };
+        series(&labels, vec![sample], Vec::new())
+    };
+    remote_write(cluster.http(node), numbers.map(one).collect())
+}
+
+fn count(cluster: &Cluster) -> usize {
+    let found = data(cluster.http(0), "/api/v1/series", &[("match[]", "{job=\"j\"}")]);
+    found.as_array().unwrap().len()
+}
+
+fn delete(cluster: &Cluster, selector: &str) {
+    let url = format!("http://{}/api/v1/admin/tsdb/delete_series", cluster.http(0));
+    let answer = agent().post(url).send_form([("match[]", selector)]).unwrap();
+    assert_eq!(answer.status(), 204);
+}
+
+/// The sum of the samples in a node's metrics that begin so.
+fn figure(cluster: &Cluster, node: usize, start: &str) -> u64 {
+    let (_, text) = get(cluster.http(node), "/metrics", &[]);
+    let lines = text.lines().filter(|line| line.starts_with(start));
+    lines
+        .map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap())
+        .sum()
+}
+
+#[test]
+fn what_a_deletion_frees_is_used_at_once_on_any_shard() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = &Cluster::start_with(dir.path(), 3, &ADMIN);
+    let at_ms = now_ms();
+    set(cluster, "max_series=1000 --for default");
+    let (status, text) = write(cluster, 0, "mistake", 0..1_200, 1, at_ms);
+    assert_eq!((status, count(cluster)), (400, 1_000), "{text}");
+    assert!(text.contains("max_series=1000 active series"), "{text}");
+
+    delete(cluster, "mistake");
+    let (status, text) = write(cluster, 1, "load", 0..900, 90, at_ms);
+    assert_eq!(status, 204, "{text}");
+    // The rest is wanted on all shards, through all nodes at once.
+    std::thread::scope(|scope| {
+        for (node, first) in [(0, 0), (1, 1_000), (2, 2_000)] {
+            scope.spawn(move || {
+                let answer = || write(cluster, node, "more", first..first + 200, 50, at_ms);
+                let status = wait_for("an answer that stands", || {
+                    Some(answer().0).filter(|status| *status != 503)
+                });
+                assert_eq!(status, 400);
+            });
+        }
+    });
+    assert!((990..=1_000).contains(&count(cluster)), "{}", count(cluster));
+
+    // A lowered limit holds although the shards had more.
+    set(cluster, "max_series=300 --for default");
+    delete(cluster, "load");
+    wait_for("the refusal", || {
+        (write(cluster, 2, "load", 0..900, 90, at_ms + 1).0 == 400).then_some(())
+    });
+    assert!((297..=300).contains(&count(cluster)), "{}", count(cluster));
+}
+
+#[test]
+fn a_tenant_gets_all_of_its_limit_and_its_refusals_cost_no_further_entries() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = &Cluster::start(dir.path(), 1);
+    let at_ms = now_ms();
+    set(cluster, "max_series=4000 --for default");
+    // Every shard takes a step of quota for a few series, and one shard needs the rest.
+    assert_eq!(write(cluster, 0, "few", 0..40, 40, at_ms).0, 204);
+    assert_eq!(write(cluster, 0, "many", 0..4_000, 1, at_ms).0, 400);
+    assert_eq!(
+        figure(cluster, 0, "quorate_tenant_active_series{tenant=\"default\"}"),
+        4_000
+    );
+    assert_eq!(
+        figure(cluster, 0, "quorate_tenant_max_series{tenant=\"default\"}"),
+        4_000
+    );
+    assert_eq!(figure(cluster, 0, "quorate_group_active_series{"), 4_000);
+
+    let entries = || figure(cluster, 0, "quorate_group_last_log_index{");
+    let before = entries();
+    for number in 0..50 {
+        assert_eq!(write(cluster, 0, "late", number..number + 1, 50, at_ms).0, 400);
+    }
+    // One for each write; the group of rules has some of its own.
+    assert!(entries() - before < 75, "{before} entries, then {}", entries());
+}
+
+#[test]
+fn a_raised_retention_is_in_force_on_every_shard_and_in_kept_answers() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = &Cluster::start(dir.path(), 3);
+    let old_ms = now_ms() - 40 * DAY_MS;
+    set(cluster, "retention=90d");
+    let (status, text) = write(cluster, 1, "old", 0..80, 80, old_ms);
+    assert_eq!(status, 204, "{text}");
+    let time = (old_ms / 1_000 + 1).to_string();
+    let range = [
+        ("query", "count(old)"),
+        ("start", &time),
+        ("end", &time),
+        ("step", "60"),
+    ];
+    let counted = || data(cluster.http(2), "/api/v1/query_range", &range)["result"][0]["values"][0][1].take();
+    for (shorter, undone) in [("9d", "90d"), ("9d --for default", "default --for default")] {
+        set(cluster, &format!("retention={shorter}"));
+        assert!(counted().is_null(), "{shorter}");
+        set(cluster, &format!("retention={undone}"));
+        assert_eq!(counted(), "80", "{undone}");
+    }
+}
+
+#[test]
+fn a_shorter_retention_is_told_and_asked_for_and_reported() {
+    let dir = tempfile::tempdir().unwrap();
+    let configured = [("QUORATE_LIMITS_RETENTION", "15d")];
+    let cluster = Cluster::start_with(dir.path(), 1, &configured);
+    let said = |arguments| String::from_utf8(set(&cluster, arguments).stderr).unwrap();
+    let in_force = || data(cluster.http(0), "/api/v1/status/runtimeinfo", &[])["storageRetention"].take();
+    assert_eq!(said("retention=20d"), "");
+    assert_eq!(write(&cluster, 0, "old", 0..7, 7, now_ms() - 12 * DAY_MS).0, 204);
+    let text = said("retention=10d");
+    for part in [
+        "from 20d to 10d",
+        "has 7 series",
+        "within an hour: quorate cluster limits set retention=20d",
+    ] {
+        assert!(text.contains(part), "{part} is not in\n{text}");
+    }
+    assert_eq!(in_force(), "10d");
+    assert_eq!(
+        data(cluster.http(0), "/api/v1/status/flags", &[])["limits-retention"],
+        "10d"
+    );
+    assert!(said("retention=30d --for default").contains("keeps samples for 10d, not 30d"));
+    assert_eq!(in_force(), "10d");
+
+    if !is_missing("the question at a terminal", &["script"]) {
+        for (flag, typed, expected) in [("", "\n", "10d"), ("", "y\n", "9d"), ("--yes", "", "8d")] {
+            let days = if flag.is_empty() { 9 } else { 8 };
+            let line = format!("\"$PROGRAM\" cluster limits set retention={days}d {flag}");
+            let mut child = Command::new("script")
+                .args(["-qec", &line, "/dev/null"])
+                .env("PROGRAM", quorate().get_program())
+                .env("QUORATE_ENDPOINT", cluster.grpc(0))
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .spawn()
+                .unwrap();
+            child.stdin.as_mut().unwrap().write_all(typed.as_bytes()).unwrap();
+            let shown = String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap();
+            assert_eq!(shown.contains("[y/N]"), flag.is_empty(), "{shown}");
+            assert_eq!(in_force(), expected, "{shown}");
+        }
+    }
+    cluster.stop();
+
+    let cluster = Cluster::start_with(dir.path(), 1, &configured);
+    wait_for("the warning of the unused key", || {
+        let log = std::fs::read_to_string(dir.path().join("node-1/log")).unwrap();
+        log.contains("limits.retention is 15d, but the cluster has")
+            .then_some(())
+    });
+    cluster.stop();
+}
