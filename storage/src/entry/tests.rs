@@ -200,6 +200,17 @@ fn golden_limits_entry() {
 }
 
 #[test]
+fn golden_limits_entry_with_active_series() {
+    let limits = Limits {
+        active_series: true,
+        ..Limits::default()
+    };
+    let entry = encode_limits_entry(-5, &limits);
+    crate::golden::check("entry-limits-v4", &entry);
+    assert!(matches!(decode(&entry).unwrap().command, Command::Limits(decoded) if decoded == limits));
+}
+
+#[test]
 fn golden_outcome() {
     let mut outcome = PartOutcome {
         stored: 5,

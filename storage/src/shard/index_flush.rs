@@ -149,7 +149,7 @@ struct IndexFlush<'a> {
 
 impl<'a> IndexFlush<'a> {
     fn index(&self) -> DiskIndex<'a> {
-        DiskIndex::new(&self.shard.db, self.shard.key, Some(self.meta))
+        DiskIndex::new(&self.shard.db, self.shard.key, Some(self.meta)).uncached()
     }
 
     fn tenant(&mut self, tenant: &str, mut moved: Vec<(EndedSeries, Labels)>) -> Result<(), StorageError> {

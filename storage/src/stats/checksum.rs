@@ -78,7 +78,7 @@ impl Shard {
             state.tombstones.clone(),
             state.deleted.clone(),
         );
-        let index = self.disk_index(&flushed);
+        let index = self.disk_index(&flushed).uncached();
         let cuts: Vec<(&str, i64)> = index
             .tenants()
             .map(|tenant| (tenant, state.cut_ms(tenant)))

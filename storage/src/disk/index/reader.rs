@@ -30,6 +30,7 @@ pub(crate) struct DiskIndex<'a> {
     key: ReplicaKey,
     epoch: u64,
     blocks: &'a IndexBlocks,
+    fill_cache: bool,
 }
 
 static NO_BLOCKS: IndexBlocks = IndexBlocks {
@@ -45,6 +46,15 @@ impl<'a> DiskIndex<'a> {
             key,
             epoch,
             blocks,
+            fill_cache: true,
+        }
+    }
+
+    /// The same for a pass over many series, whose rows would push those of queries out of the block cache.
+    pub(crate) fn uncached(self) -> Self {
+        Self {
+            fill_cache: false,
+            ..self
         }
     }
 
@@ -335,7 +345,7 @@ impl<'a> BlockReader<'a> {
         let DiskIndex { db, key, .. } = self.index;
         let first = self.row_key(&rows::postings_key(name.as_bytes(), b""));
         let target = [&first, prefix.as_bytes()].concat();
-        let mut options = ReadOptions::default();
+        let mut options = self.options();
         options.set_iterate_upper_bound(successor(target.clone()));
         options.set_iterate_lower_bound(first);
         let mut found = db.raw_iterator_cf_opt(&cf(db, key.shard, CF_SERIES)?, options);
@@ -406,9 +416,19 @@ impl<'a> BlockReader<'a> {
 
     fn get(&self, tail: &[u8]) -> Result<DBPinnableSlice<'a>, StorageError> {
         let DiskIndex { db, key, .. } = self.index;
-        let row = db.get_pinned_cf(&cf(db, key.shard, CF_SERIES)?, self.row_key(tail));
+        let row = db.get_pinned_cf_opt(
+            &cf(db, key.shard, CF_SERIES)?,
+            self.row_key(tail),
+            &self.options(),
+        );
         let row = row.map_err(StorageError::rocks(key.shard, "reading an index block"))?;
         row.ok_or_else(|| self.damaged("a row is missing"))
+    }
+
+    fn options(&self) -> ReadOptions {
+        let mut options = ReadOptions::default();
+        options.fill_cache(self.index.fill_cache);
+        options
     }
 
     fn damaged(&self, detail: &str) -> StorageError {

@@ -54,7 +54,7 @@ impl PartRun<'_> {
             if !is_new {
                 continue;
             }
-            let newest = self.newest_sum(table, series, row.value)?;
+            let newest = self.newest_sum(table, series, row)?;
             if let Some(head) = table.head_of(tenant, series) {
                 // The delta was in time, so its sum is, even if it lies a little later.
                 let ahead_ms = std::mem::replace(&mut self.rules.ahead_ms, i64::MAX);
@@ -73,13 +73,15 @@ impl PartRun<'_> {
         &mut self,
         table: &SeriesTable,
         id: u64,
-        delta: Value<'_>,
+        row: &DeltaRow<'_>,
     ) -> Result<(i64, Option<Stored>), StorageError> {
         let Some(head) = table.head(id).filter(|head| head.newest_ms != i64::MIN) else {
-            return Ok(self.newest_of_ended(table, id)?.unwrap_or((i64::MIN, None)));
+            return Ok(self
+                .newest_of_ended(table, id, row.timestamp_ms)?
+                .unwrap_or((i64::MIN, None)));
         };
         let newest_ms = head.newest_ms;
-        let stored = match delta {
+        let stored = match row.value {
             // Before the cut, one replica may still have what another has dropped.
             _ if newest_ms < self.rules.cut_ms => None,
             Value::Float(_) if self.newest_is_known(id) => Some(Stored::Float(head.newest_bits)),

@@ -20,6 +20,9 @@ use crate::head::series::SeriesTable;
 /// Series whose predecessors are remembered.
 const CACHED_MAX: usize = 1 << 16;
 
+/// A sum of deltas begins anew after a longer pause: each block of this time is asked about each new sum.
+const PAUSE_MAX_MS: i64 = 32 * 24 * 3600 * 1000;
+
 /// The ended series that have the labels of a series.
 type Predecessors = SmallVec<[EndedSeries; 1]>;
 
@@ -78,13 +81,15 @@ impl PartRun<'_> {
         Ok(None)
     }
 
-    /// The newest time within the retention of all predecessors of a series, and the sample there unless it is deleted.
+    /// For a delta of some time: the newest time of the predecessors of its series, and the sample there unless it is deleted.
     pub(super) fn newest_of_ended(
         &mut self,
         table: &SeriesTable,
         id: u64,
+        timestamp_ms: i64,
     ) -> Result<Option<(i64, Option<Stored>)>, StorageError> {
-        let predecessors = self.predecessors_in(table, id, (self.rules.cut_ms, i64::MAX))?;
+        let start_ms = self.rules.cut_ms.max(timestamp_ms.saturating_sub(PAUSE_MAX_MS));
+        let predecessors = self.predecessors_in(table, id, (start_ms, i64::MAX))?;
         let Some(last) = predecessors
             .iter()
             .max_by_key(|series| (series.newest_ms, series.id))

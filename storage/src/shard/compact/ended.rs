@@ -25,7 +25,10 @@ impl Shard {
         let (Some(meta), Some(first_ms), Some(last_ms)) = (&flushed.meta, first_ms, last_ms) else {
             return Ok(all);
         };
-        let (index, metrics) = (self.disk_index(flushed), Arc::make_mut(&mut all.metrics));
+        let (index, metrics) = (
+            self.disk_index(flushed).uncached(),
+            Arc::make_mut(&mut all.metrics),
+        );
         for tenant in index.tenants() {
             let cut_ms = meta.retentions.cut_ms(tenant, &meta.clock);
             let selection = Selection::within((first_ms.max(cut_ms), last_ms), &meta.ended.deleted);
