@@ -60,13 +60,36 @@ impl ConnectArgs {
         self.nodes.client_of(self.named_tenant()).await
     }
 
+    /// The client, and the names of its cluster and tenant, by which an interrupted import or export is recognised.
+    pub(super) async fn identified(&self) -> anyhow::Result<(Client, String, String)> {
+        let client = self.client().await?;
+        match client.status().await {
+            Ok(status) => Ok((
+                client.with_tenant(self.tenant())?,
+                status.cluster_id,
+                self.tenant().to_owned(),
+            )),
+            // A login for one tenant may not ask for the cluster's id.
+            Err(error) if error.code() == Some(quorate_client::ErrorCode::Forbidden) => {
+                let endpoints = client.endpoints().collect::<Vec<_>>().join(",");
+                Ok((client, endpoints, self.tenant_or_credential()))
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// The longest time for one answer.
+    pub(super) fn timeout(&self) -> Duration {
+        self.nodes.timeout
+    }
+
     /// The tenant, if a flag or a variable names one.
     fn named_tenant(&self) -> Option<&str> {
         (self.sources.of("tenant") != Some(ValueSource::DefaultValue)).then_some(&self.tenant)
     }
 
     /// Tells this command's tenant from others, without asking the cluster and without a secret in it.
-    pub(super) fn tenant_or_credential(&self) -> String {
+    fn tenant_or_credential(&self) -> String {
         if let Some(tenant) = self.named_tenant() {
             return tenant.to_owned();
         }

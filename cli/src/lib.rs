@@ -19,6 +19,7 @@ mod families;
 mod files;
 pub mod import;
 mod json;
+mod keeper;
 pub mod labels;
 mod limits;
 mod listing;

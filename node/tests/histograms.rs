@@ -299,25 +299,17 @@ async fn what_a_prometheus_has_stored_of_histograms_is_imported() {
         );
     }
 
-    // And back: a Prometheus that gets the export answers as we do. 2.42 takes a stale marker for an integer histogram,
-    // stores it before the float histograms of its request, and then drops those as too old.
+    // And back: a Prometheus that gets the export answers as we do.
     let back = receiver(&dir.path().join("back"));
     let url = format!("http://{}/api/v1/write", back.address);
-    let sent = run(
-        &cluster,
-        &[
-            "export",
-            "--remote-write",
-            &url,
-            "--match",
-            "{__name__!=\"ended\"}",
-        ],
-    );
+    let sent = run(&cluster, &["export", "--remote-write", &url]);
     assert!(sent.status.success(), "{}", String::from_utf8_lossy(&sent.stderr));
     let at = (time(420) / 1_000).to_string();
     for query in [
         "counts",
         "floats @ end()",
+        &format!("ended @ {}", time(1) / 1_000 + 1),
+        &format!("ended @ {}", time(2) / 1_000 + 1),
         "rate(counts[10m])",
         "histogram_sum(increase(counts[20m]))",
         "histogram_count(floats) + on(job) histogram_sum(counts)",

@@ -51,12 +51,15 @@ impl Family {
     }
 }
 
+/// By the name of the family.
+pub(super) fn by_name(metadata: Vec<MetricMetadata>) -> HashMap<String, MetricMetadata> {
+    let named = |about: MetricMetadata| (about.metric_family_name.clone(), about);
+    metadata.into_iter().map(named).collect()
+}
+
 /// Puts metrics together, in order of the families' names.
 pub(super) fn group(metrics: &[String], metadata: Vec<MetricMetadata>) -> Vec<Family> {
-    let known: HashMap<String, MetricMetadata> = metadata
-        .into_iter()
-        .map(|about| (about.metric_family_name.clone(), about))
-        .collect();
+    let known = by_name(metadata);
     let names: BTreeSet<&str> = metrics.iter().map(String::as_str).collect();
     let mut families: BTreeMap<String, Family> = BTreeMap::new();
     for metric in metrics {
@@ -99,7 +102,10 @@ fn place(
 }
 
 /// What is known of a metric, under its own name or that of its family.
-fn described<'a>(metric: &str, known: &'a HashMap<String, MetricMetadata>) -> Option<&'a MetricMetadata> {
+pub(super) fn described<'a>(
+    metric: &str,
+    known: &'a HashMap<String, MetricMetadata>,
+) -> Option<&'a MetricMetadata> {
     if let Some(about) = known.get(metric) {
         return Some(about);
     }

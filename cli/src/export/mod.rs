@@ -1,27 +1,46 @@
 //! `quorate export`: samples as OpenMetrics text, or sent on by remote write.
 
 mod families;
+mod job;
 mod openmetrics;
+mod pieces;
+mod receiver;
 mod remote_write;
+mod source;
+mod to_receiver;
+mod to_text;
 
-use std::collections::{HashMap, HashSet, VecDeque};
-use std::io::BufWriter;
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::IsTerminal as _;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use quorate_client::{Client, Exemplar, LabelOptions, LabelSet, SeriesData};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use xxhash_rust::xxh3::xxh3_64;
 
+use self::job::{Job, State};
 use self::openmetrics::LeftOut;
+use self::receiver::Receiver;
+use self::source::{START_TIMESTAMPS, Source};
 use super::connect::{ConnectArgs, ReadArgs};
 use super::time::{now_ms, parse_time};
+use crate::import::progress::Progress;
+use crate::keeper::{Keeper, among_own_files, beside};
 use crate::print;
+use crate::table::counted;
+
+/// How the name of a state file ends.
+const STATE_ENDING: &str = ".quorate-export";
+/// Times are kept within this, so that sums of them don't overflow. It is some 285,000 years.
+const FARTHEST_MS: i64 = 9_000_000_000_000_000;
 
 /// Export samples as OpenMetrics text, or send them on by remote write
 ///
-/// Metric by metric, so that no more than a part of one metric is in memory at a time. Metrics are read one
-/// after the other: what is written meanwhile may be in some and not in others; give an end to have the same
-/// moment for all.
+/// An export is read in pieces of bounded size, and takes as long as it needs: --timeout is for one piece. What is
+/// written meanwhile may be in some pieces and not in others. An interrupted export to a file or by remote write goes
+/// on where it was when the same command is run again.
 #[derive(Debug, Args)]
 #[group(id = "target", required = true, multiple = false, args = ["openmetrics", "remote_write"])]
 pub struct ExportArgs {
@@ -33,8 +52,8 @@ pub struct ExportArgs {
     /// With --openmetrics: succeed although native histograms are left out.
     #[arg(long, conflicts_with = "remote_write")]
     without_native_histograms: bool,
-    /// Send everything to a remote-write endpoint, such as http://host:9090/api/v1/write. Native histograms are
-    /// sent as float histograms.
+    /// Send everything to a remote-write endpoint, such as http://host:9090/api/v1/write, in order of time and with
+    /// metadata and exemplars. Native histograms are sent as float histograms.
     #[arg(long, value_name = "URL")]
     remote_write: Option<String>,
     /// With --remote-write: a file that says how to connect and log in there, with the keys of Prometheus's http_config,
@@ -45,86 +64,224 @@ pub struct ExportArgs {
     #[arg(long = "match", value_name = "SELECTOR")]
     matches: Vec<String>,
     /// The first time: RFC 3339, Unix seconds, or such as now-1h. Default: the beginning.
-    #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
-    start: Option<i64>,
+    #[arg(long, value_parser = given_time, allow_hyphen_values = true, value_name = "TIME")]
+    start: Option<GivenTime>,
     /// The last time. Default: now.
-    #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
-    end: Option<i64>,
+    #[arg(long, value_parser = given_time, allow_hyphen_values = true, value_name = "TIME")]
+    end: Option<GivenTime>,
+    /// Where to note how far the export has come. Default: beside the file, or under ~/.local/state.
+    #[arg(long, value_name = "FILE")]
+    state: Option<PathBuf>,
     #[command(flatten)]
     read: ReadArgs,
     #[command(flatten)]
     connect: ConnectArgs,
 }
 
+/// A time as it was given, and what that means now.
+#[derive(Debug, Clone)]
+struct GivenTime {
+    text: String,
+    ms: i64,
+}
+
+fn given_time(text: &str) -> Result<GivenTime, String> {
+    Ok(GivenTime {
+        text: text.to_owned(),
+        ms: parse_time(text)?.clamp(-FARTHEST_MS, FARTHEST_MS),
+    })
+}
+
 /// Runs `quorate export`.
 pub async fn run(args: ExportArgs) -> anyhow::Result<()> {
-    let client = args.connect.client().await?;
-    let (start_ms, end_ms) = (args.start.unwrap_or(0), args.end.unwrap_or_else(now_ms));
+    let start_ms = args.start.as_ref().map_or(0, |start| start.ms);
+    let end_ms = args.end.as_ref().map_or_else(now_ms, |end| end.ms);
     ensure!(start_ms <= end_ms, "the end is before the start");
-    let span = Span {
-        matches: match args.matches.is_empty() {
-            true => vec!["{__name__!=\"\"}".to_owned()],
-            false => args.matches.clone(),
-        },
+    let (client, cluster, tenant) = args.connect.identified().await?;
+    let given = [&args.start, &args.end].map(|time| time.as_ref().map(|time| &time.text));
+    let file = args.openmetrics.as_ref().map(std::path::absolute).transpose()?;
+    let file = file.as_ref().map(|path| path.to_string_lossy());
+    let login = args.http_config_file.as_ref().map(|path| path.to_string_lossy());
+    let flags = (
+        cluster,
+        tenant,
+        &args.matches,
+        given,
+        file,
+        &args.remote_write,
+        login,
+    );
+    let export = Export {
+        id: xxh3_64(&serde_json::to_vec(&flags)?),
+        source: Source::new(client, &args.matches, args.read.level())?,
         start_ms,
         end_ms,
-        read: args.read.level(),
+        args: &args,
     };
     match (&args.openmetrics, &args.remote_write) {
-        (Some(path), _) if path.as_os_str() == "-" => {
-            let written = write_text(&span, &client, BufWriter::new(std::io::stdout())).await;
-            match written {
-                Err(error) if is_closed_pipe(&error) => Ok(()),
-                written => report(&written?, args.without_native_histograms),
-            }
-        }
-        (Some(path), _) => {
-            let file =
-                std::fs::File::create(path).with_context(|| format!("can't create {}", path.display()))?;
-            let written = write_text(&span, &client, BufWriter::with_capacity(1 << 20, file)).await?;
-            report(&written, args.without_native_histograms)
-        }
-        (None, Some(url)) => {
-            let mut out = remote_write::Sender::new(url, args.http_config_file.as_deref())?;
-            let mut counted = Counted::default();
-            for metric in span.metrics(&client).await? {
-                let take = async |piece| out.series(&piece).await;
-                span.each(&client, &metric, &mut counted, take).await?;
-            }
-            out.end().await?;
-            report(&(counted, LeftOut::default()), true)
-        }
+        (Some(path), _) => export.write(path).await,
+        (None, Some(url)) => export.send(url).await,
         (None, None) => bail!("expected --openmetrics or --remote-write"),
     }
 }
 
-/// Whether who reads the output has seen enough.
-fn is_closed_pipe(error: &anyhow::Error) -> bool {
-    let kind = error.downcast_ref::<std::io::Error>().map(std::io::Error::kind);
-    kind == Some(std::io::ErrorKind::BrokenPipe)
+/// An export that has not begun.
+struct Export<'a> {
+    args: &'a ExportArgs,
+    /// Is the same when the same command is run again.
+    id: u64,
+    source: Source,
+    start_ms: i64,
+    end_ms: i64,
 }
 
-/// Says what was exported, and what was not.
-fn report((counted, left_out): &(Counted, LeftOut), may_lack_histograms: bool) -> anyhow::Result<()> {
+impl Export<'_> {
+    async fn send(self, url: &str) -> anyhow::Result<()> {
+        let args = self.args;
+        let receiver = Receiver::new(url, args.http_config_file.as_deref(), args.connect.timeout())?;
+        let place = among_own_files(Path::new(&format!("remote-write-{:016x}", self.id)), STATE_ENDING);
+        let keeper = Keeper::choose(args.state.as_deref(), [place])?;
+        let state = self.saved(&keeper)?;
+        let mut job = self.job(keeper, state, Some(Progress::new())).await?;
+        let done = to_receiver::export(&mut job, receiver).await;
+        job.end(done)?;
+        note_start_timestamps(&job, "remote write 1.0").await;
+        Ok(())
+    }
+
+    async fn write(self, path: &Path) -> anyhow::Result<()> {
+        let args = self.args;
+        let is_stdout = path.as_os_str() == "-";
+        let is_file = !is_stdout && !path.metadata().is_ok_and(|found| !found.is_file());
+        ensure!(
+            is_file || args.state.is_none(),
+            "--state is for files: what goes into a pipe can't be written from the middle"
+        );
+        let failure = || format!("can't write {}", path.display());
+        let (job, done) = if is_file {
+            let mut options = File::options();
+            let file = options.read(true).write(true).create(true).truncate(false);
+            let file = file.open(path).with_context(failure)?;
+            let path = std::path::absolute(path)?;
+            let places = [
+                Some(beside(&path, STATE_ENDING)),
+                among_own_files(&path, STATE_ENDING),
+            ];
+            let keeper = Keeper::choose(args.state.as_deref(), places)?;
+            let state = self.saved::<to_text::Position>(&keeper)?;
+            let state = state.filter(|state| state.position.is_in(&file));
+            let mut job = self.job(keeper, state, Some(Progress::new())).await?;
+            job.state.position.go_to(&file).with_context(failure)?;
+            let done = to_text::export(&mut job, &file, Some(&file)).await;
+            (job, done)
+        } else {
+            let out: Box<dyn std::io::Write> = if is_stdout {
+                Box::new(std::io::stdout())
+            } else {
+                Box::new(File::create(path).with_context(failure)?)
+            };
+            let progress = (!std::io::stdout().is_terminal() || !is_stdout).then(Progress::new);
+            let mut job = self.job(Keeper::nowhere(), None, progress).await?;
+            let done = to_text::export(&mut job, out, None).await;
+            (job, done)
+        };
+        let exemplars = match done {
+            Ok(exemplars) => job.end(Ok(())).map(|()| exemplars)?,
+            Err(error) => {
+                return match error.downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
+                    // Who reads the output has seen enough.
+                    Some(std::io::ErrorKind::BrokenPipe) if is_stdout => Ok(()),
+                    Some(_) => job.end(Err(error.context(failure()))),
+                    None => job.end(Err(error)),
+                };
+            }
+        };
+        note_start_timestamps(&job, "OpenMetrics text").await;
+        report(
+            job.state.position.written.left_out,
+            exemplars,
+            args.without_native_histograms,
+        )
+    }
+
+    /// The state that an interrupted run of this export has left, if any.
+    fn saved<P: DeserializeOwned>(&self, keeper: &Keeper) -> anyhow::Result<Option<State<P>>> {
+        let state: Option<State<P>> = keeper.load("an export")?;
+        let is_own = |state: &State<P>| state.export == self.id;
+        if let Some(path) = &self.args.state {
+            ensure!(
+                state.as_ref().is_none_or(is_own),
+                "{} belongs to another export; remove it or give another with --state",
+                path.display()
+            );
+        }
+        Ok(state.filter(is_own))
+    }
+
+    async fn job<P: Serialize + Default>(
+        self,
+        keeper: Keeper,
+        saved: Option<State<P>>,
+        progress: Option<Progress>,
+    ) -> anyhow::Result<Job<P>> {
+        let state = match saved {
+            Some(state) => state,
+            None => {
+                keeper.forget();
+                let first = self.source.first_hour(self.start_ms..=self.end_ms).await?;
+                State {
+                    export: self.id,
+                    start_ms: first.map_or(self.end_ms, |(hour_ms, _)| *hour_ms.start()),
+                    end_ms: self.end_ms,
+                    samples: 0,
+                    position: P::default(),
+                }
+            }
+        };
+        Ok(Job::new(self.source, state, keeper, progress))
+    }
+}
+
+/// Says that start timestamps were left out, if there are any. The export is complete, so it doesn't fail for that.
+async fn note_start_timestamps<P: Serialize>(job: &Job<P>, form: &str) {
+    if job.source.selects_start_timestamps() {
+        return;
+    }
+    match job.source.metrics(job.times_ms(), START_TIMESTAMPS).await {
+        Ok(metrics) if metrics.is_empty() => {}
+        Ok(metrics) => print::note(format_args!(
+            "the start timestamps of {} were left out: {form} has no form for them; another Quorate takes them by \
+             --match '{{{START_TIMESTAMPS}}}'",
+            counted(metrics.len() as u64, "metric")
+        )),
+        Err(error) => print::note(format_args!(
+            "warning: start timestamps are left out, and it is unknown whether there are any: {error:#}"
+        )),
+    }
+}
+
+/// Says what is not in a text.
+fn report(left_out: LeftOut, exemplars: u64, may_lack_histograms: bool) -> anyhow::Result<()> {
     let LeftOut {
         stale,
         histograms,
-        exemplars,
+        units,
     } = left_out;
-    print::note(format_args!(
-        "{} of {} series",
-        crate::table::counted(counted.samples - histograms - stale, "sample"),
-        counted.series
-    ));
-    if *stale > 0 {
+    if stale > 0 {
         print::note(format_args!("{stale} markers of staleness were left out"));
     }
-    if *exemplars > 0 {
+    if exemplars > 0 {
         print::note(format_args!(
-            "{exemplars} exemplars were left out: no sample follows them"
+            "{exemplars} exemplars were left out: OpenMetrics has room for one at each later sample of a counter or \
+             a bucket; --remote-write sends them all"
         ));
     }
-    if *histograms > 0 {
+    if units > 0 {
+        print::note(format_args!(
+            "{units} units were left out: in OpenMetrics, a unit has to be the end of its metric's name"
+        ));
+    }
+    if histograms > 0 {
         let fact =
             format!("{histograms} native histograms were left out: OpenMetrics text has no form for them");
         ensure!(
@@ -134,169 +291,4 @@ fn report((counted, left_out): &(Counted, LeftOut), may_lack_histograms: bool) -
         print::note(fact);
     }
     Ok(())
-}
-
-/// Writes everything as text, the metrics of a family together.
-async fn write_text(
-    span: &Span,
-    client: &Client,
-    out: impl std::io::Write,
-) -> anyhow::Result<(Counted, LeftOut)> {
-    let mut out = openmetrics::Writer::new(out);
-    let mut counted = Counted::default();
-    let metrics = span.metrics(client).await?;
-    let metadata = client.metadata(span.read).await.context("metadata")?;
-    for family in families::group(&metrics, metadata) {
-        out.family(&family);
-        for metric in &family.metrics {
-            if family.has_exemplars(metric) {
-                out.exemplars(span.exemplars(client, metric).await?);
-            }
-            let take = async |piece| out.series(&piece);
-            span.each(client, metric, &mut counted, take).await?;
-        }
-    }
-    out.end()?;
-    Ok((counted, out.left_out))
-}
-
-#[derive(Debug, Default)]
-struct Counted {
-    series: u64,
-    samples: u64,
-}
-
-/// What is exported.
-struct Span {
-    matches: Vec<String>,
-    start_ms: i64,
-    end_ms: i64,
-    read: quorate_client::ReadLevel,
-}
-
-impl Span {
-    /// The names of all metrics.
-    async fn metrics(&self, client: &Client) -> anyhow::Result<Vec<String>> {
-        let options = LabelOptions {
-            matches: self.matches.clone(),
-            start_ms: self.start_ms,
-            end_ms: self.end_ms,
-            read: self.read,
-            ..LabelOptions::default()
-        };
-        Ok(client.label_values("__name__", &options).await?.strings)
-    }
-
-    /// Hands every series of a metric to `take`, in pieces that are in time order.
-    async fn each(
-        &self,
-        client: &Client,
-        metric: &str,
-        counted: &mut Counted,
-        mut take: impl AsyncFnMut(SeriesData) -> anyhow::Result<()>,
-    ) -> anyhow::Result<()> {
-        // Series that match several selectors are exported once.
-        let mut seen = HashSet::new();
-        for (number, selector) in self.matches.iter().enumerate() {
-            let selector = narrowed(selector, metric)?;
-            let mut stream = client
-                .read_stream(&selector, self.start_ms, self.end_ms, self.read)
-                .await
-                .with_context(|| format!("metric {metric}"))?;
-            let mut last = None;
-            let mut own = HashSet::new();
-            while let Some(piece) = stream.next().await? {
-                if seen.contains(&piece.labels) {
-                    continue;
-                }
-                if last.as_ref() != Some(&piece.labels) {
-                    counted.series += 1;
-                    if number + 1 < self.matches.len() {
-                        own.insert(piece.labels.clone());
-                    }
-                    last = Some(piece.labels.clone());
-                }
-                counted.samples += piece.sample_count() as u64;
-                take(piece).await?;
-            }
-            seen.extend(own);
-        }
-        Ok(())
-    }
-
-    /// The exemplars of a metric's series, in time order.
-    async fn exemplars(
-        &self,
-        client: &Client,
-        metric: &str,
-    ) -> anyhow::Result<HashMap<LabelSet, VecDeque<Exemplar>>> {
-        let mut found = HashMap::new();
-        for selector in &self.matches {
-            let selector = narrowed(selector, metric)?;
-            let series = client
-                .exemplars(&selector, self.start_ms, self.end_ms, self.read)
-                .await
-                .with_context(|| format!("exemplars of {metric}"))?;
-            found.extend(
-                series
-                    .into_iter()
-                    .map(|series| (series.labels, series.exemplars.into())),
-            );
-        }
-        Ok(found)
-    }
-}
-
-/// The selector with the metric's name added to its matchers.
-fn narrowed(selector: &str, metric: &str) -> anyhow::Result<String> {
-    let matchers = quorate_query::parse_selector(selector)
-        .map_err(|error| anyhow::anyhow!("--match {selector}: {error}"))?;
-    let mut parts = vec![format!("__name__={}", quoted(metric))];
-    for matcher in matchers {
-        let name = matcher.name();
-        let plain = name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_')
-            && !name.starts_with(|c: char| c.is_ascii_digit());
-        let name = if plain { name.to_owned() } else { quoted(name) };
-        parts.push(format!(
-            "{name}{}{}",
-            matcher.op().as_str(),
-            quoted(matcher.value())
-        ));
-    }
-    Ok(format!("{{{}}}", parts.join(",")))
-}
-
-/// A string as PromQL and OpenMetrics write it.
-fn quoted(text: &str) -> String {
-    format!("\"{}\"", escaped(text))
-}
-
-/// What stands in the quotes of a string.
-fn escaped(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for character in text.chars() {
-        match character {
-            '\\' => out.push_str("\\\\"),
-            '"' => out.push_str("\\\""),
-            '\n' => out.push_str("\\n"),
-            other => out.push(other),
-        }
-    }
-    out
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn selectors_are_narrowed_to_a_metric() {
-        let text = narrowed("up{job=~\"a.*\",\"my label\"!=\"x\\\\y\"}", "up").unwrap();
-        assert_eq!(
-            text,
-            r#"{__name__="up",job=~"a.*","my label"!="x\\y",__name__="up"}"#
-        );
-        assert!(quorate_query::parse_selector(&text).is_ok(), "{text}");
-        assert!(narrowed("up{", "up").is_err());
-    }
 }

@@ -5,64 +5,74 @@ use std::io::Write;
 
 use quorate_client::{Exemplar, LabelSet, SeriesData};
 use quorate_series::STALE_NAN_BITS;
+use serde::{Deserialize, Serialize};
 
 use super::families::Family;
-use super::{escaped, quoted};
 
-/// What OpenMetrics text has no form for, or none at that place.
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+/// What a writer has done so far.
+#[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Written {
+    /// The family of the last sample.
+    family: Option<String>,
+    pub(super) exemplars: u64,
+    pub(super) left_out: LeftOut,
+}
+
+/// What OpenMetrics text has no form for.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct LeftOut {
     /// Markers of staleness.
     pub(super) stale: u64,
     /// Native histograms.
     pub(super) histograms: u64,
-    /// Exemplars with no sample after them.
-    pub(super) exemplars: u64,
+    /// Units that are not the end of their family's name.
+    pub(super) units: u64,
 }
+
+/// The exemplars of each series, in time order.
+pub(super) type Exemplars = HashMap<LabelSet, VecDeque<Exemplar>>;
 
 /// Writes series, family by family.
 pub(super) struct Writer<W> {
     out: W,
-    /// What describes the family, until its first sample.
-    heading: String,
-    /// Of the metric that is being written.
-    exemplars: HashMap<LabelSet, VecDeque<Exemplar>>,
-    pub(super) left_out: LeftOut,
+    exemplars: Exemplars,
+    pub(super) written: Written,
 }
 
 impl<W: Write> Writer<W> {
-    pub(super) fn new(out: W) -> Writer<W> {
+    /// Goes on behind what is `written`.
+    pub(super) fn new(out: W, exemplars: Exemplars, written: Written) -> Writer<W> {
         Writer {
             out,
-            heading: String::new(),
-            exemplars: HashMap::new(),
-            left_out: LeftOut::default(),
+            exemplars,
+            written,
         }
     }
 
-    /// The series that follow are of this family.
-    pub(super) fn family(&mut self, family: &Family) {
-        self.heading = heading(family);
-    }
-
-    /// The exemplars, in time order, of the series that follow. Those of series that are done are given up.
-    pub(super) fn exemplars(&mut self, exemplars: HashMap<LabelSet, VecDeque<Exemplar>>) {
-        let without_sample: usize = self.exemplars.values().map(VecDeque::len).sum();
-        self.left_out.exemplars += without_sample as u64;
-        self.exemplars = exemplars;
-    }
-
-    pub(super) fn series(&mut self, series: &SeriesData) -> anyhow::Result<()> {
-        self.left_out.histograms += series.histograms.len() as u64;
+    /// Returns how many samples it wrote.
+    pub(super) fn series(&mut self, family: &Family, series: &SeriesData) -> std::io::Result<u64> {
+        let left_out = &mut self.written.left_out;
+        left_out.histograms += series.histograms.len() as u64;
+        let stale = series
+            .values
+            .iter()
+            .filter(|value| value.to_bits() == STALE_NAN_BITS)
+            .count();
+        left_out.stale += stale as u64;
+        if stale < series.values.len() && self.written.family.as_ref() != Some(&family.name) {
+            self.out.write_all(heading(family, left_out).as_bytes())?;
+            self.written.family = Some(family.name.clone());
+        }
         let labels = label_text(series.labels.iter());
-        let mut exemplars = self.exemplars.get_mut(&series.labels);
+        let may_have_exemplars = family.has_exemplars(series.labels.metric_name().unwrap_or_default());
+        let mut exemplars = self
+            .exemplars
+            .get_mut(&series.labels)
+            .filter(|_| may_have_exemplars);
         for (timestamp_ms, value) in series.timestamps_ms.iter().zip(&series.values) {
             if value.to_bits() == STALE_NAN_BITS {
-                self.left_out.stale += 1;
                 continue;
             }
-            self.out.write_all(self.heading.as_bytes())?;
-            self.heading.clear();
             write!(self.out, "{labels} {} {}", number(*value), seconds(*timestamp_ms))?;
             // An exemplar came with the first sample after it.
             let exemplar = exemplars
@@ -72,21 +82,25 @@ impl<W: Write> Writer<W> {
                 let pairs = exemplar.labels.iter().map(|label| (&*label.name, &*label.value));
                 let (value, time) = (number(exemplar.value), seconds(exemplar.timestamp));
                 write!(self.out, " # {{{}}} {value} {time}", pair_texts(pairs).join(","))?;
+                self.written.exemplars += 1;
             }
             writeln!(self.out)?;
         }
-        Ok(())
+        Ok((series.values.len() - stale) as u64)
     }
 
-    pub(super) fn end(&mut self) -> anyhow::Result<()> {
-        self.exemplars(HashMap::new());
+    pub(super) fn flush(&mut self) -> std::io::Result<()> {
+        self.out.flush()
+    }
+
+    pub(super) fn end(&mut self) -> std::io::Result<()> {
         writeln!(self.out, "# EOF")?;
-        Ok(self.out.flush()?)
+        self.flush()
     }
 }
 
 /// The lines that describe a family.
-fn heading(family: &Family) -> String {
+fn heading(family: &Family, left_out: &mut LeftOut) -> String {
     let (Some(about), Some(kind)) = (&family.about, family.type_name()) else {
         return String::new();
     };
@@ -104,6 +118,7 @@ fn heading(family: &Family) -> String {
     if !unit.is_empty() && named {
         text += &format!("# UNIT {name} {unit}\n");
     }
+    left_out.units += u64::from(!unit.is_empty() && !named);
     if !about.help.is_empty() {
         text += &format!("# HELP {name} {}\n", escaped(&about.help));
     }
@@ -146,6 +161,25 @@ fn pair_texts<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<Strin
         false => format!("{}={}", quoted(name), quoted(value)),
     };
     labels.map(text).collect()
+}
+
+/// A string as PromQL and OpenMetrics write it.
+pub(super) fn quoted(text: &str) -> String {
+    format!("\"{}\"", escaped(text))
+}
+
+/// What stands in the quotes of a string.
+fn escaped(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for character in text.chars() {
+        match character {
+            '\\' => out.push_str("\\\\"),
+            '"' => out.push_str("\\\""),
+            '\n' => out.push_str("\\n"),
+            other => out.push(other),
+        }
+    }
+    out
 }
 
 /// The shortest form that gives the same value.
@@ -219,17 +253,16 @@ mod tests {
             histograms: vec![],
         };
         let mut out = Vec::new();
-        let mut writer = Writer::new(&mut out);
-        writer.family(&family);
-        writer.exemplars([(labels, [1_500, 2_500].map(exemplar).into())].into());
-        writer.series(&series).unwrap();
+        let exemplars = [(labels, [1_500, 2_500].map(exemplar).into())].into();
+        let mut writer = Writer::new(&mut out, exemplars, Written::default());
+        assert_eq!(writer.series(&family, &series).unwrap(), 2);
         writer.end().unwrap();
         let left_out = LeftOut {
             stale: 1,
             histograms: 0,
-            exemplars: 1,
+            units: 0,
         };
-        assert_eq!(writer.left_out, left_out);
+        assert_eq!((writer.written.left_out, writer.written.exemplars), (left_out, 1));
         assert_eq!(
             String::from_utf8(out).unwrap(),
             "# TYPE took_seconds counter\n# UNIT took_seconds seconds\n\

@@ -1,231 +1,121 @@
-//! Sending on by remote write 1.0, with the exact bits of every value.
+//! Requests of remote write 1.0, with the exact bits of every value.
 
-use std::path::Path;
-use std::time::Duration;
-
-use anyhow::Context as _;
-use bytes::Bytes;
-use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use prost::Message as _;
 use prost::encoding::{WireType, encode_key, encode_varint};
-use quorate_client::{Histogram, SeriesData};
-use quorate_outgoing::{Client, Error, HttpConfig, MaskedUrl, Request};
+use quorate_client::histogram::Count;
+use quorate_client::{Exemplar, Histogram, LabelSet, MetricMetadata, SeriesData};
 
-/// Samples in one request.
-const REQUEST_SAMPLES: usize = 5_000;
+/// Samples after which a request is sent.
+const REQUEST_SAMPLES: u64 = 10_000;
 /// Bytes after which a request is sent however few samples it has.
 const REQUEST_BYTES: usize = 1 << 20;
-/// Native histograms of a series in one entry of a request.
-const SERIES_HISTOGRAMS: usize = 50;
-/// Tries of a request before the export fails.
-const TRIES: u32 = 8;
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// More than any error says.
-const MAX_ANSWER_BYTES: usize = 1 << 20;
+/// The most numbers in a run, and the most native histograms: one may hold thousands of buckets.
+const RUN_NUMBERS: usize = 5_000;
+const RUN_HISTOGRAMS: usize = 50;
 
-/// Gathers series into requests. One is under way at a time, so that a series stays in order.
-pub(super) struct Sender {
-    client: Client,
-    url: MaskedUrl,
-    body: Vec<u8>,
-    samples: usize,
-    /// Something was taken. From then on a receiver that is away is waited for.
-    known: bool,
+/// A `prometheus.WriteRequest` in the making.
+#[derive(Default)]
+pub(super) struct Body {
+    pub(super) bytes: Vec<u8>,
+    pub(super) samples: u64,
+    exemplar_bytes: usize,
 }
 
-impl Sender {
-    /// To this URL, as a file in the form of Prometheus's `http_config` says.
-    pub(super) fn new(url: &str, config: Option<&Path>) -> anyhow::Result<Sender> {
-        let (config, folder) = match config {
-            None => (HttpConfig::default(), Path::new("")),
-            Some(path) => {
-                let place = || path.display().to_string();
-                let text = quorate_config::read_file(path)?;
-                let config = HttpConfig::from_yaml(&text)
-                    .map_err(anyhow::Error::msg)
-                    .with_context(place)?;
-                (config, path.parent().unwrap_or(Path::new("")))
-            }
-        };
-        Ok(Sender {
-            client: Client::new(&config, folder)?,
-            url: MaskedUrl::new(url),
-            body: Vec::new(),
-            samples: 0,
-            known: false,
-        })
-    }
-
-    pub(super) async fn series(&mut self, series: &SeriesData) -> anyhow::Result<()> {
-        for run in runs(series) {
-            match run {
-                Run::Numbers(run) => {
-                    for part in run.chunks(REQUEST_SAMPLES) {
-                        push_series(&mut self.body, series.labels.iter(), part);
-                        self.added(part.len()).await?;
-                    }
+impl Body {
+    /// Adds a `prometheus.TimeSeries`.
+    pub(super) fn push(&mut self, labels: &LabelSet, run: Option<&Run<'_>>, exemplars: &[Exemplar]) {
+        let (mut series, mut field) = (Vec::with_capacity(256), Vec::new());
+        for (name, value) in labels.iter() {
+            field.clear();
+            push_bytes(&mut field, 1, name.as_bytes());
+            push_bytes(&mut field, 2, value.as_bytes());
+            push_bytes(&mut series, 1, &field);
+        }
+        match run {
+            Some(Run::Numbers(timestamps_ms, values)) => {
+                for (timestamp_ms, value) in timestamps_ms.iter().zip(*values) {
+                    field.clear();
+                    encode_key(1, WireType::SixtyFourBit, &mut field);
+                    field.extend_from_slice(&value.to_bits().to_le_bytes());
+                    encode_key(2, WireType::Varint, &mut field);
+                    encode_varint(*timestamp_ms as u64, &mut field);
+                    push_bytes(&mut series, 2, &field);
                 }
-                Run::Histograms(run) => {
-                    // One may hold thousands of buckets.
-                    for part in run.chunks(SERIES_HISTOGRAMS) {
-                        push_histograms(&mut self.body, series.labels.iter(), part);
-                        self.added(part.len()).await?;
-                    }
-                }
+                self.samples += values.len() as u64;
             }
-        }
-        Ok(())
-    }
-
-    async fn added(&mut self, samples: usize) -> anyhow::Result<()> {
-        self.samples += samples;
-        if self.samples >= REQUEST_SAMPLES || self.body.len() >= REQUEST_BYTES {
-            self.end().await?;
-        }
-        Ok(())
-    }
-
-    /// Sends what is gathered.
-    pub(super) async fn end(&mut self) -> anyhow::Result<()> {
-        if self.samples == 0 {
-            return Ok(());
-        }
-        self.samples = 0;
-        let body = snap::raw::Encoder::new().compress_vec(&std::mem::take(&mut self.body))?;
-        let body = Bytes::from(body);
-        let mut pause = FIRST_PAUSE;
-        let mut tries = 1;
-        loop {
-            let failure = match self.post(body.clone()).await {
-                Ok(()) => {
-                    self.known = true;
-                    return Ok(());
+            Some(Run::Histograms(histograms)) => {
+                for histogram in *histograms {
+                    push_bytes(&mut series, 4, &histogram.encode_to_vec());
                 }
-                Err(Failure::Absent(error)) if !self.known => return Err(error),
-                Err(Failure::Final(error)) => return Err(error),
-                Err(Failure::Absent(error)) => error,
-                Err(Failure::Passing(error)) => error,
-            };
-            if tries == TRIES {
-                return Err(failure).with_context(|| format!("{TRIES} tries"));
+                self.samples += histograms.len() as u64;
             }
-            tries += 1;
-            tokio::time::sleep(pause).await;
-            pause *= 2;
+            None => {}
         }
+        let without_exemplars = self.bytes.len() + series.len();
+        for exemplar in exemplars {
+            push_bytes(&mut series, 3, &exemplar.encode_to_vec());
+        }
+        push_bytes(&mut self.bytes, 1, &series);
+        self.exemplar_bytes += self.bytes.len() - without_exemplars;
     }
 
-    async fn post(&self, body: Bytes) -> Result<(), Failure> {
-        let headers = [
-            ("content-type", "application/x-protobuf"),
-            ("content-encoding", "snappy"),
-            ("x-prometheus-remote-write-version", "0.1.0"),
-        ];
-        let header = |(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value));
-        let request = Request {
-            method: Method::POST,
-            url: self.url.reveal().to_owned(),
-            headers: headers.into_iter().map(header).collect::<HeaderMap>(),
-            body,
-            timeout: REQUEST_TIMEOUT,
-            max_answer_bytes: MAX_ANSWER_BYTES,
-        };
-        let response = self.client.send(request).await.map_err(|error| match &error {
-            Error::Connect { .. } => Failure::Absent(error.into()),
-            _ if error.is_passing() => Failure::Passing(error.into()),
-            _ => Failure::Final(error.into()),
-        })?;
-        if response.status.is_success() {
-            return Ok(());
-        }
-        let said = String::from_utf8_lossy(&response.body);
-        let error = anyhow::anyhow!("{} answered {}: {}", self.url, response.status, said.trim());
-        match response.status.as_u16() {
-            429 | 500.. => Err(Failure::Passing(error)),
-            _ => Err(Failure::Final(error)),
-        }
+    pub(super) fn push_metadata(&mut self, metadata: &MetricMetadata) {
+        push_bytes(&mut self.bytes, 3, &metadata.encode_to_vec());
+    }
+
+    /// Whether it has enough samples. Exemplars don't count: a later run has to end the request at the same series,
+    /// and the cluster may have dropped some by then.
+    pub(super) fn is_full(&self) -> bool {
+        self.samples >= REQUEST_SAMPLES || self.bytes.len() - self.exemplar_bytes >= REQUEST_BYTES
+    }
+
+    /// Whether it has enough bytes of any kind.
+    pub(super) fn is_large(&self) -> bool {
+        self.bytes.len() >= REQUEST_BYTES
     }
 }
 
 /// Samples of one kind that follow each other in time.
 #[derive(Debug, PartialEq)]
-enum Run<'a> {
-    Numbers(Vec<(i64, f64)>),
+pub(super) enum Run<'a> {
+    Numbers(&'a [i64], &'a [f64]),
     Histograms(&'a [Histogram]),
 }
 
-/// The samples in time order: a receiver takes the numbers of an entry before its histograms, so a series that has
-/// both goes in several entries.
-fn runs(series: &SeriesData) -> Vec<Run<'_>> {
-    let mut runs = Vec::new();
-    let mut numbers = series.samples().map(|s| (s.timestamp_ms, s.value)).peekable();
-    let mut histograms = series.histograms.as_slice();
-    loop {
+impl Run<'_> {
+    /// The time of its last sample.
+    pub(super) fn last_ms(&self) -> i64 {
+        let last_ms = match self {
+            Run::Numbers(timestamps_ms, _) => timestamps_ms.last(),
+            Run::Histograms(histograms) => histograms.last().map(|last| &last.timestamp),
+        };
+        last_ms.copied().unwrap_or(i64::MIN)
+    }
+}
+
+/// The samples in time order. Prometheus 2 stores what a request has kind by kind, and drops what is out of order
+/// then. It takes an empty float histogram, such as a stale marker, for one of integers, so those are a kind too.
+pub(super) fn runs(series: &SeriesData) -> impl Iterator<Item = Run<'_>> {
+    let (mut timestamps_ms, mut values) = (&series.timestamps_ms[..], &series.values[..]);
+    let mut histograms = &series.histograms[..];
+    let is_empty =
+        |histogram: &Histogram| !matches!(histogram.count, Some(Count::CountFloat(count)) if count > 0.0);
+    std::iter::from_fn(move || {
         let until_ms = histograms.first().map_or(i64::MAX, |first| first.timestamp);
-        let run: Vec<_> = std::iter::from_fn(|| numbers.next_if(|(t, _)| *t <= until_ms)).collect();
-        if !run.is_empty() {
-            runs.push(Run::Numbers(run));
+        let count = timestamps_ms
+            .partition_point(|time_ms| *time_ms <= until_ms)
+            .min(RUN_NUMBERS);
+        if count > 0 {
+            return Some(Run::Numbers(
+                timestamps_ms.split_off(..count)?,
+                values.split_off(..count)?,
+            ));
         }
-        let until_ms = numbers.peek().map_or(i64::MAX, |(t, _)| *t);
-        let (run, rest) = histograms.split_at(histograms.partition_point(|h| h.timestamp <= until_ms));
-        if run.is_empty() {
-            return runs;
-        }
-        runs.push(Run::Histograms(run));
-        histograms = rest;
-    }
-}
-
-enum Failure {
-    /// Nobody is there.
-    Absent(anyhow::Error),
-    /// Sending it again may help.
-    Passing(anyhow::Error),
-    Final(anyhow::Error),
-}
-
-/// The labels of a `prometheus.TimeSeries`.
-fn begin_series<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<u8> {
-    let mut series = Vec::with_capacity(256);
-    for (name, value) in labels {
-        let mut label = Vec::with_capacity(name.len() + value.len() + 8);
-        push_bytes(&mut label, 1, name.as_bytes());
-        push_bytes(&mut label, 2, value.as_bytes());
-        push_bytes(&mut series, 1, &label);
-    }
-    series
-}
-
-/// Appends field 1 of a `prometheus.WriteRequest`.
-fn push_histograms<'a>(
-    body: &mut Vec<u8>,
-    labels: impl Iterator<Item = (&'a str, &'a str)>,
-    histograms: &[Histogram],
-) {
-    let mut series = begin_series(labels);
-    for histogram in histograms {
-        push_bytes(&mut series, 4, &histogram.encode_to_vec());
-    }
-    push_bytes(body, 1, &series);
-}
-
-/// Appends field 1 of a `prometheus.WriteRequest`.
-fn push_series<'a>(
-    body: &mut Vec<u8>,
-    labels: impl Iterator<Item = (&'a str, &'a str)>,
-    samples: &[(i64, f64)],
-) {
-    let mut series = begin_series(labels);
-    for (timestamp_ms, value) in samples {
-        let mut sample = Vec::with_capacity(20);
-        encode_key(1, WireType::SixtyFourBit, &mut sample);
-        sample.extend(value.to_bits().to_le_bytes());
-        encode_key(2, WireType::Varint, &mut sample);
-        encode_varint(*timestamp_ms as u64, &mut sample);
-        push_bytes(&mut series, 2, &sample);
-    }
-    push_bytes(body, 1, &series);
+        let (first, until_ms) = (histograms.first()?, timestamps_ms.first().unwrap_or(&i64::MAX));
+        let belongs = |next: &&Histogram| next.timestamp <= *until_ms && is_empty(next) == is_empty(first);
+        let count = histograms.iter().take(RUN_HISTOGRAMS).take_while(belongs).count();
+        histograms.split_off(..count).map(Run::Histograms)
+    })
 }
 
 fn push_bytes(out: &mut Vec<u8>, field: u32, bytes: &[u8]) {
@@ -240,15 +130,13 @@ mod tests {
 
     #[test]
     fn requests_are_read_by_our_own_decoder_bit_for_bit() {
-        let mut body = Vec::new();
+        let mut body = Body::default();
         let odd = f64::from_bits(0x7ff0_0000_0000_0002);
         let labels = [("__name__", "up"), ("job", "ü")];
-        push_series(
-            &mut body,
-            labels.into_iter(),
-            &[(-5, 1.5), (1_700_000_000_000, odd)],
-        );
-        let body = snap::raw::Encoder::new().compress_vec(&body).unwrap();
+        let values = [1.5, odd];
+        let run = Run::Numbers(&[-5, 1_700_000_000_000], &values);
+        body.push(&labels.into_iter().collect(), Some(&run), &[]);
+        let body = snap::raw::Encoder::new().compress_vec(&body.bytes).unwrap();
         let mut batch = quorate_ingest::Batch::default();
         let limits = quorate_ingest::DecodeLimits::DEFAULT;
         quorate_ingest::decode_snappy_write_request(&body, &limits, &mut batch).unwrap();
@@ -271,11 +159,11 @@ mod tests {
             ..SeriesData::default()
         };
         let shape = |series: &SeriesData| -> Vec<(char, Vec<i64>)> {
-            let run = |run: &Run<'_>| match run {
-                Run::Numbers(run) => ('n', run.iter().map(|(t, _)| *t).collect()),
+            let run = |run: Run<'_>| match run {
+                Run::Numbers(times, _) => ('n', times.to_vec()),
                 Run::Histograms(run) => ('h', run.iter().map(|h| h.timestamp).collect()),
             };
-            runs(series).iter().map(run).collect()
+            runs(series).map(run).collect()
         };
         assert_eq!(
             shape(&series(&[1, 4, 5, 9], &[2, 3, 7])),
@@ -307,9 +195,10 @@ mod tests {
             timestamp: 1_700_000_000_000,
             ..Histogram::default()
         };
-        let mut body = Vec::new();
-        push_histograms(&mut body, [("__name__", "up")].into_iter(), &[sent]);
-        let body = snap::raw::Encoder::new().compress_vec(&body).unwrap();
+        let mut body = Body::default();
+        let labels = [("__name__", "up")].into_iter().collect();
+        body.push(&labels, Some(&Run::Histograms(&[sent])), &[]);
+        let body = snap::raw::Encoder::new().compress_vec(&body.bytes).unwrap();
         let mut batch = quorate_ingest::Batch::default();
         let limits = quorate_ingest::DecodeLimits::DEFAULT;
         quorate_ingest::decode_snappy_write_request(&body, &limits, &mut batch).unwrap();

@@ -26,8 +26,9 @@ use quorate_client::{Client, Exemplar};
 
 use self::progress::Progress;
 use self::send::{Sender, Totals};
-use self::state::{Keeper, State};
+use self::state::State;
 use super::connect::ConnectArgs;
+use crate::keeper::Keeper;
 use crate::print;
 use crate::table::counted;
 use crate::time::parse_time;
@@ -79,24 +80,6 @@ enum Source {
     Pipe(Box<dyn Read>),
 }
 
-/// The client, and the names of its cluster and tenant, by which an interrupted import is recognised.
-async fn destination(connect: &ConnectArgs) -> anyhow::Result<(Client, String, String)> {
-    let client = connect.client().await?;
-    match client.status().await {
-        Ok(status) => Ok((
-            client.with_tenant(connect.tenant())?,
-            status.cluster_id,
-            connect.tenant().to_owned(),
-        )),
-        // A login for one tenant may not ask for the cluster's id.
-        Err(error) if error.code() == Some(quorate_client::ErrorCode::Forbidden) => {
-            let endpoints = client.endpoints().collect::<Vec<_>>().join(",");
-            Ok((client, endpoints, connect.tenant_or_credential()))
-        }
-        Err(error) => Err(error.into()),
-    }
-}
-
 /// Runs `quorate import`. Fails when any sample is refused.
 pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
     // Before anything is asked of the cluster: what can't be read ends the command here.
@@ -107,10 +90,10 @@ pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
     };
     let wanted_ms = args.start.unwrap_or(i64::MIN)..=args.end.unwrap_or(i64::MAX);
     ensure!(!wanted_ms.is_empty(), "the end is before the start");
-    let (client, cluster, tenant) = destination(&args.connect).await?;
+    let (client, cluster, tenant) = args.connect.identified().await?;
     let fresh = |path| State::new(&cluster, &tenant, path);
     let (keeper, state) = match &source {
-        Source::Blocks(path) | Source::File(path) => Keeper::open(args.state.as_deref(), path, fresh(path))?,
+        Source::Blocks(path) | Source::File(path) => fresh(path).open(args.state.as_deref(), path)?,
         Source::Pipe(_) => {
             ensure!(
                 args.state.is_none(),
@@ -137,10 +120,10 @@ pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
     import.progress.end();
     let totals = &import.sender.totals;
     if let Err(error) = done {
-        let again = match import.keeper.keeps() {
+        let again = match import.keeper.path() {
             _ if totals.answered() == 0 => return Err(error),
-            true => "goes on from there",
-            false => "begins again, which changes nothing that is stored",
+            Some(_) => "goes on from there",
+            None => "begins again, which changes nothing that is stored",
         };
         bail!("{error:#}\n{}; the same command {again}", totals.describe());
     }

@@ -1,4 +1,4 @@
-//! How far an import is, for who waits for it.
+//! How far an import or an export is, for who waits for it.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::time::{Duration, Instant};
@@ -33,25 +33,32 @@ impl Progress {
     }
 
     pub(crate) fn show(&mut self, totals: &Totals) {
+        let done = totals.answered();
+        let share = (self.all > 0).then(|| (done + self.left_out) as f64 / self.all as f64);
+        self.show_at(done, share, "");
+    }
+
+    /// `done` samples, which are a `share` of the work. `place` says where the work is, or is empty.
+    pub(crate) fn show_at(&mut self, done: u64, share: Option<f64>, place: &str) {
         let pause = if self.on_terminal { PROGRESS.0 } else { PROGRESS.1 };
         if self.shown.elapsed() < pause {
             return;
         }
         self.shown = Instant::now();
-        let done = totals.answered();
         let rate = done as f64 / self.started.elapsed().as_secs_f64();
-        let share = match self.all {
-            0 => String::new(),
-            all => {
-                let percent = ((done + self.left_out) as f64 * 100.0 / all as f64).min(100.0);
-                let bar = "#".repeat((percent / 5.0) as usize);
-                format!("[{bar:<20}] {percent:.0} %, ")
-            }
-        };
-        let line = format!("{share}{done} samples, {rate:.0}/s");
+        let share = share.map_or_else(String::new, |share| {
+            let percent = (share * 100.0).clamp(0.0, 100.0);
+            let bar = "#".repeat((percent / 5.0) as usize);
+            format!("[{bar:<20}] {percent:.0} %, ")
+        });
+        let at = if place.is_empty() { "" } else { ", at " };
+        let line = format!(
+            "{share}{done} samples, {rate:.0}/s{at}{:.24}",
+            print::one_line(place)
+        );
         match self.on_terminal {
             true => {
-                let _unread = write!(std::io::stderr(), "\r{line}  ");
+                let _unread = write!(std::io::stderr(), "\r{line}\x1b[K");
             }
             false => print::note(line),
         }

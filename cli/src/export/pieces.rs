@@ -1,0 +1,226 @@
+//! Cuts metrics and their time into pieces that fit into memory and into one query of a node.
+
+use std::collections::{HashMap, VecDeque};
+use std::ops::RangeInclusive;
+
+use quorate_client::{LabelSet, SeriesData};
+use serde::{Deserialize, Serialize};
+
+/// The most memory that a piece may take. Pieces are planned for half of it.
+pub(super) const PIECE_BYTES: f64 = (64 << 20) as f64;
+/// The most that the names of a piece take in a selector.
+const NAMES_BYTES: usize = 8 << 10;
+/// A shorter piece of one metric has about the same series, so their labels are no reason to cut it.
+const SHORT_MS: i64 = 60_000;
+/// What an allocation takes beside its content, with its pointer and lengths.
+const ALLOCATION_BYTES: usize = 40;
+/// What is left of an expected size when the metric turns out smaller. Sizes fall slowly: a piece that is too large
+/// is read in vain.
+const DECAY: f64 = 0.75;
+
+/// The samples of some metrics at some times.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Piece {
+    /// Never empty.
+    pub(super) metrics: Vec<String>,
+    pub(super) start_ms: i64,
+    /// Inclusive.
+    pub(super) end_ms: i64,
+}
+
+impl Piece {
+    /// Whether there is a smaller one.
+    pub(super) fn can_be_cut(&self) -> bool {
+        self.metrics.len() > 1 || self.start_ms < self.end_ms
+    }
+
+    /// The memory of a series, as far as a smaller piece would save it.
+    pub(super) fn bytes_of(&self, series: &SeriesData) -> f64 {
+        let cells = |histogram: &quorate_client::Histogram| {
+            let spans = histogram.positive_spans.len() + histogram.negative_spans.len();
+            let buckets = histogram.positive_counts.len() + histogram.negative_counts.len();
+            size_of_val(histogram) + 8 * (spans + buckets + histogram.custom_values.len())
+        };
+        let samples = 16 * series.values.len() + series.histograms.iter().map(cells).sum::<usize>();
+        let is_short = self.metrics.len() == 1 && self.end_ms - self.start_ms < SHORT_MS;
+        (samples + if is_short { 0 } else { labels_bytes(&series.labels) }) as f64
+    }
+}
+
+fn labels_bytes(labels: &LabelSet) -> usize {
+    let pairs = labels
+        .iter()
+        .map(|(name, value)| name.len() + value.len() + 2 * ALLOCATION_BYTES);
+    size_of::<SeriesData>() + pairs.sum::<usize>()
+}
+
+/// What is left to read. The pieces of a metric follow each other in order of time.
+#[derive(Debug, Default)]
+pub(super) struct Plan {
+    metrics: VecDeque<String>,
+    start_ms: i64,
+    end_ms: i64,
+    /// Where the first metric goes on.
+    next_ms: i64,
+    /// The bytes that a metric is expected to take from start to end; 0 if it is not here.
+    expected: HashMap<String, f64>,
+}
+
+impl Plan {
+    /// Goes on to these metrics and times, which are expected to be like the last ones.
+    pub(super) fn begin(&mut self, metrics: Vec<String>, times_ms: &RangeInclusive<i64>) {
+        let known = |metric: &String| self.expected.remove_entry(metric);
+        self.expected = metrics.iter().filter_map(known).collect();
+        self.metrics = metrics.into();
+        (self.start_ms, self.end_ms) = (*times_ms.start(), *times_ms.end());
+        self.next_ms = self.start_ms;
+    }
+
+    /// Puts first what is left of the metric that an earlier run ended in.
+    pub(super) fn resume_after(&mut self, last: &Piece) {
+        if let [metric] = &last.metrics[..]
+            && last.end_ms < self.end_ms
+        {
+            self.metrics.retain(|other| other != metric);
+            self.metrics.push_front(metric.clone());
+            self.next_ms = last.end_ms + 1;
+        }
+    }
+
+    /// How many metrics are left, in fractions too.
+    pub(super) fn left(&self) -> f64 {
+        self.metrics.len() as f64 - (self.next_ms - self.start_ms) as f64 / self.length_ms()
+    }
+
+    /// The piece to read now. It stays so until [`Plan::done`] or [`Plan::too_large`].
+    pub(super) fn next(&self) -> Option<Piece> {
+        let first = self.metrics.front()?;
+        let mut piece = Piece {
+            metrics: vec![first.clone()],
+            start_ms: self.next_ms,
+            end_ms: self.end_ms,
+        };
+        let (mut bytes, mut names) = (self.expected_of(first), first.len());
+        if bytes > PIECE_BYTES / 2.0 {
+            let length_ms = (self.length_ms() * PIECE_BYTES / 2.0 / bytes) as i64;
+            piece.end_ms = self.end_ms.min(self.next_ms + length_ms.max(1) - 1);
+        } else if self.next_ms == self.start_ms {
+            let fits = |metric: &&String| {
+                (bytes, names) = (bytes + self.expected_of(metric), names + metric.len() + 1);
+                bytes <= PIECE_BYTES / 2.0 && names <= NAMES_BYTES
+            };
+            piece
+                .metrics
+                .extend(self.metrics.iter().skip(1).take_while(fits).cloned());
+        }
+        Some(piece)
+    }
+
+    /// Makes the next piece half as large at most.
+    pub(super) fn too_large(&mut self, piece: &Piece) {
+        let least = PIECE_BYTES / piece.metrics.len() as f64 / self.share_of(piece);
+        for metric in &piece.metrics {
+            let expected = self.expected.entry(metric.clone()).or_default();
+            *expected = expected.max(least);
+        }
+    }
+
+    /// Moves past a piece, in which `found` was.
+    pub(super) fn done(&mut self, piece: &Piece, found: &[SeriesData]) {
+        let mut bytes: HashMap<&str, f64> = HashMap::new();
+        for series in found {
+            *bytes
+                .entry(series.labels.metric_name().unwrap_or_default())
+                .or_default() += piece.bytes_of(series);
+        }
+        for metric in &piece.metrics {
+            let measured = bytes.get(metric.as_str()).unwrap_or(&0.0) / self.share_of(piece);
+            let expected = self.expected.entry(metric.clone()).or_default();
+            *expected = measured.max(*expected * DECAY);
+        }
+        self.next_ms = piece.end_ms + 1;
+        if piece.end_ms == self.end_ms {
+            self.metrics.drain(..piece.metrics.len());
+            self.next_ms = self.start_ms;
+        }
+    }
+
+    fn expected_of(&self, metric: &str) -> f64 {
+        self.expected.get(metric).copied().unwrap_or_default()
+    }
+
+    fn length_ms(&self) -> f64 {
+        (self.end_ms - self.start_ms + 1) as f64
+    }
+
+    fn share_of(&self, piece: &Piece) -> f64 {
+        (piece.end_ms - piece.start_ms + 1) as f64 / self.length_ms()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Goes through a plan whose metrics take so many bytes each millisecond. Returns the pieces that fit, and how many
+    /// didn't.
+    fn walk(plan: &mut Plan, bytes_per_ms: impl Fn(&str) -> f64) -> (Vec<Piece>, usize) {
+        let (mut pieces, mut in_vain) = (Vec::new(), 0);
+        while let Some(piece) = plan.next() {
+            let rate: f64 = piece.metrics.iter().map(|metric| bytes_per_ms(metric)).sum();
+            if piece.can_be_cut() && rate * (piece.end_ms - piece.start_ms + 1) as f64 > PIECE_BYTES {
+                plan.too_large(&piece);
+                in_vain += 1;
+            } else {
+                plan.done(&piece, &[]);
+                pieces.push(piece);
+            }
+        }
+        (pieces, in_vain)
+    }
+
+    fn names(count: usize) -> Vec<String> {
+        (0..count).map(|number| format!("m{number:04}")).collect()
+    }
+
+    #[test]
+    fn every_time_of_every_metric_is_in_one_piece_and_in_order() {
+        let mut plan = Plan::default();
+        plan.begin(names(3_000), &(-5..=3_599_994));
+        let (pieces, in_vain) = walk(&mut plan, |metric| if metric == "m1700" { 400.0 } else { 0.001 });
+        let mut next_ms: HashMap<String, i64> = names(3_000).into_iter().map(|name| (name, -5)).collect();
+        for piece in &pieces {
+            assert!(piece.metrics.join("|").len() <= NAMES_BYTES);
+            for metric in &piece.metrics {
+                assert_eq!(
+                    next_ms.insert(metric.clone(), piece.end_ms + 1),
+                    Some(piece.start_ms)
+                );
+            }
+        }
+        assert!(next_ms.values().all(|next_ms| *next_ms == 3_599_995));
+        assert!(pieces.len() + in_vain < 100, "{} and {in_vain}", pieces.len());
+    }
+
+    #[test]
+    fn what_never_fits_ends_in_single_milliseconds() {
+        let mut plan = Plan::default();
+        plan.begin(names(2), &(0..=9));
+        assert_eq!(walk(&mut plan, |_| 2.0 * PIECE_BYTES).0.len(), 20);
+    }
+
+    #[test]
+    fn a_metric_is_resumed_where_it_was() {
+        let mut plan = Plan::default();
+        plan.begin(names(3), &(0..=99));
+        let piece = |metrics: &[&str], start_ms, end_ms| Piece {
+            metrics: metrics.iter().map(|name| (*name).to_owned()).collect(),
+            start_ms,
+            end_ms,
+        };
+        plan.resume_after(&piece(&["m0001"], 0, 49));
+        assert_eq!(plan.left(), 2.5);
+        let rest = [piece(&["m0001"], 50, 99), piece(&["m0000", "m0002"], 0, 99)];
+        assert_eq!(walk(&mut plan, |_| 0.0).0, rest);
+    }
+}
