@@ -19,6 +19,8 @@ use crate::error::StorageError;
 const ROWS_BYTES_MAX: usize = 4 << 20;
 /// What a kept column weighs beside its values, so that empty ones are bounded too.
 const COLUMN_WEIGHT: usize = 16;
+/// How far a series' next column is looked for, step by step: a search passes all columns within its time.
+const LOOK_AHEAD_MS: [u64; 3] = [60_000, 3_600_000, u64::MAX];
 
 /// Where lookups look.
 #[derive(Clone, Copy)]
@@ -190,27 +192,34 @@ impl<D: Decode> Columns<D> {
     ) -> Result<Column<D::Value>, StorageError> {
         let decoder = &mut self.decoder;
         let mut loaded = None;
-        reader.visit(
-            source.db,
-            (generation, D::KIND),
-            series,
-            timestamp_ms..=i64::MAX,
-            |timestamps, bytes| {
-                let (None, Some(first), Some(last)) = (&loaded, timestamps.first(), timestamps.last()) else {
-                    return Ok(());
-                };
-                let values = decoder
-                    .decode_column(bytes, timestamps.len())
-                    .map_err(|detail| corrupt_series(source.key.shard, series.series, detail))?;
-                loaded = Some(Column {
-                    known_ms: timestamp_ms.min(*first)..=*last,
-                    timestamps: timestamps.clone(),
-                    weight: COLUMN_WEIGHT + values.iter().map(D::weight).sum::<usize>(),
-                    values,
-                });
-                Ok(())
-            },
-        )?;
+        for ahead_ms in LOOK_AHEAD_MS {
+            let until_ms = timestamp_ms.saturating_add_unsigned(ahead_ms);
+            reader.visit(
+                source.db,
+                (generation, D::KIND),
+                series,
+                timestamp_ms..=until_ms,
+                |timestamps, bytes| {
+                    let (None, Some(first), Some(last)) = (&loaded, timestamps.first(), timestamps.last())
+                    else {
+                        return Ok(());
+                    };
+                    let values = decoder
+                        .decode_column(bytes, timestamps.len())
+                        .map_err(|detail| corrupt_series(source.key.shard, series.series, detail))?;
+                    loaded = Some(Column {
+                        known_ms: timestamp_ms.min(*first)..=*last,
+                        timestamps: timestamps.clone(),
+                        weight: COLUMN_WEIGHT + values.iter().map(D::weight).sum::<usize>(),
+                        values,
+                    });
+                    Ok(())
+                },
+            )?;
+            if loaded.is_some() || until_ms >= generation.max_ms {
+                break;
+            }
+        }
         Ok(loaded.unwrap_or_else(|| Column {
             known_ms: timestamp_ms..=i64::MAX,
             timestamps: Arc::default(),
