@@ -9,7 +9,7 @@ use http::header::RETRY_AFTER;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use quorate_outgoing::{Client, Error, HttpConfig, MaskedUrl, Request};
 
-use crate::print;
+use crate::import::progress::warn;
 
 /// Tries of a request before the export fails. The pauses between them take a minute.
 const TRIES: u32 = 10;
@@ -94,7 +94,7 @@ impl Receiver {
             if tries == TRIES {
                 return Err(error).with_context(|| format!("{TRIES} tries"));
             }
-            print::note(format_args!("warning: {error:#}; trying again"));
+            warn(format_args!("{error:#}; trying again"));
             tokio::time::sleep(pause.max(wait.unwrap_or_default().min(LONGEST_WAIT))).await;
             (pause, tries) = (LONGEST_PAUSE.min(pause * 2), tries + 1);
         }
@@ -125,6 +125,7 @@ impl Receiver {
         }
         let said = String::from_utf8_lossy(&response.body);
         let answer = format!("{} answered {}: {:.1000}", self.url, response.status, said.trim());
+        let answer = answer.trim_end_matches(": ").to_owned();
         let seconds = response
             .headers
             .get(RETRY_AFTER)

@@ -10,7 +10,7 @@ use quorate_series::show_time_ms;
 
 use super::openmetrics::{Exemplars, quoted};
 use super::pieces::{PIECE_BYTES, Piece, Plan};
-use crate::print;
+use crate::import::progress::warn;
 
 /// A Prometheus takes nothing that is more than this behind its newest sample.
 const HOUR_MS: i64 = 3_600_000;
@@ -198,15 +198,37 @@ impl Source {
 
     /// All exemplars at these times. `max_exemplars_per_shard` bounds them.
     pub(super) async fn exemplars(&self, times_ms: &RangeInclusive<i64>) -> anyhow::Result<Exemplars> {
+        let failure = "can't read the exemplars";
+        match self.ask_exemplars(times_ms, "").await {
+            // Those of many shards are more than a client takes in one answer.
+            Err(ClientError::Protocol { .. }) => {}
+            answer => return answer.context(failure),
+        }
         let mut all = Exemplars::new();
-        for selector in self.selectors("") {
+        for metric in self.metrics(times_ms.clone(), "").await? {
+            all.extend(
+                self.ask_exemplars(times_ms, &any_of(&[metric]))
+                    .await
+                    .context(failure)?,
+            );
+        }
+        Ok(all)
+    }
+
+    async fn ask_exemplars(
+        &self,
+        times_ms: &RangeInclusive<i64>,
+        more: &str,
+    ) -> Result<Exemplars, ClientError> {
+        let mut all = Exemplars::new();
+        for selector in self.selectors(more) {
             let found = self.client.exemplars(
                 &selector,
                 *times_ms.start(),
                 asked_end(*times_ms.end()),
                 self.read,
             );
-            let found = found.await.context("can't read the exemplars")?;
+            let found = found.await?;
             all.extend(
                 found
                     .into_iter()
@@ -259,7 +281,7 @@ impl Failures {
         if !error.is_retryable() || self.0 == TRIES {
             return Err(error.into());
         }
-        print::note(format_args!("warning: {error}; trying again"));
+        warn(format_args!("{error}; trying again"));
         tokio::time::sleep(FIRST_PAUSE * 2u32.pow(self.0)).await;
         Ok(())
     }

@@ -18,7 +18,7 @@ use super::pieces::{Piece, Plan};
 use super::receiver::Receiver;
 use super::remote_write::{Body, runs};
 use super::source::hour_around;
-use crate::print;
+use crate::import::progress::warn;
 use crate::table::counted;
 
 /// How far an export is.
@@ -153,8 +153,8 @@ impl Export<'_> {
         self.job.state.position.in_doubt = in_doubt && taken.is_err();
         let at = show_time_ms(piece.start_ms);
         if !taken.with_context(|| format!("can't send the samples from {at} on"))? {
-            print::note(format_args!(
-                "warning: a request with {} from {at} on was sent again and refused as out of order, as Prometheus \
+            warn(format_args!(
+                "a request with {} from {at} on was sent again and refused as out of order, as Prometheus \
                  does if the first try has arrived",
                 counted(body.samples, "sample")
             ));

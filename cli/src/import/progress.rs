@@ -1,5 +1,6 @@
 //! How far an import or an export is, for who waits for it.
 
+use std::fmt::Display;
 use std::io::{IsTerminal as _, Write as _};
 use std::time::{Duration, Instant};
 
@@ -8,6 +9,14 @@ use crate::print;
 
 /// Between two lines of progress: on a terminal, and elsewhere.
 const PROGRESS: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));
+
+/// Writes a warning in the place of a line of progress.
+pub(crate) fn warn(warning: impl Display) {
+    if std::io::stderr().is_terminal() {
+        let _unread = write!(std::io::stderr(), "\r\x1b[K");
+    }
+    print::note(format_args!("warning: {warning}"));
+}
 
 /// Progress on stderr: a line that is rewritten on a terminal, a line now and then elsewhere.
 pub(crate) struct Progress {

@@ -49,8 +49,8 @@ impl Totals {
     pub(crate) fn advice(&self) -> impl Iterator<Item = &'static str> {
         self.refused.keys().filter_map(|reason| match reason.as_str() {
             "too_old" => Some(
-                "to keep older samples, raise the retention and run the command again: quorate cluster limits set \
-                 retention=400d\nto leave them out, give a later --start",
+                "to keep older samples, raise the retention and run the command again: \
+                 quorate cluster limits set retention=400d\nto leave them out, give a later --start",
             ),
             "out_of_order" => Some(
                 "to fill in the past of series that have newer samples, upgrade all nodes and run `quorate cluster finalize`",

@@ -408,7 +408,7 @@ fn advise_backfill(refusals: &mut [Refused], format_level: u32) {
     let is_late = |refused: &&mut Refused| refused.reason == RejectReason::OutOfOrder.as_str();
     if let Some(late) = refusals.iter_mut().find(is_late) {
         late.first += if format_level >= level::BACKFILL {
-            "; to fill in the past, use `quorate import` or add backfill=true to the URL"
+            "; to fill in the past, add backfill=true to the URL, or see `quorate import --help`"
         } else {
             "; filling in the past needs a newer format level: upgrade all nodes, then run `quorate cluster finalize`"
         };
