@@ -58,6 +58,11 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("FILE", "quorate.yaml"),
     ("{name}=N", "max_series=7"),
     ("max_samples_per_second=N", "max_samples_per_second=7"),
+    ("max_series=N", "max_series=7"),
+    ("max_series_per_shard=N", "max_series_per_shard=2000000"),
+    ("{name}={given}", "retention=90d"),
+    ("retention={wanted}", "retention=90d"),
+    ("retention={undo}", "retention=90d"),
     ("{tenant}", "team"),
     ("old.om.gz", "samples.om.gz"),
 ];

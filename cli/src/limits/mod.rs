@@ -28,9 +28,7 @@ pub(super) enum LimitsCommand {
         #[command(flatten)]
         nodes: NodesArgs,
     },
-    /// Change limits, at once and in the whole cluster.
-    ///
-    /// Before it shortens a retention, it says which samples will go, and at a terminal it asks.
+    /// Change limits, at once and in the whole cluster. At a terminal, it asks before it shortens a retention.
     Set {
         /// NAME=VALUE, such as max_series=500000 or retention=30d. NAME=default gives a tenant the limit of
         /// all again. max_series and max_series_per_shard count active series. 0 is no limit for max_series and
