@@ -219,6 +219,16 @@ pub type Tested = (&'static str, &'static str, &'static str);
 /// Planted bugs that no scenario shows. The test may be any of the workspace; nodes that it starts have the bug too.
 pub const TESTED: &[Tested] = &[
     (
+        "tombstone_dropped_unread",
+        "storage/tests/rewriting.rs",
+        "only_the_day_with_deleted_samples_is_rewritten",
+    ),
+    (
+        "merged_before_deletion_durable",
+        "storage/tests/rewriting.rs",
+        "a_merge_takes_effect_only_when_its_deletions_are_durable",
+    ),
+    (
         "shortened_log_unnoticed",
         "raft-log/src/log/journal/tests.rs",
         "a_segment_that_is_cut_at_the_end_of_a_record_is_refused",

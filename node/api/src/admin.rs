@@ -34,4 +34,7 @@ pub trait AdminApi: Send + Sync {
     /// Deletes what is stored of the series that match when each shard gets to it. What is written later
     /// stays. Deleting again after an error is harmless.
     fn delete_series(&self, caller: Caller, params: DeleteParams) -> BoxFuture<'_, Result<(), ApiError>>;
+    /// Removes deleted samples from the disks of all nodes, and deletes first what the retention of the caller's tenant
+    /// hides. Returns when that is done, with a warning for each node or shard that did not take part.
+    fn clean_tombstones(&self, caller: Caller) -> BoxFuture<'_, Result<Vec<String>, ApiError>>;
 }

@@ -34,6 +34,9 @@ const REPORT_HEADER: &str = "quorate-read-report";
 /// Longest [`REPORT_HEADER`]; proxies commonly refuse more than 8 KiB of headers.
 const MAX_REPORT_BYTES: usize = 4 << 10;
 
+/// The longest that `clean_tombstones` waits. It rewrites whole days, for which the timeout of queries is too short.
+const CLEANING_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3600);
+
 /// A finished query, ready to be written.
 pub(super) struct Reply {
     data: Data,
@@ -212,9 +215,31 @@ pub(super) async fn delete_series(State(app): State<App>, request: Request) -> R
     no_content(deleted.await)
 }
 
-/// Deleted samples leave the disk when their rows are rewritten or expire; there is nothing to ask for.
-pub(super) async fn clean_tombstones(State(app): State<App>) -> Response {
-    no_content(app.backend.apis().and_then(|apis| apis.admin.check()))
+/// Removes deleted samples from all disks. The answer has no content, as in Prometheus, unless there are warnings.
+pub(super) async fn clean_tombstones(State(app): State<App>, request: Request) -> Response {
+    let (grant, arrived) = (super::grant(request.extensions()).cloned(), Instant::now());
+    let cleaned = async {
+        let (
+            Asked {
+                apis,
+                mut caller,
+                params,
+            },
+            _,
+        ) = ask(&app, request).await?;
+        apis.admin.check()?;
+        caller.deadline = arrived + params.timeout(CLEANING_TIMEOUT)?;
+        let what = format!(
+            "clean tombstones and delete the expired samples of tenant {}",
+            caller.tenant
+        );
+        apis.access.record(&grant?, what).await?;
+        apis.admin.clean_tombstones(caller).await
+    };
+    match cleaned.await {
+        Ok(warnings) if !warnings.is_empty() => with_warnings("null".into(), &warnings),
+        cleaned => no_content(cleaned.map(drop)),
+    }
 }
 
 fn no_content(done: Result<(), ApiError>) -> Response {

@@ -2,9 +2,10 @@
 //! then the log that they made superfluous is purged.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_fault::crash_point;
-use quorate_raft_log::{AsyncRuntime, Group, RaftLog, RiderRow, run_blocking};
+use quorate_raft_log::{AsyncRuntime, Group, GroupStatus, RaftLog, RiderRow, run_blocking};
 use quorate_storage::{MergedGeneration, PendingFlush, Shard, StorageError};
 
 use super::ShardReplica;
@@ -12,6 +13,8 @@ use super::ShardReplica;
 /// Log entries kept after a flush, so that a replica that is only a little behind catches up from the
 /// log and needs no snapshot.
 pub const KEEP_ENTRIES: u64 = 512;
+/// How long a purge is waited for. It is held up while entries are sent to another replica.
+const PURGE_WAIT: Duration = Duration::from_secs(1);
 
 /// Flushes a shard. `written` is called when the rows are written that nothing refers to yet. The index up to
 /// which the shard is durable then; `None` if there was nothing to flush, or the process is stopping.
@@ -75,7 +78,7 @@ pub async fn flush_and_purge(replica: &ShardReplica, log: &RaftLog) {
         Ok(Some(index)) => {
             replica.flushed(flushing);
             crash_point!("purge_before");
-            purge(replica.group(), index).await;
+            purge(replica.group(), index.saturating_sub(KEEP_ENTRIES)).await;
         }
         Ok(None) => {}
         Err(e) => {
@@ -86,10 +89,29 @@ pub async fn flush_and_purge(replica: &ShardReplica, log: &RaftLog) {
     }
 }
 
-async fn purge(group: &Group, flushed: u64) {
-    if let Err(e) = group.purge(flushed.saturating_sub(KEEP_ENTRIES)).await {
-        tracing::warn!(shard = group.group(), error = %e, "the log was not purged; the next flush tries again");
+/// Purges also the entries that are kept otherwise, as they may hold deleted samples. A leader keeps those that a
+/// follower lacks.
+pub(crate) async fn purge_flushed(replica: &ShardReplica) {
+    let group = replica.group();
+    let flushed = replica.storage().durable().position.map_or(0, |at| at.index);
+    let matched = group
+        .status()
+        .matched
+        .into_values()
+        .map(Option::unwrap_or_default);
+    if let Some(upto) = purge(group, matched.fold(flushed.saturating_sub(1), u64::min)).await {
+        let is_done = |status: &GroupStatus| status.purged.is_some_and(|purged| purged.index >= upto);
+        // If it takes longer, the space comes back with the timer that reclaims it.
+        let _ = group.wait_for("the purge", PURGE_WAIT, is_done).await;
     }
+}
+
+/// The index up to which the group is going to purge.
+async fn purge(group: &Group, upto: u64) -> Option<u64> {
+    group.purge(upto).await.unwrap_or_else(|e| {
+        tracing::warn!(shard = group.group(), error = %e, "the log was not purged; the next flush tries again");
+        None
+    })
 }
 
 /// Has a shard do something that blocks.

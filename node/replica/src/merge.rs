@@ -1,19 +1,24 @@
-//! Merging of flushed generations: one shard at a time, at a bounded rate, beside everything else.
+//! Merging of flushed generations, and rewriting them without deleted samples: one shard at a time, at a bounded rate,
+//! beside everything else.
 
-use std::ops::ControlFlow;
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use quorate_storage::{Merge, MergedGeneration, StorageError};
+use quorate_raft_log::ReplicaId;
+use quorate_storage::{Merge, MergedGeneration, Urgency};
 use tokio::task::JoinHandle;
-use tokio_util::sync::CancellationToken;
 
-use super::flush::swap;
-use super::{RaftLog, ShardReplica};
+use super::cleanings::CleaningError;
+use super::flush::{flush_and_purge, purge_flushed, swap};
+use super::pace::Throttle;
+use super::rounds::{Backlog, Rounds, Step, is_pressing};
+use super::{RaftLog, ShardReplica, Shards};
 
-/// A merge waits when it is this far ahead of its rate.
-const AHEAD: Duration = Duration::from_millis(20);
+/// A flush takes the deleted ones of a quarter of a million series out of the index. A round has at most this many for a
+/// replica, so that it ends while deletions keep coming.
+const INDEX_FLUSHES_MAX: u32 = 1_000;
 
 /// What merges did since the start of the process.
 #[derive(Debug, Default)]
@@ -53,148 +58,308 @@ impl CompactionStats {
     }
 }
 
-type Merging = JoinHandle<Result<Option<MergedGeneration>, StorageError>>;
+/// The disk space that purged entries of a node's logs still take.
+pub trait LogSpace: Send + Sync {
+    /// Makes it possible to remove all that is written so far, once it is purged.
+    fn close_segment(&self);
+    /// Gives back what reclaiming the logs leaves. Blocks.
+    fn release(&self) -> io::Result<()>;
+}
+
+/// What a job leaves to be put in place, or why it failed.
+type Outcome = Result<Option<(Arc<ShardReplica>, MergedGeneration)>, String>;
+
+/// Work on a thread that may block.
+struct Job {
+    handle: JoinHandle<Outcome>,
+    /// There once it has ended.
+    outcome: Option<Outcome>,
+    /// `None` for an ordinary merge.
+    step: Option<Step>,
+}
 
 /// Merges for all shards of a node.
 pub(crate) struct Merges {
+    shards: Arc<Shards>,
+    log: RaftLog,
+    space: Arc<dyn LogSpace>,
     stats: Arc<CompactionStats>,
-    /// Encoded bytes read in a second at most.
-    bytes_per_second: u64,
-    stop: CancellationToken,
-    running: Option<(Arc<ShardReplica>, Merging)>,
+    throttle: Throttle,
+    rounds: Rounds,
+    running: Option<Job>,
+    /// The last job has failed, so the next one waits for the caller's timer.
+    has_failed: bool,
     /// The shard that was merged last; the next one has its turn.
     last: u32,
+    /// Ordinary merges since the last step of a round.
+    ordinary: usize,
 }
 
 impl Merges {
-    pub(crate) fn new(stats: Arc<CompactionStats>, bytes_per_second: u64, stop: CancellationToken) -> Merges {
+    pub(crate) fn new(
+        (shards, log, space): (Arc<Shards>, RaftLog, Arc<dyn LogSpace>),
+        stats: Arc<CompactionStats>,
+        throttle: Throttle,
+        flush_interval: Duration,
+    ) -> Merges {
         Merges {
+            shards,
+            log,
+            space,
             stats,
-            bytes_per_second,
-            stop,
+            throttle,
+            rounds: Rounds::new(flush_interval),
             running: None,
+            has_failed: false,
             last: 0,
+            ordinary: 0,
         }
     }
 
-    /// Takes up the result of a merge that is done, and begins the next. The caller does not flush
-    /// meanwhile: a shard takes one change at a time.
-    pub(crate) async fn step(&mut self, all: &[Arc<ShardReplica>], log: &RaftLog) {
-        if self
-            .running
-            .as_ref()
-            .is_some_and(|(_, merging)| merging.is_finished())
-        {
-            self.take_up(log).await;
+    /// Waits until there is a step to take: a job has ended, a round goes on, or somebody asks for one. It may be given
+    /// up at any time.
+    pub(crate) async fn news(&mut self) {
+        let has_steps = self.rounds.current.is_some() || self.shards.cleanings.waiting().is_some();
+        if has_steps && self.running.is_none() && !self.has_failed {
+            return tokio::task::yield_now().await;
         }
-        if self.running.is_some() || self.stop.is_cancelled() {
+        let ended = async {
+            match self.running.as_mut().filter(|job| job.outcome.is_none()) {
+                // A panic aborts the process through its hook, so only cancellation at shutdown is left.
+                Some(job) => job.outcome = Some((&mut job.handle).await.unwrap_or(Ok(None))),
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            () = ended => {}
+            () = self.shards.cleanings.news() => {}
+        }
+    }
+
+    /// Takes up the result of a job that is done, and begins the next. The caller does not flush
+    /// meanwhile: a shard takes one change at a time.
+    pub(crate) async fn step(&mut self, all: &[Arc<ShardReplica>]) {
+        let request = self.shards.cleanings.waiting();
+        let presses = |replica: &Arc<ShardReplica>| is_pressing(replica.storage().tombstone_bytes());
+        self.throttle.lift(request.is_some() || all.iter().any(presses));
+        self.has_failed = match self.running.take_if(|job| job.outcome.is_some()) {
+            Some(job) => !self.take_up(job).await,
+            None => false,
+        };
+        if self.has_failed || self.running.is_some() || self.throttle.is_stopped() {
             return;
         }
+        self.begin_round(all);
+        // Every shard may have an ordinary merge between two steps of a round, and neither kind starves the other.
+        let is_their_turn = self.rounds.current.is_none() || self.ordinary < all.len();
+        if is_their_turn && self.begin_ordinary(all) {
+            return;
+        }
+        self.ordinary = 0;
+        match self.rounds.current.as_mut().map(|round| round.steps.pop_front()) {
+            Some(Some(step)) => self.take_step(step, all).await,
+            Some(None) => self.end_round(),
+            None => {}
+        }
+    }
+
+    fn begin_round(&mut self, all: &[Arc<ShardReplica>]) {
+        let request = self.shards.cleanings.waiting();
+        if request.is_some() && !self.rounds.is_asked_for() {
+            let replicas = all.iter().map(|replica| replica.replica());
+            self.rounds.begin(replicas, request, Instant::now());
+        } else if self.rounds.current.is_none() {
+            let backlogs: Vec<Backlog> = all.iter().map(|replica| backlog(replica)).collect();
+            self.rounds.begin_if_due(&backlogs, Instant::now());
+        }
+    }
+
+    fn end_round(&mut self) {
+        if let Some(round) = self.rounds.end(Instant::now())
+            && let Some(request) = round.request
+        {
+            let error = round.failure.map(CleaningError::Failed);
+            self.shards.cleanings.answer(request, error);
+        }
+    }
+
+    /// Whether one was due.
+    fn begin_ordinary(&mut self, all: &[Arc<ShardReplica>]) -> bool {
         let (behind, ahead): (Vec<_>, Vec<_>) = all.iter().partition(|replica| replica.id() > self.last);
         let mut turns = behind.into_iter().chain(ahead);
-        let Some(replica) = turns.find(|replica| replica.storage().merge_due()).cloned() else {
-            return;
+        let Some(replica) = turns.find(|replica| replica.storage().merge_due()) else {
+            return false;
         };
         self.last = replica.id();
-        let shard = replica.storage().clone();
-        let mut pace = Pace::new(self.bytes_per_second, self.stop.clone());
-        let merging =
-            tokio::task::spawn_blocking(move || shard.merge(Merge::Due, &mut |bytes| pace.read(bytes)));
-        self.running = Some((replica, merging));
+        self.ordinary += 1;
+        self.begin_merge(replica.clone(), Merge::Due, None);
+        true
     }
 
-    async fn take_up(&mut self, log: &RaftLog) {
-        let Some((replica, merging)) = self.running.take() else {
-            return;
-        };
-        match merging.await {
-            Ok(Ok(Some(merged))) => {
-                if let Err(error) = self.put_in_place(&replica, merged, log).await {
-                    // Like a flush that fails: the cause is the disk.
-                    tracing::error!(shard = replica.id(), %error, "a merge failed; stopping so that nothing is lost");
-                    std::process::abort();
+    async fn take_step(&mut self, step: Step, all: &[Arc<ShardReplica>]) {
+        // A replica that has left is erased as a whole.
+        let find = |id: ReplicaId| all.iter().find(|replica| replica.replica() == id).cloned();
+        match step {
+            Step::List(id) => {
+                if let Some(replica) = find(id) {
+                    self.list(&replica).await;
                 }
             }
-            Ok(Ok(None)) => {}
-            Ok(Err(error)) => {
-                self.stats.failures.fetch_add(1, Ordering::Relaxed);
-                tracing::warn!(shard = replica.id(), %error, "stored generations were not merged; they stay as they are");
+            Step::Rewrite(id, day) => {
+                if let Some(replica) = find(id) {
+                    self.begin_merge(replica, Merge::Hidden(day), Some(step));
+                }
             }
-            // A panic aborts the process through its hook, so only cancellation at shutdown is left.
-            Err(_) => {}
+            Step::FlushIndex(id, left) => {
+                if let Some(replica) =
+                    find(id).filter(|replica| left > 0 && replica.storage().index_rewrite_due())
+                {
+                    flush_and_purge(&replica, &self.log).await;
+                    self.do_next(Step::FlushIndex(id, left - 1));
+                }
+            }
+            Step::Compact(id) => {
+                if let Some(replica) = find(id) {
+                    self.compact(replica).await;
+                }
+            }
+            Step::Release => self.release().await,
         }
     }
 
-    async fn put_in_place(
-        &self,
-        replica: &ShardReplica,
-        merged: MergedGeneration,
-        log: &RaftLog,
-    ) -> Result<(), StorageError> {
+    /// Flushes first: that makes deletions durable, and only then are series retired and the cuts of tenants moved
+    /// for a merge.
+    async fn list(&mut self, replica: &ShardReplica) {
+        flush_and_purge(replica, &self.log).await;
+        let (id, shard) = (replica.replica(), replica.storage());
+        self.rounds.note_size(id, shard.stats().flushed_bytes);
+        let urgency = match self.rounds.current.as_ref().and_then(|round| round.request) {
+            Some(_) => Urgency::Now,
+            None => Urgency::Background,
+        };
+        self.do_next(Step::Compact(id));
+        self.do_next(Step::FlushIndex(id, INDEX_FLUSHES_MAX));
+        for day in shard.rewrites(urgency).days.into_iter().rev() {
+            self.do_next(Step::Rewrite(id, day));
+        }
+    }
+
+    fn do_next(&mut self, step: Step) {
+        if let Some(round) = &mut self.rounds.current {
+            round.steps.push_front(step);
+        }
+    }
+
+    async fn compact(&mut self, replica: Arc<ShardReplica>) {
+        let id = replica.replica();
+        if !self.rounds.compacts(id, replica.storage().stats().flushed_bytes) {
+            return;
+        }
+        if let Some(round) = &mut self.rounds.current
+            && round.steps.back() != Some(&Step::Release)
+        {
+            round.steps.push_back(Step::Release);
+            self.space.close_segment();
+        }
+        // This also deletes the rows that readers held when they were replaced.
+        flush_and_purge(&replica, &self.log).await;
+        purge_flushed(&replica).await;
+        self.begin(Some(Step::Compact(id)), move || {
+            let compacted = replica.storage().compact_deleted_rows();
+            compacted.map(|()| None).map_err(|error| error.to_string())
+        });
+    }
+
+    async fn release(&mut self) {
+        // The journal removes nothing while its last purge is not synced.
+        let synced = self.log.write_rider(Vec::new()).await;
+        let reclaimed = synced.and(self.log.reclaim().await);
+        let space = self.space.clone();
+        self.begin(Some(Step::Release), move || {
+            let released = reclaimed.and_then(|()| space.release()).map(|()| None);
+            released.map_err(|error| format!("the space of the log was not given back: {error}"))
+        });
+    }
+
+    fn begin_merge(&mut self, replica: Arc<ShardReplica>, merge: Merge, step: Option<Step>) {
+        let mut pace = self.throttle.pace();
+        self.begin(step, move || {
+            let merged = replica.storage().merge(merge, &mut |bytes| pace.read(bytes));
+            let merged = merged.map_err(|error| error.to_string())?;
+            Ok(merged.map(|merged| (replica, merged)))
+        });
+    }
+
+    fn begin(&mut self, step: Option<Step>, work: impl FnOnce() -> Outcome + Send + 'static) {
+        self.running = Some(Job {
+            handle: tokio::task::spawn_blocking(work),
+            outcome: None,
+            step,
+        });
+    }
+
+    /// Whether the job went well.
+    async fn take_up(&mut self, job: Job) -> bool {
+        match job.outcome {
+            Some(Ok(Some((replica, merged)))) => {
+                let took_effect = self.put_in_place(&replica, merged).await;
+                // A snapshot or the retention has replaced the inputs, and the day may still hold hidden samples.
+                if let Some(step) = job.step.filter(|_| !took_effect) {
+                    self.do_next(step);
+                }
+                took_effect
+            }
+            Some(Err(error)) => {
+                self.stats.failures.fetch_add(1, Ordering::Relaxed);
+                tracing::warn!(%error, "stored generations were not merged; they stay as they are");
+                if let Some(round) = self.rounds.current.as_mut().filter(|_| job.step.is_some()) {
+                    round.failure.get_or_insert(error);
+                }
+                false
+            }
+            Some(Ok(None)) | None => true,
+        }
+    }
+
+    /// Whether it took effect.
+    async fn put_in_place(&self, replica: &ShardReplica, merged: MergedGeneration) -> bool {
+        if merged.needs_flush() {
+            flush_and_purge(replica, &self.log).await;
+        }
         let (inputs, samples) = (merged.inputs() as u64, merged.samples());
-        if swap(replica.storage(), merged, log).await? {
+        let swapped = swap(replica.storage(), merged, &self.log).await;
+        let took_effect = swapped.unwrap_or_else(|error| {
+            // Like a flush that fails: the cause is the disk.
+            tracing::error!(shard = replica.id(), %error, "a merge failed; stopping so that nothing is lost");
+            std::process::abort();
+        });
+        if took_effect && inputs > 0 {
             self.stats.merges.fetch_add(1, Ordering::Relaxed);
             self.stats.generations.fetch_add(inputs, Ordering::Relaxed);
             self.stats.samples.fetch_add(samples, Ordering::Relaxed);
         }
-        Ok(())
+        took_effect
     }
 
     /// Waits until nothing is merged any more. What was merged last and not taken up is given up.
     pub(crate) async fn finish(&mut self) {
-        if let Some((_, merging)) = self.running.take() {
-            let _ = merging.await;
+        self.shards
+            .cleanings
+            .answer(u64::MAX, Some(CleaningError::Stopping));
+        if let Some(job) = self.running.take().filter(|job| job.outcome.is_none()) {
+            let _ = job.handle.await;
         }
     }
 }
 
-/// Keeps a merge at its rate.
-struct Pace {
-    started: Instant,
-    read: u64,
-    bytes_per_second: u64,
-    stop: CancellationToken,
-}
-
-impl Pace {
-    fn new(bytes_per_second: u64, stop: CancellationToken) -> Self {
-        Self {
-            started: Instant::now(),
-            read: 0,
-            bytes_per_second: bytes_per_second.max(1),
-            stop,
-        }
-    }
-
-    /// Notes what was read, and waits if that was too much. Runs on a thread that may block.
-    fn read(&mut self, bytes: u64) -> ControlFlow<()> {
-        self.read += bytes;
-        let due = Duration::from_secs_f64(self.read as f64 / self.bytes_per_second as f64);
-        let ahead = due.saturating_sub(self.started.elapsed());
-        if ahead > AHEAD && !self.stop.is_cancelled() {
-            std::thread::sleep(ahead);
-        }
-        match self.stop.is_cancelled() {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_merge_keeps_its_rate_and_stops() {
-        let stop = CancellationToken::new();
-        let mut pace = Pace::new(1 << 20, stop.clone());
-        for _ in 0..4 {
-            assert!(pace.read(32 << 10).is_continue());
-        }
-        // An eighth of a second's bytes took nearly as long.
-        assert!(pace.started.elapsed() >= Duration::from_millis(100));
-        stop.cancel();
-        assert!(pace.read(1 << 30).is_break());
+fn backlog(replica: &ShardReplica) -> Backlog {
+    let shard = replica.storage();
+    let tombstone_bytes = shard.tombstone_bytes();
+    Backlog {
+        replica: replica.replica(),
+        tombstone_bytes,
+        waits: tombstone_bytes > 0
+            || shard.index_rewrite_due()
+            || !shard.rewrites(Urgency::Background).days.is_empty(),
     }
 }

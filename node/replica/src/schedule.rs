@@ -10,7 +10,8 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::flush::flush_and_purge;
-use super::merge::Merges;
+use super::merge::{LogSpace, Merges};
+use super::pace::Throttle;
 use super::{CompactionStats, RaftLog, Shards};
 
 /// When to flush.
@@ -34,18 +35,25 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub async fn run_flushes(
     shards: Arc<Shards>,
     log: RaftLog,
+    space: Arc<dyn LogSpace>,
     policy: FlushPolicy,
     stats: Arc<CompactionStats>,
     memory_is_tight: impl Fn() -> bool + Send,
     stop: CancellationToken,
 ) {
-    let mut merges = Merges::new(stats, policy.compaction_rate, stop.clone());
+    let mut merges = Merges::new(
+        (shards.clone(), log.clone(), space),
+        stats,
+        Throttle::new(policy.compaction_rate, stop.clone()),
+        policy.interval,
+    );
     let started = Instant::now();
     let mut last: HashMap<ReplicaId, Instant> = HashMap::new();
     loop {
         tokio::select! {
             () = stop.cancelled() => return merges.finish().await,
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
+            () = merges.news() => {}
         }
         let all = shards.with_successors();
         let count = u32::try_from(all.len()).unwrap_or(u32::MAX).max(1);
@@ -57,11 +65,11 @@ pub async fn run_flushes(
             let relieves = memory_is_tight()
                 && since.elapsed() >= RELIEF_INTERVAL
                 && replica.unflushed_bytes() >= RELIEF_BYTES;
-            if due || relieves {
+            if due || relieves || replica.storage().has_many_ended() {
                 flush_and_purge(replica, &log).await;
                 last.insert(replica.replica(), Instant::now());
             }
         }
-        merges.step(&all, &log).await;
+        merges.step(&all).await;
     }
 }

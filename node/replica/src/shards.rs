@@ -10,6 +10,7 @@ use quorate_storage::Shard;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::cleanings::{CleaningError, Cleanings};
 use super::{Group, Unflushed};
 
 /// A replica of one shard on this node.
@@ -119,6 +120,7 @@ impl ShardReplica {
 pub struct Shards {
     open: RwLock<BTreeMap<(u32, ReplicaId), Arc<ShardReplica>>>,
     erased: AtomicU64,
+    pub(crate) cleanings: Cleanings,
 }
 
 impl Shards {
@@ -151,6 +153,12 @@ impl Shards {
     /// Every open replica, by shard and id.
     pub fn with_successors(&self) -> Vec<Arc<ShardReplica>> {
         self.open.read().values().cloned().collect()
+    }
+
+    /// Removes from the disk, at full speed, what all replicas have deleted so far, and what tenants' retentions hide.
+    /// The work goes on if the caller gives up.
+    pub async fn clean(&self) -> Result<(), CleaningError> {
+        self.cleanings.ask().await
     }
 
     /// Replicas that left this node and were erased since it started.

@@ -9,6 +9,7 @@ use quorate_cluster::meta::{META_GROUP, decode_command};
 use quorate_cluster::{CurrentView, Leaders, MetaReplica, propose_error};
 use quorate_proto::internal::peer_server::Peer;
 use quorate_proto::internal::{
+    CleanTombstonesRequest, CleanTombstonesResponse, DeleteExpiredRequest, DeleteExpiredResponse,
     EvaluatePartRequest, EvaluatePartResponse, ForwardRequest, ForwardResponse, FoundRequest, FoundResponse,
     HelloRequest, HelloResponse, MetaRequest, MetaResponse, ReadChangesRequest, ReadChangesResponse,
     ReadExtrasRequest, ReadExtrasResponse, ReadIndexRequest, ReadIndexResponse, ReadShardRequest,
@@ -123,6 +124,26 @@ impl Peer for PeerService {
     ) -> Result<Response<ShardCommandResponse>, Status> {
         let node = self.node(request.metadata())?;
         Ok(Response::new(node.commands.serve(request.into_inner()).await))
+    }
+
+    async fn delete_expired(
+        &self,
+        request: Request<DeleteExpiredRequest>,
+    ) -> Result<Response<DeleteExpiredResponse>, Status> {
+        let node = self.node(request.metadata())?;
+        Ok(Response::new(
+            node.commands.delete_expired_here(request.into_inner()).await?,
+        ))
+    }
+
+    async fn clean_tombstones(
+        &self,
+        request: Request<CleanTombstonesRequest>,
+    ) -> Result<Response<CleanTombstonesResponse>, Status> {
+        let node = self.node(request.metadata())?;
+        Ok(Response::new(
+            node.commands.clean_here(request.into_inner()).await?,
+        ))
     }
 
     async fn read_index(

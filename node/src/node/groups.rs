@@ -36,6 +36,12 @@ pub(super) struct Groups {
 }
 
 impl Groups {
+    /// What the database keeps of deleted data.
+    pub(super) fn leftovers(&self) -> Arc<database::Leftovers> {
+        let (db, journal) = (self.db.clone(), self.journal.clone());
+        Arc::new(database::Leftovers { db, journal })
+    }
+
     pub(super) fn documents(&self) -> DocumentStore {
         DocumentStore {
             view: self.view.clone(),

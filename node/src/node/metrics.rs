@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use quorate_metrics::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons, TenantMetrics};
 use quorate_raft_log::WriterStats;
 use quorate_replica::Group;
-use quorate_storage::{ExtraCounts, ShardStats};
+use quorate_storage::{ExtraCounts, ShardStats, Urgency};
 use quorate_write::InvalidExtras;
 
 use super::Node;
@@ -38,6 +38,7 @@ impl MetricSource for NodeMetrics {
             return CoreMetrics::default();
         };
         let (mut reads, mut retired_series) = (0, 0);
+        let (mut tombstones, mut rewrite_bytes) = (0, 0);
         let mut extras = ExtraMetrics::default();
         let mut groups = vec![group_metrics(&node, &node.groups.meta.group)];
         for replica in node.groups.shards.all() {
@@ -53,6 +54,8 @@ impl MetricSource for NodeMetrics {
             metrics.queue_depth = node.batchers.depth(replica.id()) as u64;
             reads += replica.reads();
             retired_series += stats.retired_series;
+            tombstones += stats.tombstones;
+            rewrite_bytes += replica.storage().rewrites(Urgency::Background).bytes;
             extras.add(&stats);
             groups.push(metrics);
         }
@@ -73,7 +76,11 @@ impl MetricSource for NodeMetrics {
                 buckets: buckets.collect(),
                 sum: log.sync.sum_us as f64 / 1e6,
             },
-            gauges: gauges(&node, &log).into_iter().chain(extras.gauges()).collect(),
+            gauges: gauges(&node, &log)
+                .into_iter()
+                .chain(extras.gauges())
+                .chain(rewrite_gauges(tombstones, rewrite_bytes))
+                .collect(),
             counters: log_counters(&log)
                 .into_iter()
                 .chain([
@@ -104,6 +111,21 @@ impl MetricSource for NodeMetrics {
             by_reason: extras.dropped(node.write.invalid_extras()).into(),
         }
     }
+}
+
+fn rewrite_gauges(tombstones: u64, bytes: u64) -> [(&'static str, &'static str, f64); 2] {
+    [
+        (
+            "quorate_tombstones",
+            "Deletions whose samples may still be on this node's disk, counted for each shard",
+            tombstones as f64,
+        ),
+        (
+            "quorate_compaction_pending_bytes",
+            "Bytes of stored samples that wait to be rewritten without deleted and expired ones",
+            bytes as f64,
+        ),
+    ]
 }
 
 fn limited_tenants(node: &Node) -> Vec<TenantMetrics> {

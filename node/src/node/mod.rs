@@ -398,11 +398,17 @@ impl Node {
             let memory = memory.clone();
             move || memory.is_tight()
         };
-        essential(
-            tasks,
-            "flushes",
-            run_flushes(shards, log.clone(), policy, compaction, is_tight, stop.clone()),
+        let space = self.groups.leftovers();
+        let flushes = run_flushes(
+            shards,
+            log.clone(),
+            space,
+            policy,
+            compaction,
+            is_tight,
+            stop.clone(),
         );
+        essential(tasks, "flushes", flushes);
         let level = self.level.clone().run(config.finalize_after, stop.clone());
         essential(tasks, "format level", level);
         let watch = self.watch.clone();

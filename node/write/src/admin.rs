@@ -1,4 +1,4 @@
-//! Administration of what is stored: deletion of series.
+//! Administration of what is stored: deletion of series, and their removal from the disks.
 
 use std::sync::Arc;
 
@@ -58,6 +58,19 @@ impl Admin {
             .delete(view.shards(), &deletion, caller.deadline)
             .await
     }
+
+    async fn clean(&self, caller: Caller) -> Result<Vec<String>, ApiError> {
+        self.check()?;
+        tracing::info!(tenant = %caller.tenant, "cleaning tombstones");
+        let warnings = self
+            .commands
+            .clean(&self.view, &caller.tenant, caller.deadline)
+            .await?;
+        for warning in &warnings {
+            tracing::warn!("{warning}");
+        }
+        Ok(warnings)
+    }
 }
 
 impl AdminApi for Admin {
@@ -73,5 +86,9 @@ impl AdminApi for Admin {
 
     fn delete_series(&self, caller: Caller, params: DeleteParams) -> BoxFuture<'_, Result<(), ApiError>> {
         self.delete(caller, params).boxed()
+    }
+
+    fn clean_tombstones(&self, caller: Caller) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
+        self.clean(caller).boxed()
     }
 }

@@ -1,5 +1,7 @@
 //! Commands other than writes for shards: found their way to the leader, which puts them into the log.
 
+mod clean;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,13 +15,13 @@ use quorate_proto::internal::shard_command_request::Command as Body;
 use quorate_proto::internal::{
     MatcherSet, QuotaRequest, SampleDeletion, ShardCommandRequest, ShardCommandResponse,
 };
-use quorate_replica::{ShardReplica, Shards};
+use quorate_replica::{MAX_TOMBSTONE_BYTES, ShardReplica, Shards};
 use quorate_storage::{Deletion, MAX_DELETION_MATCHERS, encode_deletion_entry};
 
 use super::quota::Quotas;
 
-/// Deletions of flushed samples that a shard remembers at most; each costs every read a little.
-const MAX_TOMBSTONES: u64 = 1_000;
+/// A deletion that waits for older ones to leave the disk looks this often whether they have.
+const TOMBSTONES_POLL: Duration = Duration::from_millis(100);
 
 /// Sends commands to the leaders of shards, and carries out those that others send.
 pub struct ShardCommands {
@@ -197,13 +199,27 @@ impl ShardCommands {
         done.unwrap_or_else(|_| Err(late(shard)))
     }
 
-    async fn execute_here(&self, shard: u32, body: Body, deadline: Instant) -> Result<bool, ApiError> {
-        let Some(replica) = self.shards.get(shard).filter(|replica| replica.leads()) else {
-            let what = format!("this node does not lead shard {shard}");
-            return Err(ApiError::new(ErrorCode::NotLeader, what));
+    /// The local replica of a shard, if it leads.
+    fn leading(&self, shard: u32) -> Result<Arc<ShardReplica>, ApiError> {
+        let other = || {
+            ApiError::new(
+                ErrorCode::NotLeader,
+                format!("this node does not lead shard {shard}"),
+            )
         };
+        self.shards
+            .get(shard)
+            .filter(|replica| replica.leads())
+            .ok_or_else(other)
+    }
+
+    async fn execute_here(&self, shard: u32, body: Body, deadline: Instant) -> Result<bool, ApiError> {
+        let replica = self.leading(shard)?;
         match body {
-            Body::Deletion(deletion) => self.delete_here(&replica, deletion).await.map(|()| true),
+            Body::Deletion(deletion) => self
+                .delete_here(&replica, deletion, deadline)
+                .await
+                .map(|()| true),
             Body::Quota(request) => {
                 let ask = |other, request, until| self.ask_for_quota(other, request, until);
                 self.quotas.execute(&replica, request, &ask, deadline).await
@@ -221,17 +237,24 @@ impl ShardCommands {
         async move { self.run(shard, &Body::Quota(request), deadline).await }.boxed()
     }
 
-    async fn delete_here(&self, replica: &ShardReplica, deletion: SampleDeletion) -> Result<(), ApiError> {
-        let tombstones = replica.storage().stats().tombstones;
-        if tombstones >= MAX_TOMBSTONES {
-            let what = format!(
-                "{tombstones} deletions of shard {} wait for its old samples to be compacted; retry later, \
-                 and delete with fewer and wider windows",
-                replica.id()
-            );
-            return Err(ApiError::new(ErrorCode::Overloaded, what));
-        }
+    async fn delete_here(
+        &self,
+        replica: &ShardReplica,
+        deletion: SampleDeletion,
+        deadline: Instant,
+    ) -> Result<(), ApiError> {
         let deletion = from_proto(deletion)?;
+        while replica.storage().tombstone_bytes() >= MAX_TOMBSTONE_BYTES {
+            if Instant::now() + 2 * TOMBSTONES_POLL >= deadline {
+                let what = format!(
+                    "shard {} is still removing earlier deletions from its disk: their tombstones take more than {} MiB; retry",
+                    replica.id(),
+                    MAX_TOMBSTONE_BYTES >> 20
+                );
+                return Err(ApiError::new(ErrorCode::Overloaded, what));
+            }
+            tokio::time::sleep(TOMBSTONES_POLL).await;
+        }
         let entry = encode_deletion_entry(self.gate.stamp()?, &deletion);
         let proposed = replica.group().propose(entry).await;
         proposed.map(drop).map_err(|e| propose_error(&e))

@@ -5,14 +5,26 @@
 //! written later are in later generations. The tombstone does not hide them, even at the same timestamps. Every
 //! reader of generations asks [`Tombstones::over`]. A merge leaves out hidden samples and gives the result a number
 //! above all bounds. If a deletion comes meanwhile, its bound is higher still, and it hides samples of the result
-//! too. When no generation is older than its bound, a tombstone is dropped.
+//! too. A tombstone is dropped when every older generation in its window is gone, or was found to hold nothing that
+//! it hides.
+//!
+//! Tombstones are the leaves of a few immutable trees, whose inner nodes know the series and the window of all below
+//! them. So a copy shares nearly everything, and a reader visits only the tombstones of its series.
+
+use std::collections::{BTreeMap, BinaryHeap};
+use std::sync::Arc;
 
 use quorate_series::varint::{Reader, put_i64, put_u64};
-use roaring::RoaringBitmap;
+use roaring::{MultiOps as _, RoaringBitmap};
 use smallvec::SmallVec;
 
 use crate::disk::meta_row::Generation;
 use crate::frame::{put_bitmap, take_bitmap};
+
+/// This many trees of one height become the children of one node.
+const FANOUT: usize = 16;
+/// About how much memory a tombstone takes besides its ids.
+const TOMBSTONE_BYTES: u64 = 160;
 
 /// Deleted samples of some series.
 #[derive(Clone, Debug, PartialEq)]
@@ -25,19 +37,109 @@ pub(crate) struct Tombstone {
     pub(crate) before: u64,
 }
 
+impl Tombstone {
+    fn window(&self) -> Window {
+        Window {
+            start_ms: self.start_ms,
+            end_ms: self.end_ms,
+            before: self.before,
+        }
+    }
+}
+
+/// A tombstone, or a tree of them.
+#[derive(Clone, Debug)]
+struct Node {
+    /// Of a tree, the smallest tombstone that hides all that its leaves hide.
+    covers: Tombstone,
+    /// 0 for a leaf.
+    height: u8,
+    leaves: usize,
+    bytes: u64,
+    children: Vec<Arc<Node>>,
+}
+
+impl Node {
+    fn leaf(tombstone: Tombstone) -> Self {
+        Self {
+            height: 0,
+            leaves: 1,
+            bytes: TOMBSTONE_BYTES + tombstone.series.serialized_size() as u64,
+            children: Vec::new(),
+            covers: tombstone,
+        }
+    }
+
+    /// `None` without children.
+    fn above(children: Vec<Arc<Node>>, height: u8) -> Option<Arc<Self>> {
+        let covered = || children.iter().map(|child| &child.covers);
+        let covers = Tombstone {
+            start_ms: covered().map(|t| t.start_ms).min()?,
+            end_ms: covered().map(|t| t.end_ms).max()?,
+            before: covered().map(|t| t.before).max()?,
+            series: covered().map(|t| &t.series).union(),
+        };
+        Some(Arc::new(Self {
+            covers,
+            height,
+            leaves: children.iter().map(|child| child.leaves).sum(),
+            bytes: children.iter().map(|child| child.bytes).sum(),
+            children,
+        }))
+    }
+
+    /// The tree of the leaves that `keep`, which has to hold for a tree if it holds for any of its leaves.
+    fn filtered(self: &Arc<Self>, keep: &impl Fn(&Tombstone) -> bool) -> Option<Arc<Self>> {
+        if !keep(&self.covers) {
+            return None;
+        }
+        let children = self.children.iter().filter_map(|child| child.filtered(keep));
+        let children: Vec<_> = children.collect();
+        if self.height == 0 || children.iter().map(|child| child.leaves).sum::<usize>() == self.leaves {
+            return Some(self.clone());
+        }
+        Self::above(children, self.height)
+    }
+}
+
+/// Visits the leaves that are `wanted`, oldest first. That has to hold for a tree if it holds for any of its leaves.
+fn visit<'a>(
+    nodes: &'a [Arc<Node>],
+    wanted: &impl Fn(&Tombstone) -> bool,
+    found: &mut impl FnMut(&'a Tombstone),
+) {
+    for node in nodes.iter().filter(|node| wanted(&node.covers)) {
+        match node.height {
+            0 => found(&node.covers),
+            _ => visit(&node.children, wanted, found),
+        }
+    }
+}
+
 /// All tombstones of a shard.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Tombstones {
-    list: Vec<Tombstone>,
+    /// Oldest and highest first, with fewer than [`FANOUT`] of each height.
+    trees: Vec<Arc<Node>>,
+    /// By a generation's number, the bound up to which tombstones were found to hide nothing of it. This is not
+    /// stored: after a restart the generation is read again.
+    unaffected: Arc<BTreeMap<u64, u64>>,
+}
+
+impl PartialEq for Tombstones {
+    fn eq(&self, other: &Self) -> bool {
+        self.list() == other.list()
+    }
 }
 
 /// What is hidden of one series.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mask {
+    /// Ascending and disjoint.
     windows: SmallVec<[Window; 1]>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Window {
     start_ms: i64,
     end_ms: i64,
@@ -45,11 +147,48 @@ struct Window {
 }
 
 impl Mask {
+    /// Where windows overlap, the highest bound counts.
+    fn of(mut windows: SmallVec<[Window; 1]>) -> Self {
+        if windows.len() < 2 {
+            return Self { windows };
+        }
+        windows.sort_unstable_by_key(|w| w.start_ms);
+        let mut later = windows.iter().peekable();
+        let (mut open, mut disjoint) = (BinaryHeap::<(u64, i64)>::new(), SmallVec::new());
+        let mut at_ms = Some(i64::MIN);
+        while let Some(start_ms) = at_ms {
+            while let Some(w) = later.next_if(|w| w.start_ms <= start_ms) {
+                open.push((w.before, w.end_ms));
+            }
+            while open.peek().is_some_and(|(_, end_ms)| *end_ms < start_ms) {
+                open.pop();
+            }
+            at_ms = later.peek().map(|w| w.start_ms);
+            if let Some(&(before, end_ms)) = open.peek() {
+                let end_ms = at_ms.map_or(end_ms, |next_ms| end_ms.min(next_ms - 1));
+                disjoint.push(Window {
+                    start_ms,
+                    end_ms,
+                    before,
+                });
+                at_ms = end_ms.checked_add(1);
+            }
+        }
+        Self { windows: disjoint }
+    }
+
     /// Whether the sample at this time is deleted from this generation.
     #[inline]
     pub(crate) fn hides(&self, generation: u64, timestamp_ms: i64) -> bool {
-        let hidden = |w: &Window| generation < w.before && (w.start_ms..=w.end_ms).contains(&timestamp_ms);
-        self.windows.iter().any(hidden)
+        self.hides_within(generation, timestamp_ms, timestamp_ms)
+    }
+
+    /// Whether a sample at any time of an inclusive window would be.
+    #[inline]
+    fn hides_within(&self, generation: u64, start_ms: i64, end_ms: i64) -> bool {
+        let first = self.windows.partition_point(|w| w.end_ms < start_ms);
+        let mut touched = self.windows[first..].iter().take_while(|w| w.start_ms <= end_ms);
+        touched.any(|w| generation < w.before)
     }
 
     /// Whether nothing of the series is hidden.
@@ -62,60 +201,137 @@ impl Mask {
 impl Tombstones {
     /// What is hidden of a series.
     pub(crate) fn over(&self, series: u64) -> Mask {
+        self.within(series, i64::MIN, i64::MAX)
+    }
+
+    /// The same for a reader that asks about the times of an inclusive window only.
+    pub(crate) fn within(&self, series: u64, start_ms: i64, end_ms: i64) -> Mask {
         let Ok(id) = u32::try_from(series) else {
             return Mask::default();
         };
-        let windows = self
-            .list
-            .iter()
-            .filter(|t| t.series.contains(id))
-            .map(|t| Window {
-                start_ms: t.start_ms,
-                end_ms: t.end_ms,
-                before: t.before,
-            });
-        Mask {
-            windows: windows.collect(),
+        self.mask(&|t| t.start_ms <= end_ms && t.end_ms >= start_ms && t.series.contains(id))
+    }
+
+    fn mask(&self, wanted: &impl Fn(&Tombstone) -> bool) -> Mask {
+        let mut windows = SmallVec::new();
+        visit(&self.trees, wanted, &mut |t| windows.push(t.window()));
+        Mask::of(windows)
+    }
+
+    fn list(&self) -> Vec<&Tombstone> {
+        let mut list = Vec::with_capacity(self.len());
+        visit(&self.trees, &|_| true, &mut |t| list.push(t));
+        list
+    }
+
+    /// Adds a tombstone; a recent one with the same window and bound takes its series in.
+    pub(crate) fn add(&mut self, mut tombstone: Tombstone) {
+        let same = |node: &&mut Arc<Node>| node.height == 0 && node.covers.window() == tombstone.window();
+        match self.trees.iter_mut().find(same) {
+            Some(known) => {
+                let known = Arc::make_mut(known);
+                tombstone.series |= std::mem::take(&mut known.covers.series);
+                *known = Node::leaf(tombstone);
+            }
+            None => self.push(tombstone),
         }
     }
 
-    /// Adds a tombstone; one with the same window and bound takes its series in.
-    pub(crate) fn add(&mut self, tombstone: Tombstone) {
-        let same = |t: &&mut Tombstone| {
-            (t.start_ms, t.end_ms, t.before) == (tombstone.start_ms, tombstone.end_ms, tombstone.before)
-        };
-        match self.list.iter_mut().find(same) {
-            Some(known) => known.series |= tombstone.series,
-            None => self.list.push(tombstone),
+    fn push(&mut self, tombstone: Tombstone) {
+        self.trees.push(Arc::new(Node::leaf(tombstone)));
+        let mut height = 0;
+        while let Some(first) = self.trees.len().checked_sub(FANOUT)
+            && self.trees[first].height == height
+        {
+            height += 1;
+            let children = self.trees.split_off(first);
+            self.trees.extend(Node::above(children, height));
         }
+    }
+
+    /// Notes that the tombstones with bounds up to `bound` hide nothing of a generation.
+    pub(crate) fn note_unaffected(&mut self, generation: u64, bound: u64) {
+        Arc::make_mut(&mut self.unaffected).insert(generation, bound);
+    }
+
+    /// Takes over what was noted so in a later copy.
+    pub(crate) fn note_unaffected_of(&mut self, later: &Self) {
+        self.unaffected = later.unaffected.clone();
+    }
+
+    /// Only tombstones with higher bounds than this may hide samples of a generation.
+    fn unaffected_up_to(&self, generation: &Generation) -> u64 {
+        let noted = self.unaffected.get(&generation.number);
+        noted.copied().unwrap_or(generation.number)
+    }
+
+    /// For each generation, whether tombstones may hide samples of it.
+    pub(crate) fn affect(&self, generations: &[Generation]) -> Vec<bool> {
+        let all = self.mask(&|_| true);
+        let affects = |g: &Generation| all.hides_within(self.unaffected_up_to(g), g.min_ms, g.max_ms);
+        generations.iter().map(affects).collect()
+    }
+
+    /// The highest bound of the tombstones whose windows touch any of these generations; 0 if there is none.
+    pub(crate) fn highest_bound(&self, generations: &[Generation]) -> u64 {
+        let touches = |t: &Tombstone| {
+            let mut all = generations.iter();
+            all.any(|g| g.min_ms <= t.end_ms && g.max_ms >= t.start_ms)
+        };
+        let mut highest = 0;
+        visit(&self.trees, &touches, &mut |t| highest = t.before.max(highest));
+        highest
     }
 
     /// Drops tombstones that hide nothing, given all generations that are still read.
     pub(crate) fn prune(&mut self, generations: &[Generation]) {
-        self.list.retain(|t| {
-            let hides =
-                |g: &Generation| g.number < t.before && g.min_ms <= t.end_ms && g.max_ms >= t.start_ms;
-            generations.iter().any(hides)
-        });
+        let highest = self.trees.iter().map(|tree| tree.covers.before).max();
+        let mut older: Vec<(i64, i64, u64)> = generations
+            .iter()
+            .map(|g| (g.min_ms, g.max_ms, self.unaffected_up_to(g)))
+            .filter(|(.., bound)| Some(*bound) < highest)
+            .collect();
+        older.sort_unstable();
+        let widths = older.iter().map(|(min_ms, max_ms, _)| max_ms.abs_diff(*min_ms));
+        let widest_ms = widths.max().unwrap_or_default();
+        let hides = |t: &Tombstone| {
+            let earliest_ms = t.start_ms.saturating_sub_unsigned(widest_ms);
+            let near = &older[older.partition_point(|(min_ms, ..)| *min_ms < earliest_ms)..];
+            let mut near = near.iter().take_while(|(min_ms, ..)| *min_ms <= t.end_ms);
+            near.any(|(_, max_ms, bound)| *max_ms >= t.start_ms && *bound < t.before)
+        };
+        self.trees = self.trees.iter().filter_map(|t| t.filtered(&hides)).collect();
+        // A generation that is not listed is gone, and one that no tombstone is left for needs no note.
+        let noted = |g: &Generation| Some((g.number, *self.unaffected.get(&g.number)?));
+        let noted = generations.iter().filter_map(noted);
+        self.unaffected = Arc::new(noted.filter(|_| !self.trees.is_empty()).collect());
     }
 
     /// Changes the bounds to other numbers of the same generations, which ascend from `first` in the
     /// order of `old`.
     pub(crate) fn renumber(&mut self, old: &[Generation], first: u64) {
-        for tombstone in &mut self.list {
-            let older = old.iter().filter(|g| g.number < tombstone.before).count();
-            tombstone.before = first + older as u64;
+        for tombstone in std::mem::take(self).list() {
+            let older = old.partition_point(|g| g.number < tombstone.before);
+            self.push(Tombstone {
+                before: first + older as u64,
+                ..tombstone.clone()
+            });
         }
     }
 
     /// How many there are.
     pub(crate) fn len(&self) -> usize {
-        self.list.len()
+        self.trees.iter().map(|tree| tree.leaves).sum()
+    }
+
+    /// About how much memory they take. Encoded, they take less.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.trees.iter().map(|tree| tree.bytes).sum()
     }
 
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        put_u64(out, self.list.len() as u64);
-        for tombstone in &self.list {
+        put_u64(out, self.len() as u64);
+        for tombstone in self.list() {
             put_u64(out, tombstone.before);
             put_i64(out, tombstone.start_ms);
             put_i64(out, tombstone.end_ms);
@@ -124,90 +340,18 @@ impl Tombstones {
     }
 
     pub(crate) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
-        let count = reader.varint_usize().filter(|n| *n <= reader.remaining())?;
-        let mut list = Vec::with_capacity(count);
-        for _ in 0..count {
-            list.push(Tombstone {
+        let mut all = Self::default();
+        for _ in 0..reader.varint_usize().filter(|n| *n <= reader.remaining())? {
+            all.push(Tombstone {
                 before: reader.varint()?,
                 start_ms: reader.varint_i64()?,
                 end_ms: reader.varint_i64()?,
                 series: take_bitmap(reader)?,
             });
         }
-        Some(Self { list })
+        Some(all)
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::disk::meta_row::Level;
-
-    fn generation(number: u64, min_ms: i64, max_ms: i64) -> Generation {
-        Generation {
-            min_ms,
-            max_ms,
-            ..Generation::empty(number, Level::Flush)
-        }
-    }
-
-    fn tombstone(series: &[u32], start_ms: i64, end_ms: i64, before: u64) -> Tombstone {
-        Tombstone {
-            series: series.iter().copied().collect(),
-            start_ms,
-            end_ms,
-            before,
-        }
-    }
-
-    #[test]
-    fn only_older_generations_are_hidden() {
-        let mut all = Tombstones::default();
-        all.add(tombstone(&[7], 10, 20, 5));
-        let mask = all.over(7);
-        assert!(mask.hides(4, 10) && mask.hides(1, 20));
-        assert!(!mask.hides(5, 15), "the generation is newer than the deletion");
-        assert!(!mask.hides(4, 9) && !mask.hides(4, 21));
-        assert!(all.over(8).is_empty() && all.over(u64::MAX).is_empty());
-    }
-
-    #[test]
-    fn the_same_window_is_kept_once_and_dropped_when_nothing_is_older() {
-        let mut all = Tombstones::default();
-        all.add(tombstone(&[1], 10, 20, 5));
-        all.add(tombstone(&[2], 10, 20, 5));
-        all.add(tombstone(&[2], 10, 20, 6));
-        assert_eq!(all.len(), 2);
-        assert!(all.over(1).hides(4, 15) && !all.over(1).hides(5, 15) && all.over(2).hides(5, 15));
-        all.prune(&[generation(4, 21, 30), generation(5, 0, 10)]);
-        assert_eq!(
-            all.len(),
-            1,
-            "the first bound is 5, and 4 lies outside of the window"
-        );
-        all.prune(&[generation(9, 0, 100)]);
-        assert_eq!(all.len(), 0);
-    }
-
-    #[test]
-    fn renumbered_bounds_hide_the_same_generations() {
-        let old = [generation(3, 0, 9), generation(8, 0, 9), generation(9, 0, 9)];
-        let mut all = Tombstones::default();
-        all.add(tombstone(&[1], 0, 9, 9));
-        all.renumber(&old, 100);
-        let mask = all.over(1);
-        assert!(mask.hides(100, 5) && mask.hides(101, 5) && !mask.hides(102, 5));
-    }
-
-    #[test]
-    fn damaged_bitmaps_are_refused() {
-        let mut all = Tombstones::default();
-        all.add(tombstone(&[1, 2, 70_000], -5, 20, 5));
-        let mut bytes = Vec::new();
-        all.encode(&mut bytes);
-        assert_eq!(Tombstones::decode(&mut Reader::new(&bytes)), Some(all));
-        for cut in 0..bytes.len() {
-            assert_eq!(Tombstones::decode(&mut Reader::new(&bytes[..cut])), None, "{cut}");
-        }
-    }
-}
+mod tests;

@@ -174,7 +174,7 @@ impl SeriesWindow {
         if !view.generations.is_empty()
             && let Some(key) = self.key
         {
-            let mask = view.tombstones.over(self.id);
+            let mask = view.tombstones.within(self.id, start_ms, end_ms);
             let window = Window {
                 start_ms,
                 end_ms,

@@ -588,7 +588,7 @@ impl PartRun<'_> {
         if let Some(bits) = find_in(frozen, timestamp_ms).map_err(StorageError::chunk(shard, id))? {
             return Ok(Some(bits));
         }
-        let mask = self.tombstones.over(id);
+        let mask = self.tombstones.within(id, timestamp_ms, timestamp_ms);
         self.lookups.float(self.source, &mask, id, timestamp_ms)
     }
 
@@ -609,7 +609,7 @@ impl PartRun<'_> {
         if let Some(stored) = histogram_chunk::find_in(frozen, timestamp_ms).map_err(damaged())? {
             return Ok(Some(encoded(&stored)));
         }
-        let mask = self.tombstones.over(id);
+        let mask = self.tombstones.within(id, timestamp_ms, timestamp_ms);
         let stored = self.lookups.histogram(self.source, &mask, id, timestamp_ms)?;
         Ok(stored.map(|histogram| encoded(&histogram)))
     }

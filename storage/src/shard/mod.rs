@@ -40,6 +40,7 @@ use crate::limits::quota::{HeldQuota, Quotas};
 use crate::limits::retention::{Retentions, TenantRetentions};
 use crate::shard::apply::PredecessorCache;
 use crate::shard::changes::Changes;
+use crate::shard::compact::Expiries;
 use crate::shard::retire::StaleLabels;
 
 /// What a restart finds without the log.
@@ -228,6 +229,7 @@ pub struct Shard {
     /// Rows that left the durable state, waiting for their last reader.
     pub(crate) retired: Mutex<Vec<Arc<RowRange>>>,
     pub(crate) stale_labels: Mutex<StaleLabels>,
+    pub(crate) expiries: Mutex<Expiries>,
     poison: OnceLock<String>,
 }
 
@@ -242,6 +244,7 @@ impl Shard {
             gate_changed: Condvar::new(),
             retired: Mutex::new(Vec::new()),
             stale_labels: Mutex::default(),
+            expiries: Mutex::default(),
             poison: OnceLock::new(),
         }
     }

@@ -162,6 +162,9 @@ impl AdminApi for Fake {
     fn delete_series(&self, caller: Caller, params: DeleteParams) -> BoxFuture<'_, Result<(), ApiError>> {
         self.done(format!("{} {params:?}", caller.tenant), ())
     }
+    fn clean_tombstones(&self, caller: Caller) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
+        self.done(format!("{} clean", caller.tenant), Vec::new())
+    }
 }
 
 impl ClusterApi for Fake {

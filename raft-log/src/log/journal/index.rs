@@ -109,8 +109,9 @@ impl Index {
     }
 
     /// The oldest segments that are worth removing. What is left in them has to be written a second time, so they are
-    /// nearly all purged, or they keep much that is purged on the disk.
-    pub(super) fn spent_segments(&self) -> Vec<u32> {
+    /// nearly all purged, or they keep much that is purged on the disk. One that was closed early still has
+    /// `segment_bytes` reserved.
+    pub(super) fn spent_segments(&self, segment_bytes: u64) -> Vec<u32> {
         let mut live: BTreeMap<u32, u64> = BTreeMap::new();
         for changes in self.logs.values() {
             let (older, newer) = changes.places.as_slices();
@@ -124,7 +125,7 @@ impl Index {
         let closed = self.sizes.iter().take(self.sizes.len().saturating_sub(1));
         let spent = closed.take_while(|(number, size)| {
             let live = live.get(number).copied().unwrap_or(0);
-            let is_spent = live <= **size / 16 || all_live <= all / 3;
+            let is_spent = live <= segment_bytes.max(**size) / 16 || all_live <= all / 3;
             (all_live, all) = (all_live - live, all - **size);
             is_spent
         });

@@ -21,7 +21,7 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 
 use parking_lot::{Mutex, RwLock};
 use quorate_fault::mutant;
@@ -44,6 +44,8 @@ pub struct JournalDevice {
     segments: Segments,
     segment_bytes: u64,
     has_begun: AtomicBool,
+    /// Segments up to this one are closed before they are full.
+    close_up_to: AtomicU32,
     // Locks are taken in this order.
     /// Shared by readers, so that no segment goes while they read.
     removal: RwLock<()>,
@@ -99,6 +101,7 @@ impl JournalDevice {
             segments,
             segment_bytes,
             has_begun: AtomicBool::new(newest.is_some()),
+            close_up_to: AtomicU32::new(0),
             removal: RwLock::default(),
             end: Mutex::new(End {
                 file,
@@ -120,6 +123,12 @@ impl JournalDevice {
         self.has_begun.store(true, SeqCst);
     }
 
+    /// Has the next write begin a new segment, so that the present one can be removed when its entries are purged.
+    pub fn close_segment(&self) {
+        let newest = self.index.lock().sizes.keys().last().copied();
+        self.close_up_to.store(newest.unwrap_or(0), SeqCst);
+    }
+
     /// Bytes in the journal, purged ones included.
     pub fn bytes(&self) -> u64 {
         self.index.lock().sizes.values().sum()
@@ -129,8 +138,9 @@ impl JournalDevice {
         let Some(record) = end.encoder.encode(ops)? else {
             return Ok(());
         };
+        let is_open = end.length < self.segment_bytes && end.segment > self.close_up_to.load(SeqCst);
         let file = match &end.file {
-            Some(file) if end.length < self.segment_bytes || !end.is_synced => file,
+            Some(file) if is_open || !end.is_synced => file,
             _ => {
                 let file = self.segments.create(end.segment + 1)?;
                 reserve(&file, self.segment_bytes);
@@ -317,7 +327,7 @@ impl LogDevice for JournalDevice {
     }
 
     fn reclaim(&self) -> io::Result<()> {
-        let spent = self.index.lock().spent_segments();
+        let spent = self.index.lock().spent_segments(self.segment_bytes);
         // One by one: what moves is in memory meanwhile.
         spent
             .into_iter()

@@ -60,6 +60,25 @@ fn vote(term: u64) -> StoredVote {
     }
 }
 
+#[test]
+fn a_segment_that_is_closed_early_goes_with_its_entries() {
+    let dir = scratch();
+    let (device, _) = open(dir.path(), 1 << 20).unwrap();
+    device.begin();
+    for index in 0..10 {
+        device.write(&[append(index)], true).unwrap();
+    }
+    let full = device.bytes();
+    device.close_segment();
+    let purge = DeviceOp::Purge(LOG, 0..10, LogPosition::new(1, 9));
+    device.write(&[purge, append(10)], true).unwrap();
+    device.reclaim().unwrap();
+    assert!(device.bytes() < full / 4, "{} of {full}", device.bytes());
+    drop(device);
+    let (device, _) = open(dir.path(), 1 << 20).unwrap();
+    assert_eq!(device.recover(LOG).unwrap().first, Some(10));
+}
+
 /// Ten entries in five segments.
 fn filled(dir: &Path) -> JournalDevice {
     filled_with(dir, 10)

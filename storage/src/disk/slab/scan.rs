@@ -103,6 +103,16 @@ impl<'db> SlabScan<'db> {
         Ok(data.len() as u64)
     }
 
+    /// The timestamps of the next column, and how many bytes its values take. Moves on without decoding those.
+    pub(crate) fn take_times(&mut self) -> Result<(Arc<[i64]>, u64), StorageError> {
+        let (Some(slab), Some(column)) = (self.slab.clone(), self.peek()) else {
+            return Ok((Arc::default(), 0));
+        };
+        let times = self.times.get(self.db, self.generation, column.times)?;
+        self.skip()?;
+        Ok((times, slab.data(&column).len() as u64))
+    }
+
     /// Moves on to the next column.
     pub(crate) fn skip(&mut self) -> Result<(), StorageError> {
         self.next += 1;

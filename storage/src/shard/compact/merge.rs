@@ -8,17 +8,18 @@ use quorate_fault::mutant;
 use quorate_series::{Histogram, SampleColumns};
 use roaring::RoaringBitmap;
 
+use super::plan::{bucket_of, end_ms};
 use crate::disk::flushed::Flushed;
 use crate::disk::meta_row::{Generation, ShardMeta};
 use crate::disk::rows::SlabKind;
-use crate::disk::slab::{GenerationWriter, SeriesKey, SlabScan, WrittenGeneration};
+use crate::disk::slab::{BUCKET_MS, GenerationWriter, SeriesKey, SlabScan, WrittenGeneration};
 use crate::disk::tombstones::Mask;
 use crate::error::StorageError;
 use crate::head::histogram_chunk::HistogramSample;
 use crate::shard::Shard;
 
 /// Bytes of timestamps that all inputs keep together.
-const TIMES_BYTES_MAX: usize = 64 << 20;
+pub(super) const TIMES_BYTES_MAX: usize = 64 << 20;
 
 /// What a merge reads and how it is slowed down.
 pub(super) struct Inputs<'a> {
@@ -31,11 +32,21 @@ pub(super) struct Inputs<'a> {
 
 impl Inputs<'_> {
     /// Samples of a series before it are gone.
-    fn cut_ms(&self, series: u64) -> i64 {
+    pub(super) fn cut_ms(&self, series: u64) -> i64 {
         let own = self.shorter.iter();
         let own = own.filter(|(ids, _)| u32::try_from(series).is_ok_and(|id| ids.contains(id)));
         own.map(|(_, cut_ms)| *cut_ms)
             .fold(self.meta.clock.cut_ms, i64::max)
+    }
+
+    /// What is deleted of a series.
+    pub(super) fn mask(&self, series: u64) -> Mask {
+        // All inputs lie in one bucket.
+        let Some(bucket) = self.generations.first().map(bucket_of) else {
+            return Mask::default();
+        };
+        let start_ms = bucket.saturating_mul(BUCKET_MS);
+        self.meta.tombstones.within(series, start_ms, end_ms(bucket))
     }
 }
 
@@ -74,7 +85,7 @@ fn merge_floats(
     let mut scans = scans(inputs, SlabKind::Values)?;
     let mut merged = Merged::default();
     while let Some(key) = next_series(inputs, &mut scans)? {
-        let mask = inputs.meta.tombstones.over(key.series);
+        let mask = inputs.mask(key.series);
         let bytes = merged.take(inputs, &mut scans, key.series, &mask)?;
         merged.put_in_order();
         writer.series(key.metric, key.series, &merged.columns.timestamps, &merged.bits)?;
@@ -94,7 +105,7 @@ fn merge_histograms(
     let (mut merged, mut one): (Vec<HistogramSample>, Vec<HistogramSample>) = (Vec::new(), Vec::new());
     while let Some(key) = next_series(inputs, &mut scans)? {
         let cut_ms = inputs.cut_ms(key.series);
-        let mask = inputs.meta.tombstones.over(key.series);
+        let mask = inputs.mask(key.series);
         merged.clear();
         let mut bytes = 0;
         for (scan, generation) in scans.iter_mut().zip(inputs.generations) {

@@ -6,13 +6,16 @@
 //! crash before it leaves the inputs, and reopening deletes the new rows; a crash after it leaves the new
 //! generation, and reopening deletes the inputs. Readers that began before keep the inputs.
 //!
-//! The merged generation gets its number while the tombstones are looked at, and only if all of them are
-//! durable: what they hide is left out, and the number is above their bounds; a deletion that comes later
-//! has a higher bound and hides it in the result too.
+//! The merged generation gets its number while the tombstones are looked at: what they hide is left out, and the
+//! number is above their bounds; a deletion that comes later has a higher bound and hides it in the result too.
+//! It takes effect only when those tombstones are durable. Otherwise a restart would apply the entries before the
+//! deletion again, and they would not find the samples that they found the first time.
 
 mod ended;
+mod hidden;
 mod merge;
 mod plan;
+mod space;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -24,12 +27,15 @@ use crate::disk::flushed::{Flushed, chunk_range};
 use crate::disk::meta_row::{Generation, ShardMeta};
 use crate::disk::recover::delete_range;
 use crate::disk::slab::{GenerationWriter, WrittenGeneration};
+use crate::disk::tombstones::Tombstones;
 use crate::error::StorageError;
 use crate::shard::flush::PendingFlush;
 use crate::shard::{Gate, Shard};
 use merge::Inputs;
 use plan::Plan;
 
+pub(crate) use hidden::Expiries;
+pub use hidden::{Rewrites, Urgency};
 pub use plan::Merge;
 
 /// A generation that is ingested and takes effect by [`Shard::begin_swap`]. Dropping it deletes it.
@@ -41,11 +47,28 @@ pub struct MergedGeneration {
     generation: Option<Generation>,
     inputs: Vec<Generation>,
     epoch: u64,
+    /// The highest bound of the tombstones by which samples were left out.
+    bound: u64,
     listed: bool,
 }
 
 impl MergedGeneration {
-    /// How many generations it replaces.
+    /// Whether it lacks samples whose deletion is not durable yet. Then the shard has to be flushed before the swap.
+    pub fn needs_flush(&self) -> bool {
+        let state = self.shard.state.read();
+        state
+            .flushed
+            .meta
+            .as_ref()
+            .is_some_and(|meta| self.is_ahead_of(meta))
+    }
+
+    /// A flush contains the tombstones with bounds up to its own number.
+    fn is_ahead_of(&self, meta: &ShardMeta) -> bool {
+        self.bound > meta.state_generation && !mutant!("merged_before_deletion_durable")
+    }
+
+    /// How many generations it replaces. With none, its swap only drops tombstones that hide nothing.
     pub fn inputs(&self) -> usize {
         self.inputs.len()
     }
@@ -67,13 +90,36 @@ impl Drop for MergedGeneration {
 }
 
 /// What is decided under the lock.
+#[derive(Clone)]
 struct Begun {
-    plan: Plan,
     number: u64,
+    now_ms: i64,
     flushed: Arc<Flushed>,
+    /// The durable one, but with all tombstones.
     meta: ShardMeta,
+    /// Whether series were retired that `flushed` still has. Nothing says whose they were.
+    retires: bool,
     /// Series whose tenants keep samples for a shorter time than others, and from when on.
     shorter: Vec<(RoaringBitmap, i64)>,
+}
+
+impl Begun {
+    /// The same for reading these generations, whose series may have ended.
+    fn with_ended(&self, shard: &Shard, generations: &[Generation]) -> Result<Self, StorageError> {
+        let mut all = self.clone();
+        all.flushed = Arc::new(shard.with_ended(&self.flushed, generations, &mut all.shorter)?);
+        Ok(all)
+    }
+
+    fn inputs<'a>(&'a self, shard: &'a Shard, generations: &'a [Generation]) -> Inputs<'a> {
+        Inputs {
+            shard,
+            flushed: &self.flushed,
+            meta: &self.meta,
+            shorter: &self.shorter,
+            generations,
+        }
+    }
 }
 
 impl Shard {
@@ -92,32 +138,43 @@ impl Shard {
         pace: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Option<MergedGeneration>, StorageError> {
         self.check_poison()?;
-        let Some(begun) = self.begin_merge(merge) else {
+        let Some(begun) = self.begin_merge() else {
             return Ok(None);
         };
-        let Begun {
-            plan,
-            number,
-            flushed,
-            meta,
-            mut shorter,
-        } = begun;
-        let flushed = self.with_ended(&flushed, &plan.inputs, &mut shorter)?;
-        let mut merged = MergedGeneration {
+        if let Some(plan) = plan::plan(&begun.meta.generations, begun.now_ms, merge) {
+            return self.write_merged(&begun.with_ended(self, &plan.inputs)?, plan, pace);
+        }
+        let days = match merge {
+            Merge::Due => Vec::new(),
+            Merge::All => self.rewrites(Urgency::Now).days,
+            Merge::Hidden(day) => vec![day],
+        };
+        let mut rewritten = days.into_iter().map(|day| self.rewrite(&begun, day, pace));
+        rewritten.find_map(Result::transpose).transpose()
+    }
+
+    /// What replaces `inputs`, before anything is written.
+    fn replacement(self: &Arc<Self>, begun: &Begun, inputs: Vec<Generation>) -> MergedGeneration {
+        MergedGeneration {
             shard: self.clone(),
-            number,
+            number: begun.number,
             generation: None,
-            inputs: plan.inputs,
-            epoch: meta.epoch,
+            bound: begun.meta.tombstones.highest_bound(&inputs),
+            inputs,
+            epoch: begun.meta.epoch,
             listed: false,
-        };
-        let inputs = Inputs {
-            shard: self,
-            flushed: &flushed,
-            meta: &meta,
-            shorter: &shorter,
-            generations: &merged.inputs,
-        };
+        }
+    }
+
+    fn write_merged(
+        self: &Arc<Self>,
+        begun: &Begun,
+        plan: Plan,
+        pace: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Option<MergedGeneration>, StorageError> {
+        let number = begun.number;
+        let mut merged = self.replacement(begun, plan.inputs);
+        let inputs = begun.inputs(self, &merged.inputs);
         let writer = GenerationWriter::new(self.destination(), number, plan.level);
         let Some(mut written) = merge::merge(&inputs, writer, pace)? else {
             return Ok(None);
@@ -131,17 +188,17 @@ impl Shard {
             }
         }
         merged.generation = written.map(|written| written.generation);
+        if let Some(generation) = &merged.generation {
+            self.note_expiry(begun, generation);
+        }
         Ok(Some(merged))
     }
 
-    fn begin_merge(&self, merge: Merge) -> Option<Begun> {
+    fn begin_merge(&self) -> Option<Begun> {
         let mut state = self.state.write();
-        let meta = state.flushed.meta.clone()?;
-        // A deletion that is not durable would be undone by the higher number.
-        if *state.tombstones != meta.tombstones {
-            return None;
-        }
-        let plan = plan::plan(&meta.generations, state.clock.now_ms, merge)?;
+        let mut meta = state.flushed.meta.clone()?;
+        // The higher number would undo a deletion that the merge does not know of.
+        meta.tombstones = Tombstones::clone(&state.tombstones);
         let number = state.next_generation;
         state.next_generation += 1;
         // By the cuts that are durable: what a restart asks for has to be there.
@@ -152,8 +209,9 @@ impl Shard {
         };
         let shorter = cuts.filter_map(of_tenant).collect();
         Some(Begun {
-            plan,
             number,
+            now_ms: state.clock.now_ms,
+            retires: !state.retired.is_empty(),
             flushed: state.flushed.clone(),
             shorter,
             meta,
@@ -161,8 +219,8 @@ impl Shard {
     }
 
     /// Proposes a meta row with a merged generation in place of its inputs, to be committed or aborted like a
-    /// flush. `None` if a snapshot or the retention has taken the inputs away, or if a flush is under way. The
-    /// merged generation is then given up.
+    /// flush. `None` if a snapshot or the retention has taken the inputs away, or if a flush is under way or
+    /// [needed](MergedGeneration::needs_flush). The merged generation is then given up.
     pub fn begin_swap(
         self: &Arc<Self>,
         mut merged: MergedGeneration,
@@ -188,16 +246,17 @@ impl Shard {
         let state = self.state.read();
         let mut meta = state.flushed.meta.clone()?;
         let live = |input: &Generation| meta.generations.contains(input);
-        if meta.epoch != merged.epoch || !merged.inputs.iter().all(live) {
+        if meta.epoch != merged.epoch || merged.is_ahead_of(&meta) || !merged.inputs.iter().all(live) {
             return None;
         }
         meta.generations.retain(|g| !merged.inputs.contains(g));
         meta.generations.extend(merged.generation);
         meta.generations.sort_by_key(|g| g.number);
         meta.next_generation = state.next_generation;
-        meta.tombstones.prune(&meta.generations);
+        meta.tombstones.note_unaffected_of(&state.tombstones);
         let metrics = state.flushed.metrics.clone();
         drop(state);
+        meta.tombstones.prune(&meta.generations);
         Some(PendingFlush::of_swap(self, meta, metrics, merged.number))
     }
 }

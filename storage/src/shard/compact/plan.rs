@@ -24,8 +24,21 @@ const WORTHWHILE: u64 = 4;
 pub enum Merge {
     /// What pays in the long run.
     Due,
-    /// Every bucket into one generation.
+    /// Every bucket into one generation, and then every day without what is hidden.
     All,
+    /// Those generations of a day that hold deleted or expired samples. The day is one that
+    /// [`Shard::rewrites`](crate::Shard::rewrites) names.
+    Hidden(i64),
+}
+
+/// The number of the bucket that a generation lies in.
+pub(super) fn bucket_of(generation: &Generation) -> i64 {
+    generation.min_ms.div_euclid(BUCKET_MS)
+}
+
+/// The first time behind a bucket.
+pub(super) fn end_ms(bucket: i64) -> i64 {
+    bucket.saturating_add(1).saturating_mul(BUCKET_MS)
 }
 
 /// Generations of one bucket to be merged, ascending by number.
@@ -39,16 +52,19 @@ pub(super) struct Plan {
 pub(super) fn plan(generations: &[Generation], now_ms: i64, merge: Merge) -> Option<Plan> {
     let mut buckets: BTreeMap<i64, Vec<Generation>> = BTreeMap::new();
     for generation in generations {
-        let bucket = generation.min_ms.div_euclid(BUCKET_MS);
-        buckets.entry(bucket).or_default().push(*generation);
+        buckets
+            .entry(bucket_of(generation))
+            .or_default()
+            .push(*generation);
     }
     buckets.into_iter().find_map(|(bucket, generations)| {
-        let end_ms = bucket.saturating_add(1).saturating_mul(BUCKET_MS);
-        let closed = now_ms >= end_ms.saturating_add(CLOSED_AFTER_MS);
+        let closed = now_ms >= end_ms(bucket).saturating_add(CLOSED_AFTER_MS);
         match merge {
             Merge::All => whole(generations),
             Merge::Due if closed => whole(generations).filter(|plan| pays(&plan.inputs)),
             Merge::Due => part(generations),
+            // Which generations these are is known only when they are read.
+            Merge::Hidden(_) => None,
         }
     })
 }

@@ -1,0 +1,63 @@
+//! Requests to remove deleted samples from this node's disk now. Requests that wait at the same time share one round.
+
+use tokio::sync::{Notify, watch};
+
+/// Why deleted samples may still be on the disk.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CleaningError {
+    /// The node began to stop first.
+    #[error("it is stopping")]
+    Stopping,
+    /// A step failed; the others were taken.
+    #[error("{0}")]
+    Failed(String),
+}
+
+#[derive(Debug, Default)]
+struct Progress {
+    /// The number of the last request.
+    asked: u64,
+    /// The requests up to this one are answered.
+    answered: u64,
+    error: Option<CleaningError>,
+}
+
+/// Between those who ask and the task that merges.
+#[derive(Debug, Default)]
+pub(crate) struct Cleanings {
+    progress: watch::Sender<Progress>,
+    news: Notify,
+}
+
+impl Cleanings {
+    /// Waits for the end of a round that begins after this call. The round goes on if the caller gives up.
+    pub(crate) async fn ask(&self) -> Result<(), CleaningError> {
+        let mut request = 0;
+        self.progress.send_modify(|progress| {
+            progress.asked += 1;
+            request = progress.asked;
+        });
+        self.news.notify_one();
+        let mut progress = self.progress.subscribe();
+        let answered = progress.wait_for(|progress| progress.answered >= request).await;
+        let error = answered.map_or(Some(CleaningError::Stopping), |progress| progress.error.clone());
+        error.map_or(Ok(()), Err)
+    }
+
+    /// Waits for a request that came since this last returned.
+    pub(crate) async fn news(&self) {
+        self.news.notified().await;
+    }
+
+    /// The last request, unless it is answered.
+    pub(crate) fn waiting(&self) -> Option<u64> {
+        let progress = self.progress.borrow();
+        (progress.asked > progress.answered).then_some(progress.asked)
+    }
+
+    /// Answers the requests up to this one.
+    pub(crate) fn answer(&self, request: u64, error: Option<CleaningError>) {
+        self.progress
+            .send_modify(|progress| (progress.answered, progress.error) = (request, error));
+    }
+}

@@ -1,0 +1,103 @@
+//! The rate at which merges read.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use tokio_util::sync::CancellationToken;
+
+/// A merge waits when it is this far ahead of its rate.
+const AHEAD: Duration = Duration::from_millis(20);
+/// While it waits, it looks this often whether it still has to.
+const WAIT_STEP: Duration = Duration::from_millis(100);
+
+/// What all merges of a node obey.
+#[derive(Clone)]
+pub(crate) struct Throttle {
+    /// Encoded bytes read in a second at most.
+    bytes_per_second: u64,
+    is_lifted: Arc<AtomicBool>,
+    stop: CancellationToken,
+}
+
+impl Throttle {
+    pub(crate) fn new(bytes_per_second: u64, stop: CancellationToken) -> Self {
+        Self {
+            bytes_per_second: bytes_per_second.max(1),
+            is_lifted: Arc::default(),
+            stop,
+        }
+    }
+
+    /// Lets merges run at full speed, or no longer. This holds for one that is running too.
+    pub(crate) fn lift(&self, is_lifted: bool) {
+        self.is_lifted.store(is_lifted, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.stop.is_cancelled()
+    }
+
+    /// For a merge that begins now.
+    pub(crate) fn pace(&self) -> Pace {
+        Pace {
+            started: Instant::now(),
+            read: 0,
+            throttle: self.clone(),
+        }
+    }
+}
+
+/// Keeps a merge at its rate.
+pub(crate) struct Pace {
+    started: Instant,
+    read: u64,
+    throttle: Throttle,
+}
+
+impl Pace {
+    /// Notes what was read, and waits if that was too much. Runs on a thread that may block.
+    pub(crate) fn read(&mut self, bytes: u64) -> ControlFlow<()> {
+        self.read += bytes;
+        while !self.throttle.is_stopped() {
+            if self.throttle.is_lifted.load(Ordering::Relaxed) {
+                // What is read now is not made up for later.
+                (self.started, self.read) = (Instant::now(), 0);
+            }
+            let due = Duration::from_secs_f64(self.read as f64 / self.throttle.bytes_per_second as f64);
+            let ahead = due.saturating_sub(self.started.elapsed());
+            if ahead <= AHEAD {
+                return ControlFlow::Continue(());
+            }
+            std::thread::sleep(ahead.min(WAIT_STEP));
+        }
+        ControlFlow::Break(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_merge_keeps_its_rate_unless_it_is_lifted_and_stops() {
+        let stop = CancellationToken::new();
+        let throttle = Throttle::new(1 << 20, stop.clone());
+        let mut pace = throttle.pace();
+        for _ in 0..4 {
+            assert!(pace.read(32 << 10).is_continue());
+        }
+        // An eighth of a second's bytes took nearly as long.
+        assert!(pace.started.elapsed() >= Duration::from_millis(100));
+        // This would take twelve days.
+        let waiting = std::thread::spawn(move || (pace.read(1 << 40), pace));
+        throttle.lift(true);
+        let (flow, mut pace) = waiting.join().unwrap();
+        assert!(flow.is_continue());
+        throttle.lift(false);
+        assert!(pace.read(1).is_continue());
+        stop.cancel();
+        assert!(pace.read(1 << 30).is_break());
+    }
+}

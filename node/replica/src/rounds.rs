@@ -1,0 +1,212 @@
+//! When deleted and expired samples are removed from the disk, and in which steps.
+//!
+//! A round goes once over the days of all local replicas that wait. Deletions that come meanwhile wait for the next
+//! round, so a stream of them does not have one day rewritten again and again.
+
+use std::collections::{HashMap, VecDeque};
+use std::time::{Duration, Instant};
+
+use quorate_raft_log::ReplicaId;
+
+/// While the tombstones of a shard take this much memory, its leader holds further deletions back. That is about
+/// 180,000 deletions of one series each. The meta row, which has to fit into a frame of a snapshot, takes less.
+pub const MAX_TOMBSTONE_BYTES: u64 = 32 << 20;
+/// From here on rounds are not throttled, so that deletions seldom have to wait.
+const UNTHROTTLED_BYTES: u64 = MAX_TOMBSTONE_BYTES / 2;
+/// From here on one round follows the other.
+const RESTLESS_BYTES: u64 = MAX_TOMBSTONE_BYTES / 16;
+/// A round waits this long for further deletions.
+const GATHER: Duration = Duration::from_secs(5);
+/// The pause after a round is this many times as long as the round, at least [`LEAST_PAUSE`], and at most the
+/// interval of flushes.
+const PAUSE_FACTOR: u32 = 10;
+const LEAST_PAUSE: Duration = Duration::from_secs(30);
+
+/// What a round does next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// Flush a replica and list its days.
+    List(ReplicaId),
+    /// Rewrite a day of it.
+    Rewrite(ReplicaId, i64),
+    /// Flush it, so many times at most, until its index has no labels of deleted series.
+    FlushIndex(ReplicaId, u32),
+    /// Purge its log and compact its labels, if that is worth it.
+    Compact(ReplicaId),
+    /// Give back the space of the logs.
+    Release,
+}
+
+/// One pass over the replicas.
+#[derive(Debug)]
+pub(crate) struct Round {
+    pub(crate) steps: VecDeque<Step>,
+    /// The last request that it answers; `None` in the background.
+    pub(crate) request: Option<u64>,
+    /// The first thing that went wrong.
+    pub(crate) failure: Option<String>,
+    began: Instant,
+}
+
+/// What a replica has waiting.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Backlog {
+    pub(crate) replica: ReplicaId,
+    pub(crate) tombstone_bytes: u64,
+    /// Whether it has tombstones, labels of deleted series, or days that a tenant's retention has passed.
+    pub(crate) waits: bool,
+}
+
+/// Whether merges should run at full speed for the sake of so many tombstones.
+pub(crate) fn is_pressing(tombstone_bytes: u64) -> bool {
+    tombstone_bytes >= UNTHROTTLED_BYTES
+}
+
+/// The rounds of a node.
+#[derive(Debug)]
+pub(crate) struct Rounds {
+    pub(crate) current: Option<Round>,
+    flush_interval: Duration,
+    /// Since when something waits for a round.
+    waiting_since: Option<Instant>,
+    /// When the last round ended, and the pause after it.
+    ended: Option<(Instant, Duration)>,
+    has_failed: bool,
+    /// The most bytes of samples that each replica was seen with since it was last compacted.
+    fullest: HashMap<ReplicaId, u64>,
+}
+
+impl Rounds {
+    pub(crate) fn new(flush_interval: Duration) -> Self {
+        Self {
+            current: None,
+            flush_interval,
+            waiting_since: None,
+            ended: None,
+            has_failed: false,
+            fullest: HashMap::new(),
+        }
+    }
+
+    /// Whether the current round is one that somebody asked for.
+    pub(crate) fn is_asked_for(&self) -> bool {
+        self.current.as_ref().is_some_and(|round| round.request.is_some())
+    }
+
+    /// Begins a round, in place of the current one.
+    pub(crate) fn begin(
+        &mut self,
+        replicas: impl Iterator<Item = ReplicaId>,
+        request: Option<u64>,
+        now: Instant,
+    ) {
+        self.waiting_since = None;
+        self.current = Some(Round {
+            steps: replicas.map(Step::List).collect(),
+            request,
+            failure: None,
+            began: now,
+        });
+    }
+
+    /// Begins a round in the background if one is due.
+    pub(crate) fn begin_if_due(&mut self, backlogs: &[Backlog], now: Instant) {
+        self.fullest
+            .retain(|replica, _| backlogs.iter().any(|backlog| backlog.replica == *replica));
+        let waiting = || backlogs.iter().filter(|backlog| backlog.waits);
+        if waiting().next().is_none() {
+            self.waiting_since = None;
+            return;
+        }
+        let since = *self.waiting_since.get_or_insert(now);
+        let has_gathered = now.duration_since(since) >= GATHER.min(self.flush_interval);
+        let has_paused = self
+            .ended
+            .is_none_or(|(at, pause)| now.duration_since(at) >= pause);
+        // What has failed would fail again at once.
+        let is_restless =
+            !self.has_failed && waiting().any(|backlog| backlog.tombstone_bytes >= RESTLESS_BYTES);
+        if is_restless || (has_gathered && has_paused) {
+            self.begin(waiting().map(|backlog| backlog.replica), None, now);
+        }
+    }
+
+    /// Ends the current round.
+    pub(crate) fn end(&mut self, now: Instant) -> Option<Round> {
+        let round = self.current.take()?;
+        let pause = now.duration_since(round.began).saturating_mul(PAUSE_FACTOR);
+        self.ended = Some((now, pause.max(LEAST_PAUSE).min(self.flush_interval)));
+        self.has_failed = round.failure.is_some();
+        Some(round)
+    }
+
+    /// Notes the bytes of samples that a replica has before it is rewritten.
+    pub(crate) fn note_size(&mut self, replica: ReplicaId, bytes: u64) {
+        let fullest = self.fullest.entry(replica).or_default();
+        *fullest = bytes.max(*fullest);
+    }
+
+    /// Whether a replica with so many bytes of samples left is compacted now: when somebody asks, or when a quarter
+    /// has gone. It costs a rewrite of all its labels, and a snapshot for a replica that is away.
+    pub(crate) fn compacts(&mut self, replica: ReplicaId, bytes: u64) -> bool {
+        let fullest = self.fullest.get(&replica).copied().unwrap_or_default();
+        let compacts = self.is_asked_for() || bytes < fullest - fullest / 4;
+        if compacts {
+            self.fullest.remove(&replica);
+        }
+        compacts
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const INTERVAL: Duration = Duration::from_secs(900);
+
+    /// The seconds of an hour at which rounds begin, if tombstones wait all the time and each round takes so long.
+    fn beginnings(tombstone_bytes: u64, round_s: u64, fails: bool) -> Vec<u64> {
+        let (mut rounds, start) = (Rounds::new(INTERVAL), Instant::now());
+        let at = |second| start + Duration::from_secs(second);
+        let backlog = Backlog {
+            replica: 7,
+            tombstone_bytes,
+            waits: true,
+        };
+        let (mut found, mut second) = (Vec::new(), 0);
+        while second < 3600 {
+            rounds.begin_if_due(&[backlog], at(second));
+            if let Some(round) = &mut rounds.current {
+                round.failure = fails.then(String::new);
+                found.push(second);
+                second += round_s;
+                rounds.end(at(second));
+            }
+            second += 1;
+        }
+        found
+    }
+
+    #[test]
+    fn a_stream_of_deletions_leaves_pauses_between_rounds() {
+        assert_eq!(beginnings(200, 1, false)[..3], [5, 36, 67]);
+        assert_eq!(beginnings(200, 20, false)[..3], [5, 225, 445]);
+        assert_eq!(beginnings(200, 600, false), [5, 1505, 3005]);
+    }
+
+    #[test]
+    fn many_tombstones_leave_none_unless_the_round_has_failed() {
+        assert_eq!(beginnings(RESTLESS_BYTES, 20, false)[..3], [0, 21, 42]);
+        assert_eq!(beginnings(RESTLESS_BYTES, 20, true)[..3], [0, 220, 440]);
+    }
+
+    #[test]
+    fn small_deletions_add_up_to_a_compaction() {
+        let mut rounds = Rounds::new(INTERVAL);
+        let compacted = [100, 90, 80, 70].map(|bytes| {
+            rounds.note_size(7, bytes);
+            rounds.compacts(7, bytes - 10)
+        });
+        assert_eq!(compacted, [false, false, true, false]);
+    }
+}

@@ -1,0 +1,43 @@
+//! Giving back the disk space of rows that are deleted.
+//!
+//! Most rows go with whole files. Labels of retired series share their files with others, and so does whatever RocksDB
+//! has compacted together. RocksDB would come to those only after much more is written.
+
+use std::sync::Arc;
+
+use crate::disk::flushed::{RowRange, cf};
+use crate::disk::rows::{CF_CHUNKS, CF_SERIES};
+use crate::error::StorageError;
+use crate::shard::Shard;
+
+impl Shard {
+    /// Has RocksDB compact the labels, and the files with rows that no meta row lists. Rows that a reader needed until
+    /// now are deleted by [`Self::begin_flush`], so call that first. Blocks for as long as it takes.
+    pub fn compact_deleted_rows(&self) -> Result<(), StorageError> {
+        self.check_poison()?;
+        for family in [CF_CHUNKS, CF_SERIES] {
+            let handle = cf(&self.db, self.key.shard, family)?;
+            for (from, to) in self.gaps(family) {
+                let range = rocksdb::Range::new(&from, &to);
+                if self.db.get_approximate_sizes_cf(&handle, &[range]) != [0] {
+                    self.db.compact_range_cf(&handle, Some(from), Some(to));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The keys of the replica in a family that lie between its listed ranges. The labels count as such a gap.
+    fn gaps(&self, family: &str) -> Vec<(Vec<u8>, Vec<u8>)> {
+        let flushed = self.state.read().flushed.clone();
+        let is_kept = |range: &&Arc<RowRange>| range.cf == family && Some(*range) != flushed.labels.as_ref();
+        let mut kept: Vec<_> = flushed.ranges().filter(is_kept).collect();
+        kept.sort_by_key(|range| &range.from);
+        let starts = std::iter::once(self.key.prefix()).chain(kept.iter().map(|range| range.to.clone()));
+        let ends = kept
+            .iter()
+            .map(|range| range.from.clone())
+            .chain([self.key.end()]);
+        starts.zip(ends).filter(|(from, to)| from < to).collect()
+    }
+}
