@@ -294,8 +294,9 @@ read:
   timeout: 30s
   # Most samples one query may hold in memory.
   max_samples: 50000000
-  # Most memory one query may use.
-  max_memory_bytes_per_query: 1GiB
+  # Most memory one query may use. 0: a third of memory.budget_bytes. Beside the largest query, all others share a
+  # sixth of the budget, and wait for it within their timeout.
+  max_memory_bytes_per_query: 0
   # Most queries evaluated at a time; more wait, within their timeout.
   max_concurrent: 20
   # Most threads that evaluate one query. There are no more than cores, which the queries that run at a time
@@ -402,6 +403,7 @@ scrape:
 memory:
   # Resident memory above which this node refuses writes (503) until it uses a tenth less. 0: half of what
   # the machine has, or of the control group's limit. A quarter of it bounds RocksDB's caches and buffers.
+  # The memory of queries comes on top: see read.max_memory_bytes_per_query.
   budget_bytes: 0
 
 # How often this node stores its own metrics, those of /metrics, as series of the tenant `default` with the label

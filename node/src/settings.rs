@@ -1,14 +1,17 @@
 //! From the configuration to the settings of the parts.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_clean::CleaningOptions;
 use quorate_cli::seed::seed;
+use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::{ClusterLimits, NodeInfo};
 use quorate_config::{Balance, Config, LimitsConfig, ReadBalance, WriteConfig};
 use quorate_ingest::DecodeLimits;
+use quorate_query::source::CURSOR_BYTES;
 use quorate_raft_log::{GroupConfig, LogOptions};
-use quorate_read::{QueryLimits, ReaderOptions, ReplicaPolicy};
+use quorate_read::{QueryLimits, QueryMemory, ReaderOptions, ReplicaPolicy};
 use quorate_ring::balance::Policy;
 use quorate_storage::SelectLimits;
 use quorate_watch::WatchOptions;
@@ -149,7 +152,7 @@ pub(crate) fn batch_limits(config: &WriteConfig) -> BatchLimits {
 }
 
 /// Bounds of queries.
-pub(crate) fn query_limits(config: &Config) -> QueryLimits {
+pub(crate) fn query_limits(config: &Config, memory_budget_bytes: u64) -> QueryLimits {
     let features = config.query_features();
     let config = &config.read;
     QueryLimits {
@@ -157,7 +160,7 @@ pub(crate) fn query_limits(config: &Config) -> QueryLimits {
         max_staleness: config.max_staleness,
         timeout: config.timeout,
         max_samples: config.max_samples,
-        max_memory_bytes: config.max_memory_bytes_per_query.0,
+        max_memory_bytes: config.memory_bytes_per_query(memory_budget_bytes),
         max_concurrent: config.max_concurrent,
         max_threads: config.max_threads_per_query,
         lookback_ms: signed_millis(config.lookback),
@@ -198,10 +201,15 @@ pub(crate) fn write_options(config: &Config, memory_budget_bytes: u64) -> WriteO
 }
 
 /// How replicas are read.
-pub(crate) fn reader_options(config: &Config) -> ReaderOptions {
+pub(crate) fn reader_options(config: &Config, budget: &Arc<MemoryBudget>) -> ReaderOptions {
+    let per_query_bytes = config.read.memory_bytes_per_query(budget.bytes());
     ReaderOptions {
         policy: replica_policy(config),
-        select: SelectLimits::default(),
+        select: SelectLimits {
+            max_series: per_query_bytes / CURSOR_BYTES as u64,
+            max_head_bytes: per_query_bytes,
+        },
+        memory: QueryMemory::new(budget.clone(), per_query_bytes),
         max_samples: config.read.max_samples,
         max_concurrent: config.read.max_concurrent,
         push_down: config.read.push_down,

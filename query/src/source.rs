@@ -1,10 +1,16 @@
 //! What the engine reads from: a [`Source`] selects series, a [`SeriesCursor`] hands out one series' samples.
 
+use std::fmt::Debug;
+use std::sync::Arc;
+
 pub use quorate_series::SampleColumns;
 use quorate_series::{Labels, Matcher, Needs};
 
 use crate::part::{PartAnswer, PartRequest};
 pub use crate::value::SourceError;
+
+/// Roughly what a selected series takes beyond its labels and its samples.
+pub const CURSOR_BYTES: usize = 256;
 
 /// Which series and which samples a selector of the query needs.
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +56,25 @@ pub trait Source: Send + Sync {
         let _ = request;
         Ok(None)
     }
+
+    /// Where an evaluation reserves its memory, if it shares that with others.
+    fn reservation(&self) -> Option<Arc<dyn Reservation>> {
+        None
+    }
+}
+
+/// The share of one query in the memory of all.
+pub trait Reservation: Send + Sync + Debug {
+    /// Makes the share at least `bytes` large. It may block until there is room, and is called often.
+    fn reserve(&self, bytes: u64) -> Result<(), SourceError>;
+}
+
+/// What selected series take in memory before they are read.
+pub fn cursors_bytes(cursors: &[Box<dyn SeriesCursor>]) -> usize {
+    let each = cursors
+        .iter()
+        .map(|cursor| cursor.labels().as_bytes().len() + cursor.samples_bytes());
+    each.sum::<usize>() + cursors.len() * CURSOR_BYTES
 }
 
 /// One selected series.
@@ -60,6 +85,11 @@ pub trait SeriesCursor: Send {
     /// How many series it stands for; more than one only under [`Needs::count_only`].
     fn stands_for(&self) -> u32 {
         1
+    }
+
+    /// The memory of the samples that it has fetched already.
+    fn samples_bytes(&self) -> usize {
+        0
     }
 
     /// Appends the samples to `out`, which the caller has cleared, in strictly ascending time. Stale markers stay in

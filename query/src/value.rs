@@ -252,6 +252,31 @@ pub enum Value {
     },
 }
 
+impl Value {
+    /// About what it takes in memory.
+    pub fn memory_bytes(&self) -> usize {
+        match self {
+            Value::Scalar { .. } => 0,
+            Value::String { value, .. } => value.len(),
+            Value::Vector(samples) => {
+                let more = |sample: &VectorSample| {
+                    sample.labels.as_bytes().len()
+                        + sample.histogram.as_deref().map_or(0, Histogram::memory_bytes)
+                };
+                size_of_val(samples.as_slice()) + samples.iter().map(more).sum::<usize>()
+            }
+            Value::Matrix(matrix) => {
+                let more = |series: &MatrixSeries| {
+                    let distinct = series.histograms.chunk_by(|a, b| Arc::ptr_eq(&a.1, &b.1));
+                    let histograms: usize = distinct.map(|same| same[0].1.memory_bytes()).sum();
+                    series.labels.as_bytes().len() + series.values.len() * 16 + histograms
+                };
+                size_of_val(matrix.as_slice()) + matrix.iter().map(more).sum::<usize>()
+            }
+        }
+    }
+}
+
 /// What an evaluation cost.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct EvalStats {

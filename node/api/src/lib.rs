@@ -55,7 +55,7 @@ pub use overview::{NodeReport, ReplicaReport};
 pub use pushgateway::{GroupPush, GroupingKey, PushedGroup, PushgatewayApi};
 pub use query::{
     Answer, ExemplarParams, InstantParams, MetaParams, MetadataParams, QueryApi, QueryCost, RangeParams,
-    RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport, SAMPLES_PER_PART, ShardRead,
+    RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport, Reserved, SAMPLES_PER_PART, ShardRead,
 };
 pub use readiness::Readiness;
 pub use rounds::{next_round, until_multiple};

@@ -1,6 +1,8 @@
 //! The way out.
 
+use std::any::Any;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -169,6 +171,36 @@ pub struct Answer<T> {
     pub report: ReadReport,
     /// What an evaluation cost; zeros where nothing was evaluated.
     pub cost: QueryCost,
+    /// To be kept until the answer is sent.
+    pub memory: Reserved,
+}
+
+/// The share of an answer in the memory for queries. It is given back when the last clone is dropped.
+#[derive(Debug, Clone, Default)]
+pub struct Reserved {
+    _lease: Option<Arc<dyn Any + Send + Sync>>,
+}
+
+impl Reserved {
+    /// Keeps `lease` alive.
+    pub fn new(lease: Arc<dyn Any + Send + Sync>) -> Reserved {
+        Reserved { _lease: Some(lease) }
+    }
+
+    /// The pieces of an answer, which keep its share for as long as they exist.
+    pub fn keep_during<I: Iterator>(self, mut pieces: I) -> impl Iterator<Item = I::Item> {
+        std::iter::from_fn(move || {
+            let _share = &self;
+            pieces.next()
+        })
+    }
+}
+
+/// Where its memory comes from is no part of what an answer says.
+impl PartialEq for Reserved {
+    fn eq(&self, _: &Reserved) -> bool {
+        true
+    }
 }
 
 /// What a query cost.

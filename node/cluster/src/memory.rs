@@ -1,5 +1,5 @@
 //! The memory budget of a node: above it writes are refused, before the machine swaps or the kernel ends
-//! the process.
+//! the process. The memory of queries has limits of its own and is not held against writes.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,6 +22,19 @@ const RESUME_PERCENT: u64 = 90;
 const RELIEVE_PERCENT: u64 = 80;
 /// Shortest time between two returns of freed memory to the kernel. Each one walks over the whole heap.
 const TRIM_PAUSE: Duration = Duration::from_secs(5);
+/// Above the budget there is no pause once queries have freed this share of it. Each thread has a heap of its own, so the
+/// next query doesn't use that memory.
+const URGENT_TRIM_PERCENT: u64 = 5;
+/// What a query frees below this size is soon used again.
+const LARGE_QUERY_BYTES: u64 = 4 << 20;
+/// Memory is also returned when queries have freed this much, or the process has grown by this much and an eighth.
+const WORTH_A_TRIM_BYTES: u64 = 32 << 20;
+/// Queries take up to this many times what they account for, with hash tables and spare capacity.
+const QUERY_OVERHEAD: u64 = 2;
+/// The free memory at the end of a thread's heap may be this part of the budget, within [`KEPT_BYTES`].
+const BUDGET_PER_KEPT_BYTE: u64 = 256;
+/// With less, the buffers of ordinary writes and queries would be mapped anew each time.
+const KEPT_BYTES: (u64, u64) = (4 << 20, 16 << 20);
 /// How long senders are asked to wait.
 const RETRY_AFTER_MS: u64 = 2_000;
 /// Below it nothing works.
@@ -34,6 +47,13 @@ pub struct MemoryBudget {
     resident: AtomicU64,
     shedding: AtomicBool,
     sheds: AtomicU64,
+    /// What queries account for now.
+    queries: AtomicU64,
+    /// The most of that since freed memory was last returned to the kernel.
+    queries_peak: AtomicU64,
+    /// What large queries have freed since then.
+    queries_freed: AtomicU64,
+    query_cache: AtomicU64,
 }
 
 impl MemoryBudget {
@@ -48,6 +68,10 @@ impl MemoryBudget {
             resident: AtomicU64::new(0),
             shedding: AtomicBool::new(false),
             sheds: AtomicU64::new(0),
+            queries: AtomicU64::new(0),
+            queries_peak: AtomicU64::new(0),
+            queries_freed: AtomicU64::new(0),
+            query_cache: AtomicU64::new(0),
         })
     }
 
@@ -59,6 +83,50 @@ impl MemoryBudget {
     /// Resident memory of the process in bytes, as of a moment ago.
     pub fn resident(&self) -> u64 {
         self.resident.load(Ordering::Relaxed)
+    }
+
+    /// Takes note of what all queries account for.
+    pub fn note_queries(&self, bytes: u64) {
+        let freed = self.queries.swap(bytes, Ordering::SeqCst).saturating_sub(bytes);
+        if freed >= LARGE_QUERY_BYTES {
+            self.queries_freed.fetch_add(freed, Ordering::Relaxed);
+        }
+        self.queries_peak.fetch_max(bytes, Ordering::SeqCst);
+    }
+
+    /// Takes note of what the cache of answers holds.
+    pub fn note_query_cache(&self, bytes: u64) {
+        self.query_cache.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Resident memory without what queries may have taken of it.
+    fn resident_without_queries(&self) -> u64 {
+        let queries = self
+            .queries_peak
+            .load(Ordering::SeqCst)
+            .saturating_mul(QUERY_OVERHEAD);
+        let cache = self.query_cache.load(Ordering::Relaxed);
+        self.resident().saturating_sub(queries).saturating_sub(cache)
+    }
+
+    /// Whether freed memory should be returned to the kernel, `since` the last time, which left `left` bytes resident.
+    fn wants_trim(&self, resident: u64, since: Duration, left: u64) -> bool {
+        let freed = self.queries_freed.load(Ordering::Relaxed);
+        if resident > self.budget && freed >= self.budget / 100 * URGENT_TRIM_PERCENT {
+            return true;
+        }
+        let is_tight = resident >= self.budget / 100 * RELIEVE_PERCENT;
+        let has_grown = resident > left + left / 8 + WORTH_A_TRIM_BYTES;
+        since >= TRIM_PAUSE && (is_tight || has_grown || freed >= WORTH_A_TRIM_BYTES)
+    }
+
+    /// Returns freed memory to the kernel. Blocks.
+    fn trim(&self) {
+        self.queries_freed.store(0, Ordering::Relaxed);
+        self.queries_peak.store(0, Ordering::SeqCst);
+        self.queries_peak
+            .fetch_max(self.queries.load(Ordering::SeqCst), Ordering::SeqCst);
+        trim();
     }
 
     /// Whether writes are refused.
@@ -73,7 +141,7 @@ impl MemoryBudget {
 
     /// Whether memory should be given back: shards flush early.
     pub fn is_tight(&self) -> bool {
-        self.resident() >= self.budget / 100 * RELIEVE_PERCENT
+        self.resident_without_queries() >= self.budget / 100 * RELIEVE_PERCENT
     }
 
     /// [`ErrorCode::Overloaded`] while writes are refused.
@@ -92,6 +160,7 @@ impl MemoryBudget {
     /// Takes a reading; whether shedding began or ended by it.
     fn note(&self, resident: u64) -> bool {
         self.resident.store(resident, Ordering::Relaxed);
+        let resident = self.resident_without_queries();
         let shed = match self.sheds() {
             false => resident > self.budget,
             true => resident > self.budget / 100 * RESUME_PERCENT,
@@ -107,8 +176,15 @@ impl MemoryBudget {
 /// Watches the resident memory until cancelled.
 pub async fn watch_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) {
     tracing::info!(budget_bytes = memory.bytes(), "memory budget");
-    let mut trimmed = Instant::now();
+    limit_kept_memory(memory.bytes());
+    let (mut trimmed, mut left) = (Instant::now(), 0);
     loop {
+        // What a flush or a query has freed stays resident until the allocator is told to return it.
+        if resident_bytes().is_some_and(|resident| memory.wants_trim(resident, trimmed.elapsed(), left)) {
+            let trimming = memory.clone();
+            let _ = tokio::task::spawn_blocking(move || trimming.trim()).await;
+            (trimmed, left) = (Instant::now(), resident_bytes().unwrap_or(0));
+        }
         match resident_bytes() {
             Some(resident) => {
                 if memory.note(resident) {
@@ -118,12 +194,6 @@ pub async fn watch_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) {
             }
             None => tracing::warn!("can't tell the resident memory from /proc/self/statm"),
         }
-        if memory.is_tight() && trimmed.elapsed() >= TRIM_PAUSE {
-            // What a flush has freed stays resident until the allocator is told to return it.
-            let trimming = tokio::task::spawn_blocking(trim);
-            let _ = trimming.await;
-            trimmed = Instant::now();
-        }
         let interval = match memory.bytes().saturating_sub(memory.resident()) {
             AMPLE_BYTES.. => AMPLE_CHECK_INTERVAL,
             _ => CHECK_INTERVAL,
@@ -132,6 +202,21 @@ pub async fn watch_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) {
             () = stop.cancelled() => return,
             () = next_round(interval) => {}
         }
+    }
+}
+
+/// Bounds the free memory at the end of each thread's heap, which [`trim`] doesn't return. By itself, glibc raises that bound
+/// with every large buffer that is freed, up to 64 MiB for each of eight heaps a core.
+#[allow(unsafe_code)]
+#[cfg_attr(not(target_env = "gnu"), allow(unused_variables))]
+fn limit_kept_memory(budget: u64) {
+    let bytes = (budget / BUDGET_PER_KEPT_BYTE).clamp(KEPT_BYTES.0, KEPT_BYTES.1) as libc::c_int;
+    #[cfg(target_env = "gnu")]
+    // SAFETY: mallopt takes no pointers. It sets numbers that the allocator itself changes while other threads run.
+    unsafe {
+        libc::mallopt(libc::M_TRIM_THRESHOLD, bytes);
+        // With one threshold set, the other would stay at its first value of 128 KiB.
+        libc::mallopt(libc::M_MMAP_THRESHOLD, bytes);
     }
 }
 
@@ -208,6 +293,21 @@ mod tests {
         let error = memory.check().unwrap_err();
         assert_eq!(error.code, ErrorCode::Overloaded);
         assert!(error.message.contains("memory.budget_bytes"), "{error}");
+    }
+
+    #[test]
+    fn queries_are_not_held_against_writes_until_their_memory_was_returned() {
+        let memory = MemoryBudget::new(1_000 << 20);
+        memory.note_queries(300 << 20);
+        memory.note_queries(0);
+        memory.note(1_300 << 20);
+        assert!(!memory.sheds() && !memory.is_tight());
+        assert!(memory.wants_trim(1_300 << 20, Duration::ZERO, 1_300 << 20));
+        assert!(memory.wants_trim(500 << 20, TRIM_PAUSE, 500 << 20));
+        memory.trim();
+        assert!(!memory.wants_trim(500 << 20, TRIM_PAUSE, 500 << 20));
+        memory.note(1_300 << 20);
+        assert!(memory.sheds());
     }
 
     #[test]

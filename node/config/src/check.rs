@@ -463,10 +463,11 @@ impl Checker<'_> {
             false,
         );
         self.at_least("read.max_samples", &read.max_samples, 1);
-        self.at_least(
-            "read.max_memory_bytes_per_query",
-            &read.max_memory_bytes_per_query,
-            ByteSize::mib(1),
+        let memory = read.max_memory_bytes_per_query;
+        self.require(
+            &["read.max_memory_bytes_per_query"],
+            memory.0 == 0 || memory >= ByteSize::mib(1),
+            || format!("expected at least 1MiB, or 0 for a third of memory.budget_bytes, found {memory}"),
         );
         self.at_least("read.max_concurrent", &read.max_concurrent, 1);
         self.at_least("read.max_threads_per_query", &read.max_threads_per_query, 1);

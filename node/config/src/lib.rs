@@ -264,8 +264,9 @@ section! {
         pub timeout: Duration = Duration::from_secs(30),
         /// Most samples one query may hold in memory.
         pub max_samples: u64 = 50_000_000,
-        /// Most memory one query may use.
-        pub max_memory_bytes_per_query: ByteSize = ByteSize::mib(1_024),
+        /// Most memory one query may use. 0: a third of memory.budget_bytes. Beside the largest query, all others share a
+        /// sixth of the budget, and wait for it within their timeout.
+        pub max_memory_bytes_per_query: ByteSize = ByteSize(0),
         /// Most queries evaluated at a time; more wait, within their timeout.
         pub max_concurrent: u32 = 20,
         /// Most threads that evaluate one query. There are no more than cores, which the queries that run at a time
@@ -280,6 +281,16 @@ section! {
         /// commas: promql-experimental-functions, promql-extended-range-selectors, promql-binop-fill-modifiers,
         /// promql-delayed-name-removal, use-start-timestamps. Empty: none.
         pub enable_features: QueryFeatures = QueryFeatures(quorate_query::Features::NONE),
+    }
+}
+
+impl ReadConfig {
+    /// `max_memory_bytes_per_query` under a memory budget.
+    pub fn memory_bytes_per_query(&self, memory_budget_bytes: u64) -> u64 {
+        match self.max_memory_bytes_per_query.0 {
+            0 => memory_budget_bytes / 3,
+            given => given,
+        }
     }
 }
 
@@ -394,6 +405,7 @@ section! {
     pub struct MemoryConfig {
         /// Resident memory above which this node refuses writes (503) until it uses a tenth less. 0: half of what
         /// the machine has, or of the control group's limit. A quarter of it bounds RocksDB's caches and buffers.
+        /// The memory of queries comes on top: see read.max_memory_bytes_per_query.
         pub budget_bytes: ByteSize = ByteSize(0),
     }
 }

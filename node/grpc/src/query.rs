@@ -164,9 +164,12 @@ impl Query for QueryService {
             report: Some(report(&answer.report)),
         };
         let parts = pack(series.into_iter().map(histogram::split).flat_map(cut));
-        Ok(in_messages(inside, last, parts, |message, series| {
-            message.series = series
-        }))
+        Ok(in_messages(
+            inside,
+            last,
+            answer.memory.keep_during(parts),
+            |message, series| message.series = series,
+        ))
     }
 
     async fn series(

@@ -13,7 +13,7 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use quorate_api::parsing::parse_matches;
 use quorate_api::{
     Answer, ApiError, Apis, Caller, Charge, DeleteParams, InstantParams, MetaParams, QueryCost, RangeParams,
-    ReadReport,
+    ReadReport, Reserved,
 };
 use quorate_proto::ErrorCode;
 use quorate_query::value::Value;
@@ -45,6 +45,7 @@ pub(super) struct Reply {
     report: ReadReport,
     /// What the query cost, if it was asked for.
     stats: Option<String>,
+    memory: Reserved,
 }
 
 impl Reply {
@@ -55,6 +56,7 @@ impl Reply {
             infos,
             report,
             cost: _,
+            memory,
         } = answer;
         if truncated {
             warnings.push(TRUNCATED.into());
@@ -65,6 +67,7 @@ impl Reply {
             infos,
             report,
             stats: None,
+            memory,
         }
     }
 
@@ -401,8 +404,10 @@ fn success(reply: Reply, gzip: bool) -> Response {
         infos,
         report,
         stats,
+        memory,
     } = reply;
-    let mut response = write_json(Success::new(data, &warnings, &infos).with_stats(stats), gzip);
+    let pieces = Success::new(data, &warnings, &infos).with_stats(stats);
+    let mut response = write_json(memory.keep_during(pieces), gzip);
     let headers = response.headers_mut();
     headers.insert(LEVEL_HEADER, HeaderValue::from_static(report.level.as_str()));
     let text = json::report(&report);
@@ -424,7 +429,7 @@ pub(super) fn with_warnings(data: String, warnings: &[String]) -> Response {
     write_json(Success::new(Data::Raw(data.into()), warnings, &[]), false)
 }
 
-fn write_json(pieces: Success, gzip: bool) -> Response {
+fn write_json(pieces: impl Iterator<Item = String> + Send + 'static, gzip: bool) -> Response {
     let (body, compressed) = body::write(pieces, gzip);
     let mut response = Response::new(body);
     let headers = response.headers_mut();

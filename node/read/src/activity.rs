@@ -11,7 +11,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
-use quorate_query::value::{Abort, EvalError};
+use quorate_query::value::{Abort, EvalError, LimitKind};
 use tokio::sync::OwnedSemaphorePermit;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -175,6 +175,13 @@ impl Drop for SetOnDrop {
 pub(super) fn eval_error(error: EvalError) -> ApiError {
     let code = match &error {
         EvalError::Execution(_) => ErrorCode::Execution,
+        EvalError::Limit {
+            limit: LimitKind::MemoryBytes,
+            ..
+        } => {
+            let key = "read.max_memory_bytes_per_query, by default a third of memory.budget_bytes";
+            return ApiError::new(ErrorCode::QueryLimit, format!("{error} ({key}); ask for less"));
+        }
         EvalError::Limit { .. } => ErrorCode::QueryLimit,
         EvalError::Aborted(Abort::Timeout) => ErrorCode::Timeout,
         EvalError::Aborted(Abort::Canceled) => ErrorCode::Canceled,

@@ -2,9 +2,18 @@
 
 use std::sync::Arc;
 
-use quorate_series::Histogram;
+use quorate_series::{Histogram, SampleColumns};
 use quorate_storage::codec::ints::{self, IntsEncoder};
 use quorate_storage::codec::values::{ValuesDecoder, ValuesEncoder};
+
+/// What samples take in memory when they are not packed.
+pub(super) fn samples_bytes(samples: &SampleColumns) -> usize {
+    let histograms = samples
+        .histograms
+        .iter()
+        .map(|(_, histogram)| histogram.memory_bytes());
+    samples.len() * 16 + histograms.sum::<usize>()
+}
 
 /// Packs columns. It keeps its buffers.
 #[derive(Default)]

@@ -127,11 +127,13 @@ pub(super) fn reported<T>(
 
 /// What a client sees of a storage error.
 pub(super) fn storage_error(error: &StorageError) -> ApiError {
-    let code = match error {
-        StorageError::TooMuch { .. } => ErrorCode::QueryLimit,
-        _ => ErrorCode::Internal,
-    };
-    ApiError::new(code, error.to_string())
+    match error {
+        StorageError::TooMuch { .. } => {
+            let message = format!("{error}, which follows from read.max_memory_bytes_per_query");
+            ApiError::new(ErrorCode::QueryLimit, message)
+        }
+        _ => ApiError::new(ErrorCode::Internal, error.to_string()),
+    }
 }
 
 /// A series of a local replica.

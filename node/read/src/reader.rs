@@ -21,6 +21,7 @@ use super::extras::{ExtrasQuery, FoundExtras};
 use super::freshness::Freshness;
 use super::index::ReadIndexes;
 use super::local::{self, LocalCursor, Selection};
+use super::memory::{Purpose, QueryMemory};
 use super::parts::{self, Part, ReplicaSource};
 use super::remote;
 use super::remote_changes;
@@ -45,6 +46,8 @@ pub struct ReaderOptions {
     pub policy: ReplicaPolicy,
     /// Bounds of one selection at a replica.
     pub select: SelectLimits,
+    /// The memory of all queries.
+    pub memory: Arc<QueryMemory>,
     /// Most samples taken from a replica on another node.
     pub max_samples: u64,
     /// Most parts of other nodes' queries that are evaluated at a time; more wait, within their timeout.
@@ -124,6 +127,11 @@ impl Reader {
         &self.freshness
     }
 
+    /// The memory of all queries.
+    pub(super) fn memory(&self) -> &Arc<QueryMemory> {
+        &self.options.memory
+    }
+
     /// Bounds of one selection.
     pub fn limits(&self) -> &SelectLimits {
         &self.options.select
@@ -140,7 +148,7 @@ impl Reader {
         self.at_a_replica(session, query.shard, async |node| {
             match node == self.peers.own() {
                 true => self.read_local(session, query).await,
-                false => remote::read(&self.peers, session, query, node, self.options.max_samples).await,
+                false => self.read_remote(session, query, node).await,
             }
         })
         .await
@@ -205,6 +213,7 @@ impl Reader {
             node: self.peers.own(),
             tenant,
             limits: self.options.select,
+            memory: self.memory().lease(Purpose::Part, deadline),
             read: Mutex::new(None),
         })
     }
@@ -306,6 +315,24 @@ impl Reader {
                 format!("shard {shard} has no replica to read"),
             )
         }))
+    }
+
+    async fn read_remote(
+        &self,
+        session: &Session,
+        query: ShardQuery<'_>,
+        node: u64,
+    ) -> Result<Vec<Box<dyn SeriesCursor>>, ApiError> {
+        let memory = self.memory().lease(Purpose::Received, session.deadline);
+        remote::read(
+            &self.peers,
+            session,
+            query,
+            node,
+            self.options.max_samples,
+            &memory,
+        )
+        .await
     }
 
     async fn read_local(
@@ -430,8 +457,7 @@ impl Reader {
     ) -> Result<Vec<String>, ApiError> {
         self.at_a_replica(session, query.shard, async |node| {
             if node != self.peers.own() {
-                let series =
-                    remote::read(&self.peers, session, query, node, self.options.max_samples).await?;
+                let series = self.read_remote(session, query, node).await?;
                 let labels = series.iter().map(|series| series.labels());
                 let texts: BTreeSet<&str> = match name {
                     Some(name) => labels.filter_map(|labels| labels.get(name)).collect(),

@@ -6,11 +6,12 @@ use quorate_cluster::Peers;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{ReadShardRequest, ShardSeries};
-use quorate_query::source::{SampleColumns, SeriesCursor, SourceError};
+use quorate_query::source::{CURSOR_BYTES, SampleColumns, SeriesCursor, SourceError};
 use quorate_series::Labels;
 
 use super::ask::{Head, ask_replica};
-use super::columns::{Packer, Unpacker, pack_histogram, unpack_histogram};
+use super::columns::{Packer, Unpacker, pack_histogram, samples_bytes, unpack_histogram};
+use super::memory::Lease;
 use super::session::{Session, ShardQuery};
 
 /// A series that came from another node.
@@ -26,6 +27,10 @@ impl SeriesCursor for RemoteCursor {
         &self.labels
     }
 
+    fn samples_bytes(&self) -> usize {
+        samples_bytes(&self.columns)
+    }
+
     fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError> {
         *out = std::mem::take(&mut self.columns);
         Ok(())
@@ -39,6 +44,7 @@ pub(super) async fn read(
     query: ShardQuery<'_>,
     node: u64,
     max_samples: u64,
+    memory: &Lease,
 ) -> Result<Vec<Box<dyn SeriesCursor>>, ApiError> {
     let question = |head: Head| ReadShardRequest {
         shard: head.shard,
@@ -54,7 +60,7 @@ pub(super) async fn read(
     let call = |mut client: PeerClient<_>, request| async move { client.read_shard(request).await };
     let (asked, mut answer) = ask_replica(peers, session, (query.shard, node), question, call).await?;
     let mut series: Vec<Box<dyn SeriesCursor>> = Vec::new();
-    let mut samples = 0u64;
+    let (mut samples, mut bytes) = (0u64, 0);
     let mut unpacker = Unpacker::default();
     loop {
         let message = asked.next(&mut answer).await?;
@@ -69,7 +75,10 @@ pub(super) async fn read(
                     ),
                 ));
             }
-            series.push(Box::new(cursor(&mut unpacker, one, node)?));
+            let cursor = cursor(&mut unpacker, one, node)?;
+            bytes += CURSOR_BYTES + cursor.labels.as_bytes().len() + cursor.samples_bytes();
+            memory.receive(bytes as u64)?;
+            series.push(Box::new(cursor));
         }
         if message.last {
             let applied = (message.applied_before, message.applied_after);

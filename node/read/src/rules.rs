@@ -13,6 +13,7 @@ use quorate_query::{Features, eval_instant};
 use tokio::runtime::Handle;
 
 use super::activity::{eval_error, until};
+use super::memory::Purpose;
 use super::queries::{Queries, QueryLimits};
 use super::source::ClusterSource;
 
@@ -44,9 +45,11 @@ impl RuleQueries for Queries {
             let longest: Duration = queries.iter().map(timeout).sum();
             until(deadline + longest, move |abort| {
                 let answer = |rule: &RuleQuery| {
+                    let deadline = Instant::now() + timeout(rule);
                     let source = ClusterSource {
                         reader: reader.clone(),
-                        session: Arc::new(session.another(Instant::now() + timeout(rule))),
+                        session: Arc::new(session.another(deadline)),
+                        memory: reader.memory().lease(Purpose::Rule, deadline),
                         view: view.clone(),
                         runtime: runtime.clone(),
                         query: Some(rule.query.clone()),

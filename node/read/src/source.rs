@@ -8,7 +8,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_api::{ApiError, ParsedQuery};
 use quorate_cluster::View;
 use quorate_query::part::{PartAnswer, PartRequest, PartSpec};
-use quorate_query::source::{SelectRequest, SeriesCursor, Source, SourceError};
+use quorate_query::source::{Reservation, SelectRequest, SeriesCursor, Source, SourceError, cursors_bytes};
 use quorate_query::value::Abort;
 use quorate_series::Matcher;
 use quorate_storage::Changed;
@@ -16,6 +16,7 @@ use tokio::runtime::Handle;
 
 use super::activity::aborted;
 use super::cache::{Changing, Places};
+use super::memory::{Lease, Purpose};
 use super::parts::Part;
 use super::pinning::shards_of;
 use super::reader::Reader;
@@ -32,6 +33,8 @@ pub(super) struct ClusterSource {
     pub session: Arc<Session>,
     /// Ring and placement when the query began.
     pub view: Arc<View>,
+    /// The query's memory.
+    pub memory: Arc<Lease>,
     /// Runs what has to be awaited.
     pub runtime: Handle,
     /// The query, if parts of it may be evaluated where the shards are.
@@ -95,14 +98,22 @@ impl Changing for ClusterSource {
 
 impl Source for ClusterSource {
     fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError> {
-        let mut all = Vec::new();
+        let (mut all, mut bytes) = (Vec::new(), 0);
         for shard in self.shards_of(request.matchers) {
-            all.extend(self.select_in(shard, request).map_err(SourceError::new)?);
+            let selected = self.select_in(shard, request).map_err(SourceError::new)?;
+            // The engine accounts for them too, but only when all shards have been read.
+            bytes += cursors_bytes(&selected) as u64;
+            self.memory.reserve(bytes)?;
+            all.extend(selected);
         }
         if request.hints.needs.labels.is_none() {
             all.sort_by(|a, b| a.labels().cmp(b.labels()));
         }
         Ok(all)
+    }
+
+    fn reservation(&self) -> Option<Arc<dyn Reservation>> {
+        Some(self.memory.clone())
     }
 
     fn evaluates_parts(&self) -> bool {
@@ -161,7 +172,8 @@ async fn evaluate_in_shards(
     query: &Arc<ParsedQuery>,
     spec: PartSpec,
 ) -> Result<Option<Vec<PartAnswer>>, ApiError> {
-    let part = Arc::new(Part::new(query.clone(), spec));
+    let memory = reader.memory().lease(Purpose::Received, session.deadline);
+    let part = Arc::new(Part::new(query.clone(), spec, memory));
     let ask = async |shard: &u32| {
         let answered = reader.evaluate_part(session, *shard, &part).await;
         session.or_missing(*shard, answered.map(Evaluated))

@@ -304,7 +304,7 @@ impl Node {
             last: Default::default(),
         });
         let write = Arc::new(WriteFrontend::new(write, metrics.clone(), memory.clone()));
-        let queries = Queries::new(reader.clone(), settings::query_limits(config));
+        let queries = Queries::new(reader.clone(), settings::query_limits(config, memory.bytes()));
         let cleaner = cleaner(config, &groups, &write, &queries);
         let (documents, clock) = (groups.documents(), cells.clock.clone());
         let pushgateway = Pushgateway::new(&config.pushgateway, documents, cleaner.clone(), clock, metrics);
@@ -558,7 +558,7 @@ fn reader(config: &Config, groups: &Groups) -> Arc<Reader> {
         peers.clone(),
     ));
     let freshness = Arc::new(Freshness::default());
-    let options = settings::reader_options(config);
+    let options = settings::reader_options(config, &groups.memory);
     Reader::new(shards, groups.view.clone(), peers, indexes, freshness, options)
 }
 

@@ -40,6 +40,14 @@ enum End {
     Failure(String),
 }
 
+/// The configuration with numbers for the limits that follow the memory budget.
+fn with_limits_in_force(config: &Config) -> Config {
+    let budget = quorate_cluster::memory::MemoryBudget::new(config.memory.budget_bytes.0);
+    let mut config = config.clone();
+    config.read.max_memory_bytes_per_query.0 = config.read.memory_bytes_per_query(budget.bytes());
+    config
+}
+
 /// Runs a node until a signal or a failure, then stops it in order. `start` makes the core; it may take
 /// its time, HTTP answers meanwhile that the node is starting.
 ///
@@ -67,7 +75,7 @@ where
     log_start(&config, &listeners);
 
     let tasks = Tasks::new();
-    let metrics = Metrics::new(&config);
+    let metrics = Metrics::new(&with_limits_in_force(&config));
     logging::register(&metrics);
     let watch = tls.clone().watch(metrics.clone());
     tasks.spawn("certificates", Kind::Essential, move |stop| until(stop, watch));

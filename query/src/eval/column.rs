@@ -1,10 +1,13 @@
 //! A series' samples over the steps of an evaluation.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use quorate_series::Histogram;
 
+use super::bits::{Bits, mask_of, runs_in, steps_in};
 use super::memory::{Charge, Memory};
+use super::sparse::Sparse;
 use crate::value::EvalError;
 
 /// A sample's value.
@@ -26,6 +29,52 @@ pub(super) fn samples_of(histogram: &Histogram) -> usize {
     histogram.memory_bytes().div_ceil(2 * size_of::<f64>())
 }
 
+/// The histograms of a series by step.
+#[derive(Debug, Default)]
+pub(super) struct HistogramSlots(Sparse<Option<Arc<Histogram>>>);
+
+impl HistogramSlots {
+    /// Whether there never was a histogram.
+    #[inline]
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn get(&self, step: usize) -> Option<&Arc<Histogram>> {
+        self.0.get(step)?.as_ref()
+    }
+
+    pub(super) fn set(
+        &mut self,
+        step: usize,
+        histogram: Arc<Histogram>,
+        charge: &mut Charge<'_>,
+    ) -> Result<(), EvalError> {
+        // A sample that is still the latest some steps later is held once.
+        let before = step.checked_sub(1).and_then(|before| self.get(before));
+        if !before.is_some_and(|before| Arc::ptr_eq(before, &histogram)) {
+            charge.grow(histogram.memory_bytes(), samples_of(&histogram))?;
+        }
+        *self.0.slot(step).0 = Some(histogram);
+        self.0.account(charge)
+    }
+
+    pub(super) fn remove(&mut self, step: usize) -> Option<Arc<Histogram>> {
+        self.0.get_mut(step)?.take()
+    }
+
+    /// The steps that have or had a histogram in the word of this number.
+    pub(super) fn word(&self, word: usize) -> u64 {
+        self.0.word(word)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (usize, &Arc<Histogram>)> {
+        self.0
+            .iter()
+            .filter_map(|(step, slot)| Some((step, slot.as_ref()?)))
+    }
+}
+
 /// One sample for each step, and for which steps there is one. Most columns hold numbers alone, and those are all that
 /// numeric functions touch; histograms stand aside.
 #[derive(Debug)]
@@ -36,8 +85,7 @@ pub(super) struct Column<'q> {
     /// Whether the series loses the metric's name, type and unit in the final result. Until then they group, match and
     /// can be read.
     loses_metadata: bool,
-    /// The histogram of each step that has one, or nothing at all if none has.
-    histograms: Vec<Option<Arc<Histogram>>>,
+    histograms: HistogramSlots,
     _charge: Charge<'q>,
     histograms_charge: Charge<'q>,
 }
@@ -50,7 +98,7 @@ impl<'q> Column<'q> {
             values: vec![0.0; steps],
             present: Bits::new(steps),
             loses_metadata: false,
-            histograms: Vec::new(),
+            histograms: HistogramSlots::default(),
             _charge: charge,
             histograms_charge: memory.nothing(),
         })
@@ -82,40 +130,40 @@ impl<'q> Column<'q> {
         self.values[step] = value;
         self.present.set(step);
         if !self.histograms.is_empty() {
-            self.histograms[step] = None;
+            self.histograms.remove(step);
         }
     }
 
-    /// Gives each step of a column without samples, in order, its number or none.
+    /// Gives each of some steps without samples, in order, its number or none.
     #[inline(always)]
-    pub(super) fn fill(&mut self, mut at: impl FnMut(usize) -> Option<f64>) {
-        let words = self.present.words.iter_mut().zip(self.values.chunks_mut(64));
-        for (index, (word, values)) in words.enumerate() {
-            *word = u64::MAX >> (64 - values.len());
-            for (bit, value) in values.iter_mut().enumerate() {
-                match at(index << 6 | bit) {
+    pub(super) fn fill(&mut self, mut steps: Range<usize>, mut at: impl FnMut(usize) -> Option<f64>) {
+        while !steps.is_empty() {
+            let run = steps.start..steps.end.min((steps.start | 63) + 1);
+            let mut mask = mask_of(&run);
+            for (step, value) in run.clone().zip(&mut self.values[run.clone()]) {
+                match at(step) {
                     Some(number) => *value = number,
-                    None => *word &= !(1 << bit),
+                    None => mask &= !(1 << (step % 64)),
                 }
             }
+            self.present.add(run.start / 64, mask);
+            steps.start = run.end;
         }
+    }
+
+    /// Gives numbers to adjacent steps of one word that have no samples. The caller writes them.
+    #[inline]
+    pub(super) fn add_run(&mut self, run: Range<usize>) -> &mut [f64] {
+        self.present.add(run.start / 64, mask_of(&run));
+        if !self.histograms.is_empty() {
+            run.clone().for_each(|step| drop(self.histograms.remove(step)));
+        }
+        &mut self.values[run]
     }
 
     pub(super) fn set_histogram(&mut self, step: usize, histogram: Arc<Histogram>) -> Result<(), EvalError> {
-        if self.histograms.is_empty() {
-            self.histograms_charge
-                .grow(self.values.len() * size_of::<Option<Arc<Histogram>>>(), 0)?;
-            self.histograms.resize(self.values.len(), None);
-        }
-        // A sample that is still the latest some steps later is held once.
-        let before = step
-            .checked_sub(1)
-            .and_then(|before| self.histograms[before].as_ref());
-        if !before.is_some_and(|before| Arc::ptr_eq(before, &histogram)) {
-            self.histograms_charge
-                .grow(histogram.memory_bytes(), samples_of(&histogram))?;
-        }
-        self.histograms[step] = Some(histogram);
+        self.histograms
+            .set(step, histogram, &mut self.histograms_charge)?;
         self.present.set(step);
         Ok(())
     }
@@ -148,7 +196,7 @@ impl<'q> Column<'q> {
         if self.histograms.is_empty() || !self.present.get(step) {
             return None;
         }
-        self.histograms[step].as_ref()
+        self.histograms.get(step)
     }
 
     /// The step's sample.
@@ -157,11 +205,6 @@ impl<'q> Column<'q> {
             Some(histogram) => Some(Cell::Histogram(Arc::clone(histogram))),
             None => self.get(step).map(Cell::Number),
         }
-    }
-
-    /// Takes over another column's sample at a step, if it has one there.
-    pub(super) fn take_sample(&mut self, step: usize, from: &Column<'q>) -> Result<(), EvalError> {
-        from.cell(step).map_or(Ok(()), |cell| self.set_cell(step, cell))
     }
 
     /// Whether some samples may be histograms.
@@ -185,57 +228,47 @@ impl<'q> Column<'q> {
         let numbers_only = self.histograms.is_empty();
         self.present
             .iter()
-            .filter(move |step| numbers_only || self.histograms[*step].is_none())
+            .filter(move |step| numbers_only || self.histograms.get(*step).is_none())
             .map(|step| (step, self.values[step]))
     }
 
-    /// The first step and the values, if all samples are numbers, without a gap, and at steps of `within`.
-    pub(super) fn stretch(&self, within: &Bits) -> Option<(usize, &[f64])> {
-        let (first, last) = (self.present.first_common(&self.present)?, self.present.last()?);
-        let mut words = self.present.words.iter().zip(&within.words);
-        let is_plain = self.histograms.is_empty() && self.present.count() == last + 1 - first;
-        (is_plain && words.all(|(own, within)| own & !within == 0))
-            .then(|| (first, &self.values[first..=last]))
+    /// Gives `f` the samples that are numbers, in order, as runs of adjacent steps of one word.
+    #[inline]
+    pub(super) fn for_each_run(&self, mut f: impl FnMut(Range<usize>, &[f64])) {
+        for (word, mut mask) in self.present.words() {
+            if !self.histograms.is_empty() {
+                let histograms = steps_in(word, mask).filter(|step| self.histograms.get(*step).is_some());
+                histograms.for_each(|step| mask &= !(1 << (step % 64)));
+            }
+            for run in runs_in(word, mask) {
+                f(run.clone(), &self.values[run]);
+            }
+        }
     }
 
     /// The samples that are histograms as (step, histogram).
     pub(super) fn histograms(&self) -> impl Iterator<Item = (usize, &Arc<Histogram>)> + '_ {
-        let slots = self.histograms.iter().enumerate();
-        slots.filter_map(|(step, slot)| {
-            let histogram = slot.as_ref()?;
-            self.present.get(step).then_some((step, histogram))
-        })
-    }
-
-    /// Adds all samples of another column.
-    pub(super) fn take_in(&mut self, other: &Column<'_>) -> Result<(), EvalError> {
-        other.iter().for_each(|(step, value)| self.set(step, value));
-        other
-            .histograms()
-            .try_for_each(|(step, histogram)| self.set_histogram(step, Arc::clone(histogram)))
+        self.histograms.iter().filter(|(step, _)| self.present.get(*step))
     }
 
     /// Replaces each number. Histograms are removed.
     pub(super) fn map(&mut self, f: impl Fn(f64) -> f64) {
         self.drop_histograms();
-        // Branch-free over all steps: the values of absent ones don't matter.
-        for value in &mut self.values {
-            *value = f(*value);
+        for (word, mask) in self.present.words() {
+            for run in runs_in(word, mask) {
+                self.values[run].iter_mut().for_each(|value| *value = f(*value));
+            }
         }
     }
 
     /// Replaces each number, or removes the sample. Histograms are removed.
     pub(super) fn filter_map(&mut self, mut f: impl FnMut(usize, f64) -> Option<f64>) {
         self.drop_histograms();
-        for word in 0..self.present.words.len() {
-            let mut rest = self.present.words[word];
-            while rest != 0 {
-                let bit = rest.trailing_zeros() as usize;
-                rest &= rest - 1;
-                let step = word * 64 + bit;
+        for word in self.present.used() {
+            for step in steps_in(word, self.present.word(word)) {
                 match f(step, self.values[step]) {
                     Some(value) => self.values[step] = value,
-                    None => self.present.words[word] &= !(1 << bit),
+                    None => self.present.remove(step),
                 }
             }
         }
@@ -244,7 +277,7 @@ impl<'q> Column<'q> {
     /// Replaces each sample, histograms too, by a number that depends on the step alone.
     pub(super) fn replace_all(&mut self, f: impl Fn(usize) -> f64) {
         self.forget_histograms();
-        (0..self.values.len()).for_each(|step| self.values[step] = f(step));
+        self.present.iter().for_each(|step| self.values[step] = f(step));
     }
 
     /// Replaces each histogram, or removes it. Numbers stay if `keep_numbers`.
@@ -261,17 +294,16 @@ impl<'q> Column<'q> {
             }
             return Ok(());
         }
-        for (step, slot) in slots.iter_mut().enumerate() {
-            if !self.present.get(step) {
-                continue;
-            }
-            match slot.take() {
-                Some(histogram) => match f(step, &histogram) {
-                    Some(cell) => self.set_cell(step, cell)?,
-                    None => self.present.remove(step),
-                },
-                None if !keep_numbers => self.present.remove(step),
-                None => {}
+        for word in self.present.used() {
+            for step in steps_in(word, self.present.word(word)) {
+                match slots.remove(step) {
+                    Some(histogram) => match f(step, &histogram) {
+                        Some(cell) => self.set_cell(step, cell)?,
+                        None => self.present.remove(step),
+                    },
+                    None if !keep_numbers => self.present.remove(step),
+                    None => {}
+                }
             }
         }
         Ok(())
@@ -283,8 +315,8 @@ impl<'q> Column<'q> {
             return false;
         }
         let mut any = false;
-        for (step, slot) in self.histograms.iter().enumerate() {
-            if slot.is_some() && self.present.get(step) {
+        for (step, _) in self.histograms.iter() {
+            if self.present.get(step) {
                 self.present.remove(step);
                 any = true;
             }
@@ -295,99 +327,9 @@ impl<'q> Column<'q> {
 
     fn forget_histograms(&mut self) {
         if !self.histograms.is_empty() {
-            self.histograms = Vec::new();
+            self.histograms = HistogramSlots::default();
             self.histograms_charge.release();
         }
-    }
-}
-
-/// A set of steps.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Bits {
-    words: Vec<u64>,
-}
-
-impl Bits {
-    /// The empty set over `steps` steps.
-    pub(super) fn new(steps: usize) -> Bits {
-        Bits {
-            words: vec![0; steps.div_ceil(64)],
-        }
-    }
-
-    /// What a set over `steps` steps takes.
-    pub(super) fn bytes(steps: usize) -> usize {
-        steps.div_ceil(64) * size_of::<u64>()
-    }
-
-    pub(super) fn clear(&mut self) {
-        self.words.fill(0);
-    }
-
-    #[inline]
-    pub(super) fn set(&mut self, step: usize) {
-        self.words[step / 64] |= 1 << (step % 64);
-    }
-
-    #[inline]
-    pub(super) fn remove(&mut self, step: usize) {
-        self.words[step / 64] &= !(1 << (step % 64));
-    }
-
-    #[inline]
-    pub(super) fn get(&self, step: usize) -> bool {
-        self.words[step / 64] >> (step % 64) & 1 == 1
-    }
-
-    pub(super) fn count(&self) -> usize {
-        self.words.iter().map(|word| word.count_ones() as usize).sum()
-    }
-
-    /// The last member.
-    pub(super) fn last(&self) -> Option<usize> {
-        let word = self.words.iter().rposition(|word| *word != 0)?;
-        Some(word * 64 + self.words[word].ilog2() as usize)
-    }
-
-    /// The members in order.
-    pub(super) fn iter(&self) -> impl Iterator<Item = usize> + '_ {
-        self.words.iter().enumerate().flat_map(|(index, word)| {
-            std::iter::successors(Some(*word), |rest| Some(rest & (rest.wrapping_sub(1))))
-                .take_while(|rest| *rest != 0)
-                .map(move |rest| index * 64 + rest.trailing_zeros() as usize)
-        })
-    }
-
-    pub(super) fn union(&mut self, other: &Bits) {
-        for (word, more) in self.words.iter_mut().zip(&other.words) {
-            *word |= more;
-        }
-    }
-
-    pub(super) fn intersect(&mut self, other: &Bits) {
-        for (word, keep) in self.words.iter_mut().zip(&other.words) {
-            *word &= keep;
-        }
-    }
-
-    pub(super) fn subtract(&mut self, other: &Bits) {
-        for (word, remove) in self.words.iter_mut().zip(&other.words) {
-            *word &= !remove;
-        }
-    }
-
-    /// Whether some step is in both.
-    pub(super) fn overlaps(&self, other: &Bits) -> bool {
-        self.first_common(other).is_some()
-    }
-
-    /// The first step that is in both.
-    pub(super) fn first_common(&self, other: &Bits) -> Option<usize> {
-        self.words
-            .iter()
-            .zip(&other.words)
-            .position(|(a, b)| a & b != 0)
-            .map(|index| index * 64 + (self.words[index] & other.words[index]).trailing_zeros() as usize)
     }
 }
 
@@ -395,31 +337,9 @@ impl Bits {
 mod tests {
     use super::*;
 
-    fn bits(steps: &[usize]) -> Bits {
-        let mut bits = Bits::new(130);
-        steps.iter().for_each(|step| bits.set(*step));
-        bits
-    }
-
-    #[test]
-    fn sets_of_steps() {
-        let mut set = bits(&[0, 63, 64, 129]);
-        assert_eq!(set.iter().collect::<Vec<_>>(), [0, 63, 64, 129]);
-        assert_eq!((set.count(), set.last()), (4, Some(129)));
-        assert!(set.get(64) && !set.get(65));
-        assert_eq!(set.first_common(&bits(&[65, 129])), Some(129));
-        assert!(!set.overlaps(&bits(&[1, 128])));
-        set.subtract(&bits(&[0, 1]));
-        set.union(&bits(&[5]));
-        set.intersect(&bits(&[5, 64, 128]));
-        assert_eq!(set, bits(&[5, 64]));
-        set.clear();
-        assert_eq!((set.count(), set.last()), (0, None));
-    }
-
     #[test]
     fn a_column_filters_and_maps() {
-        let memory = Memory::new(1 << 20, 1 << 20);
+        let memory = Memory::new(1 << 20, 1 << 20, None);
         let mut column = Column::new(&memory, 70).unwrap();
         column.set(1, 1.0);
         column.set(66, -2.0);

@@ -85,7 +85,11 @@ impl<'q> Context<'q> {
             start_ms,
             end_ms,
             step_ms,
-            memory: Arc::new(Memory::new(options.max_memory_bytes, options.max_samples)),
+            memory: Arc::new(Memory::new(
+                options.max_memory_bytes,
+                options.max_samples,
+                source.reservation(),
+            )),
             repeated,
             totals_only: plan::of_totals_only(expr),
             parts,

@@ -31,6 +31,11 @@ impl Even {
         (self.end <= self.last).then_some(self.stride)
     }
 
+    /// Takes note that steps were left out: the next window has to be searched for.
+    pub(super) fn skip(&mut self) {
+        self.end = usize::MAX;
+    }
+
     /// Takes note of a window that was searched for: it has the samples `first..end`. Its neighbours on both sides have to
     /// be in the stretch too, because they show that it has no more.
     #[inline(always)]

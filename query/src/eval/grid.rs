@@ -1,8 +1,14 @@
 //! The times of an evaluation.
 
+use std::ops::Range;
+
 use super::context::Context;
 use crate::ast::{At, Subquery};
 use crate::value::{EvalError, LimitKind};
+
+/// A series with fewer samples than one in this many steps is searched for gaps. For others the search costs more than
+/// it saves.
+const STEPS_PER_SAMPLE_WITH_GAPS: usize = 8;
 
 /// Evenly spaced steps; maybe none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -135,6 +141,62 @@ impl Grid {
         }
     }
 
+    /// Ascending ranges of steps, outside of which no step sees one of the samples. A step sees those that are less than
+    /// `back_ms` before the time that it looks at, or at most `ahead_ms` after it.
+    pub(super) fn steps_near(
+        self,
+        times: Times,
+        timestamps: &[i64],
+        (back_ms, ahead_ms): (i64, i64),
+    ) -> impl Iterator<Item = Range<usize>> {
+        let seeing = move |oldest_ms: i64, newest_ms: i64| {
+            if self.count <= 1 {
+                return 0..self.count;
+            }
+            let first = self.first_step(times, 0, |time_ms| time_ms.saturating_add(ahead_ms) >= oldest_ms);
+            first..self.first_step(times, first, |time_ms| {
+                time_ms.saturating_sub(back_ms) >= newest_ms
+            })
+        };
+        let ends = timestamps.first().zip(timestamps.last());
+        let all = ends.map_or(0..0, |(oldest_ms, newest_ms)| seeing(*oldest_ms, *newest_ms));
+        let may_have_gaps = timestamps.len() * STEPS_PER_SAMPLE_WITH_GAPS < all.len();
+        let longest_ms = back_ms
+            .saturating_add(ahead_ms)
+            .saturating_add(self.step_ms)
+            .unsigned_abs();
+        let (searched, whole) = if may_have_gaps {
+            (timestamps, None)
+        } else {
+            (&[][..], Some(all))
+        };
+        let stretches = searched.chunk_by(move |a, b| a.abs_diff(*b) <= longest_ms);
+        let stretches = stretches.map(move |stretch| seeing(stretch[0], stretch[stretch.len() - 1]));
+        whole.into_iter().chain(stretches)
+    }
+
+    /// The first step from `first` on that looks at a time for which `holds` does, as it does for all later times.
+    fn first_step(self, times: Times, mut first: usize, holds: impl Fn(i64) -> bool) -> usize {
+        let holds = |step| holds(times.reference_ms(self.time_ms(step)));
+        // Most series are there from the first step to the last.
+        if first == self.count || holds(first) {
+            return first;
+        }
+        let mut last = self.count - 1;
+        if !holds(last) {
+            return self.count;
+        }
+        while first < last {
+            let middle = first.midpoint(last);
+            if holds(middle) {
+                last = middle;
+            } else {
+                first = middle + 1;
+            }
+        }
+        first
+    }
+
     /// The oldest and the newest time looked at, if there is any step.
     pub(super) fn span(self, times: Times) -> Option<(i64, i64)> {
         let last = self.count.checked_sub(1)?;
@@ -182,7 +244,31 @@ impl Times {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
+
+    proptest! {
+        #[test]
+        fn no_step_that_sees_a_sample_is_left_out(
+            timestamps in proptest::collection::btree_set(-500i64..5_000, 0..12),
+            (step_ms, back_ms, ahead_ms) in (1i64..40, 1i64..90, 0i64..20),
+            at_ms in proptest::option::weighted(0.1, 0i64..5_000),
+            offset_ms in -300i64..300,
+        ) {
+            let (grid, times) = (Grid::range(0, 4_000, step_ms, 5_000).unwrap(), Times { at_ms, offset_ms });
+            let timestamps = Vec::from_iter(timestamps);
+            let near: Vec<usize> = grid.steps_near(times, &timestamps, (back_ms, ahead_ms)).flatten().collect();
+            prop_assert!(near.is_sorted_by(|a, b| a < b));
+            let sees = |step: &usize| {
+                let time_ms = times.reference_ms(grid.time_ms(*step));
+                timestamps.iter().any(|sample| (time_ms - back_ms + 1..=time_ms + ahead_ms).contains(sample))
+            };
+            let seeing: Vec<usize> = (0..grid.count).filter(sees).collect();
+            prop_assert!(seeing.iter().all(|step| near.binary_search(step).is_ok()));
+            prop_assert!(near.len() <= seeing.len() + STEPS_PER_SAMPLE_WITH_GAPS * timestamps.len());
+        }
+    }
 
     #[test]
     fn steps_include_the_end_only_if_they_hit_it() {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use crate::source::Reservation;
 use crate::value::{EvalError, LimitKind};
 
 /// What all threads of an evaluation hold now, and the limits. Buffers hold a [`Charge`] for as long as they live.
@@ -14,10 +15,12 @@ pub(super) struct Memory {
     samples: AtomicU64,
     peak_bytes: AtomicU64,
     peak_samples: AtomicU64,
+    /// Where memory comes from that other evaluations need too.
+    reservation: Option<Arc<dyn Reservation>>,
 }
 
 impl Memory {
-    pub(super) fn new(max_bytes: u64, max_samples: u64) -> Memory {
+    pub(super) fn new(max_bytes: u64, max_samples: u64, reservation: Option<Arc<dyn Reservation>>) -> Memory {
         Memory {
             max_bytes,
             max_samples,
@@ -25,6 +28,7 @@ impl Memory {
             samples: AtomicU64::new(0),
             peak_bytes: AtomicU64::new(0),
             peak_samples: AtomicU64::new(0),
+            reservation,
         }
     }
 
@@ -115,7 +119,12 @@ impl Charge<'_> {
         self.memory.add(bytes as u64, samples as u64)?;
         self.bytes += bytes as u64;
         self.samples += samples as u64;
-        Ok(())
+        match &self.memory.reservation {
+            Some(reservation) if bytes > 0 => reservation
+                .reserve(self.memory.peak_bytes())
+                .map_err(EvalError::Source),
+            _ => Ok(()),
+        }
     }
 
     /// Accounts for this much instead of what was accounted for before.
@@ -171,7 +180,7 @@ mod tests {
 
     #[test]
     fn a_charge_is_given_back_and_a_refused_one_costs_nothing() {
-        let memory = Memory::new(100, 10);
+        let memory = Memory::new(100, 10, None);
         let first = memory.charge(60, 2).unwrap();
         assert!(matches!(
             memory.charge(60, 0),

@@ -3,11 +3,15 @@
 //! Each expression becomes a vector whose labels are known first and whose series then come one by one, as a column
 //! of values over all steps. Functions and operators work on a column at a time and let go of it; aggregations keep
 //! their state for each group and step, joins keep one side. An instant query is a range query of one step.
+//!
+//! Only the few columns that are being worked on have room for all steps. What is kept for each series or group is
+//! sparse, so that short-lived series cost memory and time by their samples.
 
 mod aggregate;
 mod ahead;
 mod annotate;
 mod binary;
+mod bits;
 mod build;
 mod column;
 mod context;
@@ -20,6 +24,7 @@ mod labelset;
 mod memory;
 mod names;
 mod operator;
+mod packed;
 mod part;
 mod plan;
 mod quantile;
@@ -28,6 +33,7 @@ mod repeats;
 mod scalar;
 mod select;
 mod smoothed;
+mod sparse;
 mod vector;
 
 use std::sync::Arc;

@@ -13,11 +13,8 @@ use super::memory::Charge;
 use super::smoothed;
 use super::vector::Vector;
 use crate::ast::VectorSelector;
-use crate::source::{SelectHints, SelectRequest, SeriesCursor};
+use crate::source::{SelectHints, SelectRequest, SeriesCursor, cursors_bytes};
 use crate::value::EvalError;
-
-/// Roughly what a cursor takes beyond its labels.
-const CURSOR_BYTES: usize = 256;
 
 #[inline]
 pub(super) fn is_stale(value: f64) -> bool {
@@ -124,25 +121,31 @@ impl<'q> Worker<'q> for Instants<'q> {
         self.ctx.work(self.grid.count)?;
         // How many samples are not after the step.
         let mut past = 0;
+        let near = self
+            .grid
+            .steps_near(self.times, timestamps, (self.lookback_ms, 0));
         if self.take == Take::Value && samples.histograms.is_empty() {
             let (grid, times, lookback_ms) = (self.grid, self.times, self.lookback_ms);
             let values = &samples.values[..timestamps.len()];
             let (mut even, mut is_recent) = (Even::new(grid.shift_ms(times)), false);
-            out.fill(|step| {
-                if let Some(samples_on) = even.shift() {
-                    past += samples_on;
-                } else {
-                    let reference_ms = times.reference_ms(grid.time_ms(step));
-                    past = advance(timestamps, past, reference_ms);
-                    is_recent =
-                        *timestamps.get(past.wrapping_sub(1))? > reference_ms.saturating_sub(lookback_ms);
-                    even.found(timestamps, past, past);
-                }
-                Some(values[past - 1]).filter(|value| is_recent && !is_stale(*value))
-            });
+            for steps in near {
+                even.skip();
+                out.fill(steps, |step| {
+                    if let Some(samples_on) = even.shift() {
+                        past += samples_on;
+                    } else {
+                        let reference_ms = times.reference_ms(grid.time_ms(step));
+                        past = advance(timestamps, past, reference_ms);
+                        is_recent =
+                            *timestamps.get(past.wrapping_sub(1))? > reference_ms.saturating_sub(lookback_ms);
+                        even.found(timestamps, past, past);
+                    }
+                    Some(values[past - 1]).filter(|value| is_recent && !is_stale(*value))
+                });
+            }
             return Ok(timestamps.len());
         }
-        for step in 0..self.grid.count {
+        for step in near.flatten() {
             let reference_ms = self.times.reference_ms(self.grid.time_ms(step));
             past = advance(timestamps, past, reference_ms);
             let Some(latest) = past.checked_sub(1) else {
@@ -218,13 +221,7 @@ impl<'q> Selected<'q> {
         cursors: Vec<Box<dyn SeriesCursor>>,
         is_first: bool,
     ) -> Result<Selected<'q>, EvalError> {
-        let labels_bytes: usize = cursors
-            .iter()
-            .map(|cursor| cursor.labels().as_bytes().len())
-            .sum();
-        let cursors_charge = ctx
-            .memory
-            .charge(labels_bytes + cursors.len() * CURSOR_BYTES, 0)?;
+        let cursors_charge = ctx.memory.charge(cursors_bytes(&cursors), 0)?;
         Ok(Selected {
             cursors: cursors.into_iter(),
             reader: Reader {

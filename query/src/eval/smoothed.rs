@@ -70,7 +70,10 @@ impl<'q> Columns<'q> for Smoothed<'q> {
             .memory
             .charge(points.len() * size_of::<(i64, Cell)>(), points.len())?;
         let mut next = 0;
-        for step in 0..self.grid.count {
+        let near = self
+            .grid
+            .steps_near(self.times, &samples.timestamps, (lookback_ms, lookback_ms));
+        for step in near.collect::<Vec<_>>().into_iter().flatten() {
             let time_ms = self.times.reference_ms(self.grid.time_ms(step));
             while next < points.len() && points[next].0 < time_ms {
                 next += 1;

@@ -7,6 +7,7 @@ use quorate_series::Labels;
 use super::column::{Cell, Column};
 use super::context::Context;
 use super::memory::Charge;
+use super::packed::Packed;
 use crate::value::EvalError;
 
 /// Gives a vector's columns in the order of its labels, each once.
@@ -93,11 +94,11 @@ impl<'q> Columns<'q> for NoColumns {
     }
 }
 
-/// Columns that are already there, in order.
-pub(super) struct Ready<'q>(std::vec::IntoIter<Column<'q>>);
+/// Series that are already there, in order.
+pub(super) struct Ready<'q>(std::vec::IntoIter<Packed<'q>>);
 
 impl<'q> Ready<'q> {
-    pub(super) fn new(columns: Vec<Column<'q>>) -> Ready<'q> {
+    pub(super) fn new(columns: Vec<Packed<'q>>) -> Ready<'q> {
         Ready(columns.into_iter())
     }
 }
@@ -105,7 +106,7 @@ impl<'q> Ready<'q> {
 impl<'q> Columns<'q> for Ready<'q> {
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         match self.0.next() {
-            Some(column) => *out = column,
+            Some(series) => series.unpack(out)?,
             None => out.clear(),
         }
         Ok(())
@@ -239,7 +240,7 @@ struct Joined<'q, C> {
     /// The next part.
     next: usize,
     /// What has been joined, by last part.
-    pending: HashMap<usize, Column<'q>>,
+    pending: HashMap<usize, Packed<'q>>,
 }
 
 impl<'q, C: Columns<'q>> Columns<'q> for Joined<'q, C> {
@@ -251,15 +252,12 @@ impl<'q, C: Columns<'q>> Columns<'q> for Joined<'q, C> {
             match (self.pending.remove(&last), is_last) {
                 (None, true) => return Ok(()),
                 (None, false) => {
-                    let mut held = Column::new(&self.ctx.memory, out.len())?;
-                    std::mem::swap(&mut held, out);
-                    self.pending.insert(last, held);
+                    self.pending.insert(last, Packed::of(&self.ctx.memory, out)?);
                 }
                 (Some(mut held), _) => {
                     join(&mut held, out)?;
                     if is_last {
-                        *out = held;
-                        return Ok(());
+                        return held.unpack(out);
                     }
                     self.pending.insert(last, held);
                 }
@@ -271,15 +269,15 @@ impl<'q, C: Columns<'q>> Columns<'q> for Joined<'q, C> {
 }
 
 /// Adds the samples of `part` to `held`.
-fn join(held: &mut Column<'_>, part: &Column<'_>) -> Result<(), EvalError> {
-    if held.present().overlaps(part.present()) {
+fn join(held: &mut Packed<'_>, part: &Column<'_>) -> Result<(), EvalError> {
+    if part.present().overlaps(|word| held.word(word)) {
         return Err(duplicate_labels());
     }
-    if part.loses_metadata() != held.loses_metadata() {
-        let first_of = |column: &Column<'_>| column.present().iter().next().unwrap_or(usize::MAX);
-        if first_of(part) < first_of(held) {
-            held.set_loses_metadata(part.loses_metadata());
-        }
+    if part.loses_metadata() != held.loses_metadata
+        && let Some(first) = part.present().iter().next()
+        && held.first().is_none_or(|held| first < held)
+    {
+        held.loses_metadata = part.loses_metadata();
     }
     held.take_in(part)
 }

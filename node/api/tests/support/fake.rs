@@ -118,6 +118,7 @@ impl Fake {
             warnings: self.warnings.clone(),
             infos: vec![],
             report: report(),
+            memory: quorate_api::Reserved::default(),
             cost: QueryCost {
                 samples: 12,
                 ..QueryCost::default()

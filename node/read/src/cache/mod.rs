@@ -95,6 +95,11 @@ impl AnswerCache {
         );
     }
 
+    /// The memory that kept answers take.
+    pub(super) fn bytes(&self) -> u64 {
+        self.store.lock().bytes()
+    }
+
     /// Answers as [`eval_range`] does.
     pub(super) fn eval_range(
         &self,

@@ -130,7 +130,7 @@ impl Kept {
         }
     }
 
-    /// The answer at some of its steps, with capacity for `room` more.
+    /// The answer at some of its steps, with capacity for `room` more in the series that reach the last of them.
     pub(super) fn at(&self, steps: Steps, room: usize) -> Vec<MatrixSeries> {
         let (first, last) = (
             self.steps.number_at(steps.first_ms),
@@ -150,6 +150,12 @@ impl Kept {
             if range.is_empty() {
                 return None;
             }
+            let reaches_last = match &column.at {
+                At::From(begin) => begin + range.end as u32 > last,
+                At::Each(at) => at[range.end - 1] == last,
+            };
+            // Series that have ended mostly get no more samples.
+            let room = if reaches_last { room.min(range.len()) } else { 0 };
             let mut timestamps_ms = Vec::with_capacity(range.len() + room);
             match &column.at {
                 At::From(begin) => {

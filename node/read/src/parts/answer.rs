@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use quorate_api::{ApiError, ShardRead};
 use quorate_query::eval_part;
 use quorate_query::part::{PartAnswer, PartEnd, PartSeries, PartSpec};
-use quorate_query::source::{SelectRequest, SeriesCursor, Source, SourceError};
+use quorate_query::source::{Reservation, SelectRequest, SeriesCursor, Source, SourceError};
 use quorate_query::value::{Abort, EvalError};
 use quorate_replica::ShardReplica;
 use quorate_storage::SelectLimits;
@@ -15,6 +15,7 @@ use super::{ParsedQuery, Part};
 use crate::activity::{eval_error, until};
 use crate::freshness::Freshness;
 use crate::local::{self, LocalCursor, Selection};
+use crate::memory::Lease;
 use crate::session::{Level, Session};
 
 /// The series of one replica that is fresh enough.
@@ -26,6 +27,7 @@ pub(crate) struct ReplicaSource {
     pub(crate) node: u64,
     pub(crate) tenant: Arc<str>,
     pub(crate) limits: SelectLimits,
+    pub(crate) memory: Arc<Lease>,
     /// What was read, once something was.
     pub(crate) read: Mutex<Option<ShardRead>>,
 }
@@ -49,6 +51,10 @@ impl Source for ReplicaSource {
         }
         let cursor = |series| Box::new(LocalCursor::new(series)) as Box<dyn SeriesCursor>;
         Ok(series.into_iter().map(cursor).collect())
+    }
+
+    fn reservation(&self) -> Option<Arc<dyn Reservation>> {
+        Some(self.memory.clone())
     }
 }
 
@@ -75,6 +81,7 @@ pub(crate) async fn here(
     part: &Arc<Part>,
 ) -> Result<Option<PartAnswer>, ApiError> {
     let part = part.clone();
+    let _waiting = source.memory.cancel_on_drop();
     let answered = until(session.deadline, move |abort| {
         let mut series = Vec::new();
         let mut room = part.room();

@@ -14,12 +14,17 @@ use quorate_api::{ApiError, ParsedQuery};
 use quorate_proto::ErrorCode;
 use quorate_query::part::PartSpec;
 
+use crate::memory::Lease;
+
 pub(super) use answer::{ReplicaSource, answer, here};
 pub(super) use ask::at_node;
 
 /// Of what a part is and how it is answered: the numbers of expressions, the states of aggregations, which labels are still
 /// there, what functions make of start timestamps. A node that has another one sends samples instead.
 pub(super) const VERSION: u32 = 3;
+
+/// What a number of an answer takes with its step.
+const BYTES_PER_NUMBER: u64 = 12;
 
 /// A part that is asked of several shards.
 #[derive(Debug)]
@@ -28,12 +33,23 @@ pub(super) struct Part {
     spec: PartSpec,
     /// How many numbers may still come, from all shards together.
     room: AtomicU64,
+    /// For the answers.
+    memory: std::sync::Arc<Lease>,
 }
 
 impl Part {
-    pub(super) fn new(query: std::sync::Arc<ParsedQuery>, spec: PartSpec) -> Part {
+    pub(super) fn new(
+        query: std::sync::Arc<ParsedQuery>,
+        spec: PartSpec,
+        memory: std::sync::Arc<Lease>,
+    ) -> Part {
         let room = AtomicU64::new(spec.max_samples);
-        Part { query, spec, room }
+        Part {
+            query,
+            spec,
+            room,
+            memory,
+        }
     }
 
     /// Room for the answer of one replica.
@@ -56,7 +72,7 @@ impl Room<'_> {
             .part
             .room
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, take);
-        taken.map_err(|_| {
+        let room = taken.map_err(|_| {
             let message = format!(
                 "query processing would load too many samples into memory: the limit is read.max_samples={}",
                 self.part.spec.max_samples
@@ -64,7 +80,8 @@ impl Room<'_> {
             ApiError::new(ErrorCode::QueryLimit, message)
         })?;
         self.taken += numbers;
-        Ok(())
+        let all = self.part.spec.max_samples - room + numbers;
+        self.part.memory.receive(all.saturating_mul(BYTES_PER_NUMBER))
     }
 
     /// The answer is complete.
@@ -81,9 +98,11 @@ impl Drop for Room<'_> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_cluster::memory::MemoryBudget;
     use quorate_query::Features;
 
     use super::*;
+    use crate::memory::{Purpose, QueryMemory};
 
     #[test]
     fn an_answer_that_broke_off_gives_its_room_back() {
@@ -101,11 +120,13 @@ mod tests {
             max_memory_bytes: 1,
             max_steps: 1,
         };
-        let part = Part {
-            query: std::sync::Arc::new(ParsedQuery::parse("x".into(), Features::NONE).unwrap()),
+        let memory = QueryMemory::new(MemoryBudget::new(1 << 30), 1 << 20);
+        let query = std::sync::Arc::new(ParsedQuery::parse("x".into(), Features::NONE).unwrap());
+        let part = Part::new(
+            query,
             spec,
-            room: AtomicU64::new(spec.max_samples),
-        };
+            memory.lease(Purpose::Received, std::time::Instant::now()),
+        );
         let mut broken = part.room();
         broken.take(8).unwrap();
         assert_eq!(broken.take(3).unwrap_err().code, ErrorCode::QueryLimit);

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use quorate_api::{Answer, ApiError, Caller, ExemplarParams, MetadataParams, QueryCost, ReadOptions};
+use quorate_api::{
+    Answer, ApiError, Caller, ExemplarParams, MetadataParams, QueryCost, ReadOptions, Reserved,
+};
 use quorate_series::{Metadata, SeriesExemplars};
 use tokio::runtime::Handle;
 
@@ -62,6 +64,7 @@ fn of<T>(answer: Answer<FoundExtras>, value: T) -> Answer<T> {
         infos,
         report,
         cost,
+        memory,
     } = answer;
     Answer {
         value,
@@ -69,6 +72,7 @@ fn of<T>(answer: Answer<FoundExtras>, value: T) -> Answer<T> {
         infos,
         report,
         cost,
+        memory,
     }
 }
 
@@ -115,6 +119,7 @@ async fn read(
             infos: Vec::new(),
             report: session.report(),
             cost: QueryCost::default(),
+            memory: Reserved::default(),
         })
     })
     .await

@@ -15,7 +15,8 @@ use futures_util::stream::BoxStream;
 use prometheus_client::registry::Registry;
 use quorate_api::{
     Answer, ApiError, Caller, ExemplarParams, InstantParams, MetaParams, MetadataParams, ParsedQuery,
-    QueryApi, QueryCost, RangeParams, RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, parsing,
+    QueryApi, QueryCost, RangeParams, RawParams, RawPart, RawSeries, ReadLevel, ReadOptions, Reserved,
+    parsing,
 };
 use quorate_cluster::View;
 use quorate_proto::ErrorCode;
@@ -27,10 +28,14 @@ use tokio::sync::Semaphore;
 
 use super::activity::{Activity, Turn, aborted, eval_error, on_a_thread};
 use super::cache::{AnswerCache, Asked};
+use super::memory::Purpose;
 use super::pinning::shards_of;
 use super::reader::Reader;
 use super::session::{Level, Session, ShardQuery};
 use super::source::ClusterSource;
+
+/// About what a listed series, name or value takes beyond its text.
+const LISTED_BYTES: usize = 64;
 
 /// Settings of queries on this node.
 #[derive(Debug, Clone, Copy)]
@@ -217,7 +222,10 @@ impl Queries {
         let queued = waiting.elapsed();
         let session = self.session(&caller, read, &query.expr.reads(), deadline).await;
         let (view, session) = session.map_err(|e| turn.failed(e))?;
+        let memory = self.reader.memory().lease(Purpose::Query, deadline);
+        let _waiting = memory.cancel_on_drop();
         let source = ClusterSource {
+            memory,
             reader: self.reader.clone(),
             session,
             view,
@@ -237,6 +245,9 @@ impl Queries {
             let prepared = arrived.elapsed().saturating_sub(queued);
             let started = Instant::now();
             let evaluated = evaluate(&query, &source, &options).map_err(eval_error)?;
+            source
+                .memory
+                .keep_for_answer(evaluated.value.memory_bytes() as u64);
             let cost = QueryCost {
                 queued,
                 prepared,
@@ -256,16 +267,18 @@ impl Queries {
                 infos: text(evaluated.infos),
                 report: source.session.report(),
                 cost,
+                memory: Reserved::new(source.memory.clone()),
             })
         })
         .await
     }
 
-    /// What `read` finds of the series that match any selector: sorted, each once.
+    /// What `read` finds of the series that match any selector: sorted, each once. `length` tells the bytes of one.
     async fn matching<T: Ord + Send + 'static>(
         &self,
         caller: Caller,
         params: MetaParams,
+        length: fn(&T) -> usize,
         read: impl AsyncFn(&Reader, &Session, ShardQuery<'_>) -> Result<Vec<T>, ApiError> + Send + 'static,
     ) -> Result<Answer<Vec<T>>, ApiError> {
         let mut sets = parsing::parse_matches(params.matches.clone()).await?;
@@ -281,8 +294,10 @@ impl Queries {
         let (start_ms, end_ms) = (params.start_ms, params.end_ms);
         let most = params.max_results.unwrap_or(usize::MAX);
         let reads = session.clone();
+        let memory = reader.memory().lease(Purpose::Query, deadline);
+        let (lease, _waiting) = (memory.clone(), memory.cancel_on_drop());
         let value = on_a_thread(turn, deadline, move |abort| {
-            let mut found = BTreeSet::new();
+            let (mut found, mut bytes) = (BTreeSet::new(), 0);
             for matchers in &sets {
                 for shard in shards_of(&view.ring, reads.shards(), &reads.tenant, matchers) {
                     if reads.is_missing(shard) {
@@ -305,9 +320,14 @@ impl Queries {
                         samples: false,
                     };
                     let of_shard = runtime.block_on(read(&reader, &reads, query));
-                    found.extend(reads.or_missing(shard, of_shard)?);
+                    for item in reads.or_missing(shard, of_shard)? {
+                        let more = (length(&item) + LISTED_BYTES) as u64;
+                        bytes += if found.insert(item) { more } else { 0 };
+                    }
+                    lease.grow_to(bytes)?;
                 }
             }
+            lease.keep_for_answer(bytes);
             Ok(found.into_iter().take(most).collect())
         })
         .await?;
@@ -317,6 +337,7 @@ impl Queries {
             infos: Vec::new(),
             report: session.report(),
             cost: QueryCost::default(),
+            memory: Reserved::new(memory),
         })
     }
 }
@@ -364,7 +385,9 @@ impl QueryApi for Queries {
                 expr: &query.expr,
                 times,
             };
-            cache.eval_range(asked, source, options)
+            let evaluated = cache.eval_range(asked, source, options);
+            source.reader.memory().budget().note_query_cache(cache.bytes());
+            evaluated
         })
         .boxed()
     }
@@ -402,7 +425,8 @@ impl QueryApi for Queries {
         caller: Caller,
         params: MetaParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<Labels>>, ApiError>> {
-        self.matching(caller, params, async move |reader, session, query| {
+        let length = |labels: &Labels| labels.as_bytes().len();
+        self.matching(caller, params, length, async move |reader, session, query| {
             reader.labels(session, query).await
         })
         .boxed()
@@ -413,9 +437,12 @@ impl QueryApi for Queries {
         caller: Caller,
         params: MetaParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<String>>, ApiError>> {
-        self.matching(caller, params, async move |reader, session, query| {
-            reader.label_texts(session, query, None).await
-        })
+        self.matching(
+            caller,
+            params,
+            String::len,
+            async move |reader, session, query| reader.label_texts(session, query, None).await,
+        )
         .boxed()
     }
 
@@ -425,9 +452,12 @@ impl QueryApi for Queries {
         name: String,
         params: MetaParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<String>>, ApiError>> {
-        self.matching(caller, params, async move |reader, session, query| {
-            reader.label_texts(session, query, Some(&name)).await
-        })
+        self.matching(
+            caller,
+            params,
+            String::len,
+            async move |reader, session, query| reader.label_texts(session, query, Some(&name)).await,
+        )
         .boxed()
     }
 }

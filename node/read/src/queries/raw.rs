@@ -5,10 +5,12 @@ use std::time::Instant;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
-use quorate_api::{Answer, ApiError, Caller, QueryCost, RawParams, RawPart, RawSeries, ReadOptions};
+use quorate_api::{
+    Answer, ApiError, Caller, QueryCost, RawParams, RawPart, RawSeries, ReadOptions, Reserved,
+};
 use quorate_proto::ErrorCode;
 use quorate_query::SourceError;
-use quorate_query::source::{SampleColumns, SelectHints, SelectRequest};
+use quorate_query::source::{SampleColumns, SelectHints, SelectRequest, cursors_bytes};
 use quorate_query::value::{Abort, EvalError};
 use quorate_series::{Labels, Matcher};
 use tokio::runtime::Handle;
@@ -18,6 +20,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use super::Queries;
 use super::raw_parts::Parts;
 use crate::activity::{Turn, aborted, eval_error, on_a_thread};
+use crate::columns::samples_bytes;
+use crate::memory::Purpose;
 use crate::source::ClusterSource;
 
 /// Parts of a stream that wait for a slow taker.
@@ -31,6 +35,7 @@ pub(super) async fn read(
 ) -> Result<Answer<Vec<RawSeries>>, ApiError> {
     let (turn, deadline, source) = begin(queries, &caller, &params).await?;
     let limits = queries.limits();
+    let _waiting = source.memory.cancel_on_drop();
     on_a_thread(turn, deadline, move |abort| {
         let mut room = Room {
             samples: limits.max_samples,
@@ -42,9 +47,13 @@ pub(super) async fn read(
                 return Ok(());
             }
             room.take(&labels, &samples)?;
+            source.memory.grow_to(limits.max_memory_bytes - room.bytes)?;
             found.insert(labels, samples);
             Ok(())
         })?;
+        source
+            .memory
+            .keep_for_answer(limits.max_memory_bytes - room.bytes);
         let series = found
             .into_iter()
             .map(|(labels, samples)| RawSeries { labels, samples });
@@ -54,6 +63,7 @@ pub(super) async fn read(
             infos: Vec::new(),
             report: source.session.report(),
             cost: QueryCost::default(),
+            memory: Reserved::new(source.memory.clone()),
         })
     })
     .await
@@ -94,6 +104,7 @@ async fn read_parts(
         ..params
     };
     let (turn, deadline, source) = begin(queries, &caller, &params).await?;
+    let _waiting = source.memory.cancel_on_drop();
     on_a_thread(turn, deadline, move |abort| {
         let mut parts = Parts::new(out, source.runtime.clone(), deadline);
         each_series(&source, &params, abort, |series| parts.push(series))?;
@@ -115,6 +126,7 @@ async fn begin(
     let (view, session) = session.map_err(|e| turn.failed(e))?;
     let source = ClusterSource {
         reader: queries.reader().clone(),
+        memory: queries.reader().memory().lease(Purpose::Query, deadline),
         session,
         view,
         runtime: Handle::current(),
@@ -138,7 +150,9 @@ fn each_series(
             hints: SelectHints::default(),
         };
         for shard in source.shards_of(matchers) {
-            for mut cursor in source.select_in(shard, &request)? {
+            let cursors = source.select_in(shard, &request)?;
+            source.memory.grow_to(cursors_bytes(&cursors) as u64)?;
+            for mut cursor in cursors {
                 if let Some(abort) = abort() {
                     return Err(aborted(abort, "reading samples"));
                 }
@@ -174,14 +188,13 @@ impl Room {
             ApiError::new(ErrorCode::QueryLimit, message)
         };
         let count = samples.len() as u64;
-        let histograms: usize = samples.histograms.iter().map(|(_, h)| h.memory_bytes()).sum();
         self.samples = self
             .samples
             .checked_sub(count)
             .ok_or_else(|| exceeded("read.max_samples"))?;
         self.bytes = self
             .bytes
-            .checked_sub(count * 16 + histograms as u64 + labels.as_bytes().len() as u64)
+            .checked_sub((samples_bytes(samples) + labels.as_bytes().len()) as u64)
             .ok_or_else(|| exceeded("read.max_memory_bytes_per_query"))?;
         Ok(())
     }

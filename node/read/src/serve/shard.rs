@@ -7,6 +7,7 @@ use futures_util::future::BoxFuture;
 use quorate_api::{ApiError, matcher_from_proto};
 use quorate_proto::internal::{ReadShardRequest, ReadShardResponse};
 use quorate_proto::{ErrorCode, status};
+use quorate_query::source::CURSOR_BYTES;
 use quorate_series::{Needs, SampleColumns};
 use tokio::sync::mpsc;
 use tonic::Status;
@@ -14,6 +15,7 @@ use tonic::Status;
 use crate::ask::level_asked;
 use crate::columns::Packer;
 use crate::local::{self, Selection, storage_error};
+use crate::memory::Purpose;
 use crate::reader::Reader;
 use crate::remote::shard_series;
 
@@ -66,6 +68,8 @@ async fn serve(
             limits: reader.limits(),
         };
         let (selected, read) = local::select(&replica, reader.freshness(), level, node, selection)?;
+        let memory = reader.memory().lease(Purpose::Part, deadline);
+        memory.grow_to((selected.len() * CURSOR_BYTES) as u64)?;
         let mut packer = Packer::default();
         let mut message = ReadShardResponse::default();
         let mut samples = 0;

@@ -11,6 +11,8 @@ use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::format::decimal;
 use crate::eval::grid::Grid;
+use crate::eval::memory::Charge;
+use crate::eval::packed::Packed;
 use crate::eval::vector::{Ready, Vector};
 use crate::parse::quote;
 use crate::value::EvalError;
@@ -30,7 +32,7 @@ pub(super) fn evaluate<'q>(
     let mut vector = build::vector(ctx, &expr.expr, grid)?;
     let mut groups = Groups {
         ctx,
-        steps: grid.count,
+        charge: ctx.memory.nothing(),
         index: HashMap::new(),
         labels: Vec::new(),
         counts: Vec::new(),
@@ -52,25 +54,27 @@ pub(super) fn evaluate<'q>(
                     group
                 }
             };
-            groups.count(group, step);
+            groups.counts[group].count(step)?;
         }
         for (step, histogram) in column.histograms() {
             ctx.work(histogram.positive_buckets.len() + histogram.negative_buckets.len())?;
             let text = histogram.to_string();
             let group = groups.of(group_labels(&builder.set(label, &text).build(), &grouping))?;
-            groups.count(group, step);
+            groups.counts[group].count(step)?;
         }
     }
+    drop(groups.charge);
     Vector::new(ctx, groups.labels, Ready::new(groups.counts))
 }
 
 /// The groups found so far, and how many samples each has.
 struct Groups<'q> {
     ctx: &'q Context<'q>,
-    steps: usize,
+    /// For the labels.
+    charge: Charge<'q>,
     index: HashMap<Labels, usize>,
     labels: Vec<Labels>,
-    counts: Vec<Column<'q>>,
+    counts: Vec<Packed<'q>>,
 }
 
 impl Groups<'_> {
@@ -79,15 +83,12 @@ impl Groups<'_> {
         if let Some(group) = self.index.get(&key) {
             return Ok(*group);
         }
-        self.counts.push(Column::new(&self.ctx.memory, self.steps)?);
+        self.charge
+            .grow(Context::labels_bytes(std::slice::from_ref(&key)), 0)?;
+        self.counts.push(Packed::new(&self.ctx.memory, false)?);
         self.labels.push(key.clone());
         self.index.insert(key, self.counts.len() - 1);
         Ok(self.counts.len() - 1)
-    }
-
-    fn count(&mut self, group: usize, step: usize) {
-        let count = self.counts[group].get(step).unwrap_or(0.0);
-        self.counts[group].set(step, count + 1.0);
     }
 }
 

@@ -4,12 +4,14 @@ use super::Grouped;
 use super::fold_histograms::{Gathered, Kind};
 use crate::ast::{AggregateOp, Span};
 use crate::eval::annotate;
-use crate::eval::column::{Bits, Column};
+use crate::eval::bits::{has_step, mask_of};
+use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::kahan::{Mean, Sum};
 use crate::eval::labelset::metric_name;
 use crate::eval::memory::Charge;
+use crate::eval::sparse::{Sparse, SparseSet};
 use crate::eval::vector::{Columns, Vector};
 use crate::value::EvalError;
 
@@ -238,7 +240,7 @@ pub(super) fn evaluate<'q, F: Fold + 'q>(
         grid,
         span,
         input: Some(input),
-        groups: Vec::new().into_iter(),
+        groups: Results(Vec::new().into_iter()),
     };
     Vector::new(ctx, labels, folded)
 }
@@ -249,69 +251,62 @@ struct Folded<'q, F: Fold> {
     span: Span,
     /// What is to be aggregated, until it was.
     input: Option<Grouped<'q>>,
-    groups: std::vec::IntoIter<Group<'q, F>>,
+    groups: Results<'q, F>,
 }
 
 pub(super) struct Group<'q, F: Fold> {
-    pub(super) states: Vec<F::State>,
-    /// At which steps there is a number.
-    pub(super) present: Bits,
+    /// For the steps at which there is a number.
+    pub(super) states: Sparse<F::State>,
     histograms: Option<Box<Gathered<'q>>>,
-    /// At which steps one of its series loses the metric's name, type and unit. Nothing at all if none does.
-    nameless: Option<Bits>,
+    /// At which steps one of its series loses the metric's name, type and unit.
+    pub(super) nameless: SparseSet,
     charge: Charge<'q>,
 }
 
 impl<'q, F: Fold> Group<'q, F> {
-    pub(super) fn new(ctx: &'q Context<'q>, steps: usize) -> Result<Group<'q, F>, EvalError> {
-        let charge = ctx
-            .memory
-            .charge(steps * size_of::<F::State>() + Bits::bytes(steps), steps)?;
+    pub(super) fn new(ctx: &'q Context<'q>) -> Result<Group<'q, F>, EvalError> {
         Ok(Group {
-            states: vec![F::State::default(); steps],
-            present: Bits::new(steps),
+            states: Sparse::default(),
             histograms: None,
-            nameless: None,
-            charge,
+            nameless: SparseSet::default(),
+            charge: ctx.memory.charge(size_of::<Self>(), 0)?,
         })
     }
 
     fn add(&mut self, column: &Column<'_>) {
-        if column.len() > 1
-            && let Some((first, values)) = column.stretch(&self.present)
-        {
-            let states = self.states[first..].iter_mut().zip(values);
-            return states.for_each(|(state, value)| F::add(state, *value));
+        self.states.reserve(column.present());
+        column.for_each_run(|run, values| {
+            let (states, had) = self.states.run_mut(&run);
+            let states = states.iter_mut().zip(values);
+            if had == mask_of(&run) {
+                return states.for_each(|(state, value)| F::add(state, *value));
+            }
+            for (step, (state, value)) in run.zip(states) {
+                Self::add_one(state, has_step(had, step), *value);
+            }
+        });
+        if column.loses_metadata() {
+            self.nameless.union(column.present());
         }
-        column.iter().for_each(|(step, value)| self.add_one(step, value));
     }
 
-    /// Takes note of the steps of a series that loses the metric's name, type and unit.
-    pub(super) fn note_nameless(&mut self, present: &Bits) -> Result<(), EvalError> {
-        let steps = self.states.len();
-        if self.nameless.is_none() {
-            self.charge.grow(Bits::bytes(steps), 0)?;
-        }
-        let nameless = self.nameless.get_or_insert_with(|| Bits::new(steps));
-        nameless.union(present);
-        Ok(())
+    /// Accounts for the steps that were added.
+    pub(super) fn account(&mut self) -> Result<(), EvalError> {
+        self.nameless.account(&mut self.charge)?;
+        self.states.account_as_samples(&mut self.charge)
     }
 
-    /// Whether the result loses the metric's name, type and unit, where `present` are the steps at which there is one: the
-    /// last of them decides.
-    pub(super) fn loses_metadata(&self, present: &Bits) -> bool {
-        let nameless = self.nameless.as_ref().zip(present.last());
-        nameless.is_some_and(|(nameless, last)| nameless.get(last))
+    /// Whether the result loses the metric's name, type and unit. The last step at which there is a result decides.
+    pub(super) fn loses_metadata(&self, last: Option<usize>) -> bool {
+        last.is_some_and(|last| self.nameless.get(last).is_some())
     }
 
     #[inline]
-    fn add_one(&mut self, step: usize, value: f64) {
-        let state = &mut self.states[step];
-        if self.present.get(step) {
+    fn add_one(state: &mut F::State, has_begun: bool, value: f64) {
+        if has_begun {
             F::add(state, value);
         } else {
             *state = F::first(value);
-            self.present.set(step);
         }
     }
 
@@ -329,29 +324,35 @@ impl<'q, F: Fold> Group<'q, F> {
         }
         match F::ON_HISTOGRAMS {
             OnHistograms::Ignore(op) => annotate::ignored_in_aggregation(ctx, op, span),
-            OnHistograms::TakeAlike => histograms.for_each(|(step, _)| self.add_one(step, 0.0)),
+            OnHistograms::TakeAlike => histograms.for_each(|(step, _)| {
+                let (state, has_begun) = self.states.slot(step);
+                Self::add_one(state, has_begun, 0.0);
+            }),
             OnHistograms::Gather(kind) => {
                 let gathered = self
                     .histograms
                     .get_or_insert_with(|| Box::new(Gathered::new(ctx, kind, span)));
                 for (step, histogram) in histograms {
-                    gathered.add(step, histogram, self.present.get(step), name)?;
+                    gathered.add(step, histogram, self.states.get(step).is_some(), name)?;
                 }
             }
         }
         Ok(())
     }
 
-    pub(super) fn finish(mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
-        for step in self.present.iter() {
-            // Which of two NaNs an addition keeps is up to the compiler, and differs between the loops of `add`.
-            let value = F::finish(&self.states[step]);
-            out.set(step, if value.is_nan() { f64::NAN } else { value });
-        }
+    /// Puts the results into a column without samples.
+    fn finish(mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
+        self.states.for_each_run(|run, states| {
+            for (result, state) in out.add_run(run).iter_mut().zip(states) {
+                // Which of two NaNs an addition keeps is up to the compiler, and differs between the loops of `add`.
+                let value = F::finish(state);
+                *result = if value.is_nan() { f64::NAN } else { value };
+            }
+        });
         if let Some(gathered) = self.histograms.take() {
-            gathered.finish(&self.present, out)?;
+            gathered.finish(|step| self.states.get(step).is_some(), out)?;
         }
-        out.set_loses_metadata(self.loses_metadata(out.present()));
+        out.set_loses_metadata(self.loses_metadata(out.present().last()));
         Ok(())
     }
 }
@@ -369,10 +370,7 @@ pub(super) fn fold<'q, F: Fold>(
         groups,
     } = input;
     let steps = grid.count;
-    let mut groups: Vec<Group<'q, F>> = groups
-        .iter()
-        .map(|_| Group::new(ctx, steps))
-        .collect::<Result<_, _>>()?;
+    let mut groups: Vec<Group<'q, F>> = groups.iter().map(|_| Group::new(ctx)).collect::<Result<_, _>>()?;
     let mut column = Column::new(&ctx.memory, steps)?;
     for (series, group) in group_of.into_iter().enumerate() {
         vector.next(&mut column)?;
@@ -382,9 +380,7 @@ pub(super) fn fold<'q, F: Fold>(
             groups[group].add_histograms(ctx, &column, name, span)?;
         }
         groups[group].add(&column);
-        if column.loses_metadata() {
-            groups[group].note_nameless(column.present())?;
-        }
+        groups[group].account()?;
     }
     Ok(groups)
 }
@@ -392,10 +388,19 @@ pub(super) fn fold<'q, F: Fold>(
 impl<'q, F: Fold> Columns<'q> for Folded<'q, F> {
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         if let Some(input) = self.input.take() {
-            self.groups = fold(self.ctx, input, self.grid, self.span)?.into_iter();
+            self.groups = Results(fold(self.ctx, input, self.grid, self.span)?.into_iter());
         }
+        self.groups.next(out)
+    }
+}
+
+/// The results of groups that are complete.
+pub(super) struct Results<'q, F: Fold>(pub(super) std::vec::IntoIter<Group<'q, F>>);
+
+impl<'q, F: Fold> Columns<'q> for Results<'q, F> {
+    fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         out.clear();
-        match self.groups.next() {
+        match self.0.next() {
             Some(group) => group.finish(out),
             None => Ok(()),
         }

@@ -10,7 +10,7 @@ use quorate_series::{
 
 use crate::ast::Span;
 use crate::eval::annotate::{self, HistogramOperation};
-use crate::eval::column::{Bits, Column};
+use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::memory::Charge;
 use crate::eval::range::Noticed;
@@ -134,7 +134,11 @@ impl<'q> Gathered<'q> {
     }
 
     /// Puts the results out. Steps that have numbers as well have none.
-    pub(super) fn finish(mut self, numbers: &Bits, out: &mut Column<'q>) -> Result<(), EvalError> {
+    pub(super) fn finish(
+        mut self,
+        has_number: impl Fn(usize) -> bool,
+        out: &mut Column<'q>,
+    ) -> Result<(), EvalError> {
         while let Some((step, at)) = self.steps.pop_first() {
             if at.incompatible {
                 out.present_mut().remove(step);
@@ -143,7 +147,7 @@ impl<'q> Gathered<'q> {
             if at.noticed.custom_bounds() {
                 annotate::custom_bounds_reconciled(self.ctx, HistogramOperation::Aggregation, self.span);
             }
-            if numbers.get(step) {
+            if has_number(step) {
                 annotate::mixed_floats_histograms_in_aggregation(self.ctx, self.span);
                 out.present_mut().remove(step);
                 continue;

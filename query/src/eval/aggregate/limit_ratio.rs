@@ -5,6 +5,7 @@ use xxhash_rust::xxh64::xxh64;
 
 use crate::ast::AggregateExpr;
 use crate::eval::annotate;
+use crate::eval::bits::steps_in;
 use crate::eval::build;
 use crate::eval::column::Column;
 use crate::eval::context::Context;
@@ -54,9 +55,12 @@ impl<'q> Columns<'q> for Share<'q> {
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         self.input.next(out)?;
         let place = self.places.next().unwrap_or_default();
-        for step in 0..out.len() {
-            if !is_taken(place, self.ratio.get(step).clamp(-1.0, 1.0)) {
-                out.present_mut().remove(step);
+        let present = out.present_mut();
+        for word in present.used() {
+            for step in steps_in(word, present.word(word)) {
+                if !is_taken(place, self.ratio.get(step).clamp(-1.0, 1.0)) {
+                    present.remove(step);
+                }
             }
         }
         Ok(())

@@ -5,15 +5,17 @@ use std::collections::BTreeMap;
 
 use quorate_series::Labels;
 
-use super::fold::{self, Averaged, Counted, Fold, Group, Largest, OnHistograms, Present, Smallest, Summed};
+use super::fold::{
+    self, Averaged, Counted, Fold, Group, Largest, OnHistograms, Present, Results, Smallest, Summed,
+};
 use super::{Grouped, build};
 use crate::ast::{AggregateExpr, AggregateOp};
-use crate::eval::column::{Bits, Column};
+use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::kahan::{Mean, Sum};
 use crate::eval::part::{self, Emit};
-use crate::eval::vector::{Mapped, Ready, Vector};
+use crate::eval::vector::{Mapped, Vector};
 use crate::part::PartSeries;
 use crate::value::EvalError;
 
@@ -166,13 +168,13 @@ fn fold_as<'q, F: Additive>(
         let mut series = PartSeries {
             labels,
             // All series of a part go through the same functions, so this is the same at all steps.
-            loses_metadata: group.loses_metadata(&group.present),
+            loses_metadata: group.loses_metadata(group.states.last()),
             columns: vec![Vec::new(); F::NUMBERS],
             ..PartSeries::default()
         };
-        for step in group.present.iter() {
+        for (step, state) in group.states.iter() {
             series.steps.push(step as u32);
-            let numbers = F::to_numbers(&group.states[step]);
+            let numbers = F::to_numbers(state);
             for (column, number) in series.columns.iter_mut().zip(numbers) {
                 column.push(number);
             }
@@ -189,23 +191,21 @@ pub(in crate::eval) fn merge_parts<'q>(
     ctx: &'q Context<'q>,
     op: AggregateOp,
     series: Vec<PartSeries>,
-    grid: Grid,
 ) -> Result<Vector<'q>, EvalError> {
     match op {
-        AggregateOp::Sum => merge_as::<Summed>(ctx, series, grid),
-        AggregateOp::Avg => merge_as::<Averaged>(ctx, series, grid),
-        AggregateOp::Count => merge_as::<Counted>(ctx, series, grid),
-        AggregateOp::Min => merge_as::<Smallest>(ctx, series, grid),
-        AggregateOp::Max => merge_as::<Largest>(ctx, series, grid),
-        AggregateOp::Group => merge_as::<Present>(ctx, series, grid),
+        AggregateOp::Sum => merge_as::<Summed>(ctx, series),
+        AggregateOp::Avg => merge_as::<Averaged>(ctx, series),
+        AggregateOp::Count => merge_as::<Counted>(ctx, series),
+        AggregateOp::Min => merge_as::<Smallest>(ctx, series),
+        AggregateOp::Max => merge_as::<Largest>(ctx, series),
+        AggregateOp::Group => merge_as::<Present>(ctx, series),
         _ => Err(part::unexpected()),
     }
 }
 
-fn merge_as<'q, F: Additive>(
+fn merge_as<'q, F: Additive + 'q>(
     ctx: &'q Context<'q>,
     series: Vec<PartSeries>,
-    grid: Grid,
 ) -> Result<Vector<'q>, EvalError> {
     let mut groups: BTreeMap<Labels, Group<'q, F>> = BTreeMap::new();
     for series in series {
@@ -215,13 +215,8 @@ fn merge_as<'q, F: Additive>(
         }
         let group = match groups.entry(series.labels) {
             std::collections::btree_map::Entry::Occupied(known) => known.into_mut(),
-            std::collections::btree_map::Entry::Vacant(new) => new.insert(Group::new(ctx, grid.count)?),
+            std::collections::btree_map::Entry::Vacant(new) => new.insert(Group::new(ctx)?),
         };
-        if series.loses_metadata {
-            let mut present = Bits::new(grid.count);
-            series.steps.iter().for_each(|step| present.set(*step as usize));
-            group.note_nameless(&present)?;
-        }
         for (index, step) in series.steps.iter().enumerate() {
             let step = *step as usize;
             let mut numbers = [0.0; MAX_NUMBERS];
@@ -229,21 +224,16 @@ fn merge_as<'q, F: Additive>(
                 *number = column[index];
             }
             let state = F::from_numbers(numbers);
-            if group.present.get(step) {
-                F::merge(&mut group.states[step], state);
-            } else {
-                group.states[step] = state;
-                group.present.set(step);
+            match group.states.slot(step) {
+                (so_far, true) => F::merge(so_far, state),
+                (first, false) => *first = state,
+            }
+            if series.loses_metadata {
+                group.nameless.slot(step);
             }
         }
+        group.account()?;
     }
-    let mut labels = Vec::with_capacity(groups.len());
-    let mut columns = Vec::with_capacity(groups.len());
-    for (group_labels, group) in groups {
-        let mut column = Column::new(&ctx.memory, grid.count)?;
-        group.finish(&mut column)?;
-        labels.push(group_labels);
-        columns.push(column);
-    }
-    Vector::new(ctx, labels, Ready::new(columns))
+    let (labels, groups): (Vec<_>, Vec<_>) = groups.into_iter().unzip();
+    Vector::new(ctx, labels, Results(groups.into_iter()))
 }

@@ -5,8 +5,10 @@ use crate::ast::{AggregateOp, Span};
 use crate::eval::annotate;
 use crate::eval::column::Column;
 use crate::eval::context::Context;
+use crate::eval::packed::Packed;
 use crate::eval::quantile::quantile;
 use crate::eval::scalar::Scalar;
+use crate::eval::sparse::across;
 use crate::eval::vector::{Columns, Vector};
 use crate::value::EvalError;
 
@@ -43,31 +45,35 @@ pub(super) fn evaluate<'q>(
     )
 }
 
-/// A quantile needs all values at once: the columns of all series are kept until their group is done.
+/// A quantile needs all values at once: all series are kept until their group is done.
 struct Quantiles<'q> {
     ctx: &'q Context<'q>,
     phi: Scalar<'q>,
     /// Where the vector was written.
     span: Span,
     input: Option<Grouped<'q>>,
-    groups: std::vec::IntoIter<Vec<Column<'q>>>,
+    groups: std::vec::IntoIter<Vec<Packed<'q>>>,
 }
 
 impl<'q> Quantiles<'q> {
-    fn collect(&mut self, input: Grouped<'q>, steps: usize) -> Result<(), EvalError> {
+    /// Reads all series, by way of `column`.
+    fn collect(&mut self, input: Grouped<'q>, column: &mut Column<'q>) -> Result<(), EvalError> {
         let Grouped {
             mut vector,
             group_of,
             groups,
         } = input;
-        let mut columns: Vec<Vec<Column<'q>>> = groups.iter().map(|_| Vec::new()).collect();
+        let mut columns: Vec<Vec<Packed<'q>>> = groups.iter().map(|_| Vec::new()).collect();
         for group in group_of {
-            let mut column = Column::new(&self.ctx.memory, steps)?;
-            vector.next(&mut column)?;
+            vector.next(column)?;
             if column.drop_histograms() {
                 annotate::ignored_in_aggregation(self.ctx, AggregateOp::Quantile, self.span);
             }
-            columns[group].push(column);
+            // Most groups by an identifying label have one series.
+            if columns[group].is_empty() {
+                columns[group].reserve_exact(1);
+            }
+            columns[group].push(Packed::of(&self.ctx.memory, column)?);
         }
         self.groups = columns.into_iter();
         Ok(())
@@ -77,23 +83,22 @@ impl<'q> Quantiles<'q> {
 impl<'q> Columns<'q> for Quantiles<'q> {
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         if let Some(input) = self.input.take() {
-            self.collect(input, out.len())?;
+            self.collect(input, out)?;
         }
         out.clear();
         let columns = self.groups.next().unwrap_or_default();
         let _charge = self.ctx.memory.charge(columns.len() * size_of::<f64>(), 0)?;
-        let mut values = Vec::with_capacity(columns.len());
-        for step in 0..out.len() {
-            self.ctx.work(columns.len())?;
-            values.clear();
-            values.extend(columns.iter().filter_map(|column| column.get(step)));
-            if !values.is_empty() {
-                out.set(step, quantile(self.phi.get(step), &mut values));
-            }
-        }
+        across(
+            columns.iter().map(Packed::numbers),
+            |_, value| value,
+            |step, values| {
+                out.set(step, quantile(self.phi.get(step), values));
+                self.ctx.work(values.len())
+            },
+        )?;
         // The last step decides whether the result loses the metric's name, type and unit.
         if let Some(last) = out.present().last() {
-            let nameless = |column: &Column<'_>| column.loses_metadata() && column.present().get(last);
+            let nameless = |series: &Packed<'_>| series.loses_metadata && series.cell(last).is_some();
             out.set_loses_metadata(columns.iter().any(nameless));
         }
         Ok(())

@@ -8,10 +8,12 @@ use quorate_series::{Histogram, Labels};
 use super::{Grouped, Limits};
 use crate::ast::{AggregateOp, Span};
 use crate::eval::annotate;
-use crate::eval::column::{Column, samples_of};
+use crate::eval::column::{Cell, Column, samples_of};
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::memory::Charge;
+use crate::eval::packed::Packed;
+use crate::eval::sparse::{self, Sparse};
 use crate::eval::vector::{Columns, Ready, Vector};
 use crate::value::EvalError;
 
@@ -55,10 +57,8 @@ pub(super) fn evaluate<'q>(
         AggregateOp::Topk => |a, b| a.is_nan() || a < b,
         _ => |a, b| a.is_nan() || a > b,
     };
-    let mut charge = ctx
-        .memory
-        .charge(groups.len() * grid.count * size_of::<Heap>(), 0)?;
-    let mut heaps: Vec<Heap> = vec![Heap::new(); groups.len() * grid.count];
+    let mut charge = ctx.memory.charge(groups.len() * size_of::<Sparse<Heap>>(), 0)?;
+    let mut heaps: Vec<Sparse<Heap>> = groups.iter().map(|_| Sparse::default()).collect();
     let mut histograms = Histograms::new();
     let mut nameless = Vec::with_capacity(group_of.len());
     let mut column = Column::new(&ctx.memory, grid.count)?;
@@ -68,9 +68,10 @@ pub(super) fn evaluate<'q>(
         if op != AggregateOp::Limitk && column.drop_histograms() {
             annotate::ignored_in_aggregation(ctx, op, span);
         }
+        let heaps = &mut heaps[*group];
         for (step, histogram) in column.histograms() {
             ctx.work(1)?;
-            let heap = &mut heaps[group * grid.count + step];
+            let (heap, _) = heaps.slot(step);
             if heap.len() < limits.at(step) {
                 charge.grow(
                     size_of::<Picked>() + histogram.memory_bytes(),
@@ -83,24 +84,32 @@ pub(super) fn evaluate<'q>(
                 histograms.insert((series, step), Arc::clone(histogram));
             }
         }
-        for (step, value) in column.iter() {
-            ctx.work(1)?;
-            let heap = &mut heaps[group * grid.count + step];
-            let picked = Picked { value, series };
-            if heap.len() < limits.at(step) {
-                charge.grow(size_of::<Picked>(), 1)?;
-                heap.push(picked);
-                if op != AggregateOp::Limitk {
-                    sift_up(heap, is_less);
+        let (mut bytes, mut samples) = (0, 0);
+        column.for_each_run(|run, values| {
+            for (step, (heap, value)) in run.clone().zip(heaps.run_mut(&run).0.iter_mut().zip(values)) {
+                let picked = Picked {
+                    value: *value,
+                    series,
+                };
+                if heap.len() < limits.at(step) {
+                    bytes += sparse::grow(heap, 1);
+                    samples += 1;
+                    heap.push(picked);
+                    if op != AggregateOp::Limitk {
+                        sift_up(heap, is_less);
+                    }
+                } else if op != AggregateOp::Limitk
+                    && let Some(worst) = heap.first_mut()
+                    && (is_less(worst.value, *value) && !(worst.value.is_nan() && value.is_nan()))
+                {
+                    *worst = picked;
+                    sift_down(heap, is_less);
                 }
-            } else if op != AggregateOp::Limitk
-                && let Some(worst) = heap.first_mut()
-                && (is_less(worst.value, value) && !(worst.value.is_nan() && value.is_nan()))
-            {
-                *worst = picked;
-                sift_down(heap, is_less);
             }
-        }
+        });
+        charge.grow(bytes, samples)?;
+        heaps.account(&mut charge)?;
+        ctx.work(grid.count)?;
     }
     let series = Series {
         labels: std::mem::take(&mut vector.labels),
@@ -109,7 +118,7 @@ pub(super) fn evaluate<'q>(
     if grid.count == 1 {
         return ranked(ctx, series, heaps, histograms, op, is_less);
     }
-    by_series(ctx, series, heaps, histograms, grid, charge)
+    by_series(ctx, series, heaps, histograms, charge)
 }
 
 /// Go's `container/heap` `up` from the last element. That it is the same algorithm matters: it decides which of
@@ -152,14 +161,14 @@ fn sift_down(heap: &mut Heap, is_less: fn(f64, f64) -> bool) {
 fn ranked<'q>(
     ctx: &'q Context<'q>,
     series: Series,
-    heaps: Vec<Heap>,
+    mut heaps: Vec<Sparse<Heap>>,
     mut histograms: Histograms,
     op: AggregateOp,
     is_less: fn(f64, f64) -> bool,
 ) -> Result<Vector<'q>, EvalError> {
     let mut out_labels = Vec::new();
     let mut columns = Vec::new();
-    for mut heap in heaps {
+    for heap in heaps.iter_mut().filter_map(|heaps| heaps.get_mut(0)) {
         if op != AggregateOp::Limitk {
             heap.sort_by(|a, b| match (a.value.is_nan(), b.value.is_nan()) {
                 (false, false) => is_less(a.value, b.value).cmp(&is_less(b.value, a.value)),
@@ -167,12 +176,9 @@ fn ranked<'q>(
             });
         }
         for picked in heap {
-            let mut column = Column::new(&ctx.memory, 1)?;
-            match histograms.remove(&(picked.series, 0)) {
-                None => column.set(0, picked.value),
-                Some(histogram) => column.set_histogram(0, histogram)?,
-            }
-            column.set_loses_metadata(series.nameless[picked.series]);
+            let mut column = Packed::new(&ctx.memory, series.nameless[picked.series])?;
+            let histogram = histograms.remove(&(picked.series, 0));
+            column.set_cell(0, histogram.map_or(Cell::Number(picked.value), Cell::Histogram))?;
             columns.push(column);
             out_labels.push(series.labels[picked.series].clone());
         }
@@ -184,20 +190,18 @@ fn ranked<'q>(
 fn by_series<'q>(
     ctx: &'q Context<'q>,
     series: Series,
-    heaps: Vec<Heap>,
+    heaps: Vec<Sparse<Heap>>,
     histograms: Histograms,
-    grid: Grid,
     mut charge: Charge<'q>,
 ) -> Result<Vector<'q>, EvalError> {
-    let count = heaps.iter().map(Vec::len).sum::<usize>();
+    let each = || heaps.iter().flat_map(Sparse::iter);
+    let count = each().map(|(_, heap)| heap.len()).sum::<usize>();
+    charge.grow(count * size_of::<(usize, usize, f64)>(), 0)?;
     let mut samples: Vec<(usize, usize, f64)> = Vec::with_capacity(count);
-    charge.grow(count * size_of::<(usize, usize, f64)>(), count)?;
-    for (index, heap) in heaps.into_iter().enumerate() {
-        samples.extend(
-            heap.iter()
-                .map(|picked| (picked.series, index % grid.count, picked.value)),
-        );
+    for (step, heap) in each() {
+        samples.extend(heap.iter().map(|picked| (picked.series, step, picked.value)));
     }
+    drop(heaps);
     samples.sort_unstable_by_key(|(series, step, _)| (*series, *step));
     let out_labels = samples
         .chunk_by(|a, b| a.0 == b.0)

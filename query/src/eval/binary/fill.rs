@@ -1,4 +1,5 @@
 //! Arithmetic and comparisons with `fill`, `fill_left` or `fill_right`: what one side lacks at a step is filled in.
+//! Joins in which few of very many pairs of series meet are evaluated in the same way, with nothing to fill in.
 
 use std::collections::HashMap;
 
@@ -7,12 +8,15 @@ use quorate_series::Labels;
 use super::join::{ambiguous, result_labels, sides};
 use super::one_side::OneSide;
 use super::operation::Operation;
-use super::{build, signature};
+use super::signature;
 use crate::ast::{BinaryExpr, Cardinality, VectorMatching};
-use crate::eval::column::{Bits, Cell, Column};
+use crate::eval::bits::has_step;
+use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::memory::Charge;
+use crate::eval::packed::Packed;
+use crate::eval::sparse::SparseSet;
 use crate::eval::vector::{Columns as _, Ready, Vector, duplicate_labels};
 use crate::value::EvalError;
 
@@ -22,21 +26,20 @@ pub(super) fn evaluate<'q>(
     expr: &'q BinaryExpr,
     matching: &'q VectorMatching,
     grid: Grid,
+    (many, mut one): (Vector<'q>, OneSide<'q>),
 ) -> Result<Vector<'q>, EvalError> {
-    let (many_expr, one_expr, swapped) = sides(expr, matching);
+    let (_, _, swapped) = sides(expr, matching);
     // Prometheus swaps the sides of `group_right` before it fills, and not the values: `fill_left` is always for the
     // "many" side.
     let (many_fill, one_fill) = (matching.fill_left, matching.fill_right);
-    let (many_labels, mut many) = build::vector(ctx, many_expr, grid)?.split();
-    let mut one = OneSide::new(ctx, build::vector(ctx, one_expr, grid)?, matching)?;
+    let (many_labels, mut many) = many.split();
     one.read(grid.count)?;
-    let mut groups = Groups::new(ctx, &one, grid.count)?;
+    let mut groups = Groups::new(ctx, &one)?;
     let mut outputs = Outputs {
         ctx,
         operation: Operation::of(ctx, expr)?,
         matching,
         swapped,
-        steps: grid.count,
         ids: HashMap::new(),
         labels: Vec::new(),
         columns: Vec::new(),
@@ -50,28 +53,33 @@ pub(super) fn evaluate<'q>(
         ctx.work(grid.count)?;
         one.check_unique(column.present(), side, matching)?;
         let group = groups.of(labels, &one, matching)?;
-        let partners = one
-            .group_of(labels, matching)
-            .map_or(&[][..], |group| one.variants(group));
         let filled_labels = signature(labels, matching);
+        // The output of the step before, and the variant that it is of.
+        let mut last: Option<(Option<usize>, usize)> = None;
         for step in column.present().iter() {
             let Some(value) = column.cell(step) else { continue };
-            if matching.cardinality == Cardinality::OneToOne && groups.met[group].get(step) {
+            if matching.cardinality == Cardinality::OneToOne && groups.met[group].get(step).is_some() {
                 return Err(ambiguous(
                     "many-to-one matching must be explicit (group_left/group_right)",
                 ));
             }
-            let partner = partners
-                .iter()
-                .find_map(|variant| Some((one.variant_labels(*variant), one.column(*variant).cell(step)?)));
-            let Some((one_labels, one_value)) =
-                partner.or(one_fill.map(|fill| (&filled_labels, Cell::Number(fill))))
-            else {
+            let partner = (group < one.group_count()).then(|| one.partner(group, step));
+            let (variant, one_value) = partner.flatten().unzip();
+            let Some(one_value) = one_value.or(one_fill.map(Cell::Number)) else {
                 continue;
             };
-            groups.met[group].set(step);
-            outputs.add(step, group, (labels, &value), (one_labels, &one_value))?;
+            groups.met[group].slot(step);
+            let id = match last {
+                Some((same, id)) if same == variant => id,
+                _ => {
+                    let one_labels = variant.map_or(&filled_labels, |variant| one.variant_labels(variant));
+                    outputs.of(group, labels, one_labels)?
+                }
+            };
+            last = Some((variant, id));
+            outputs.add(id, step, group, (&value, &one_value))?;
         }
+        groups.met[group].account(&mut groups.charge)?;
     }
     if let Some(fill) = many_fill {
         for group in 0..one.group_count() {
@@ -79,12 +87,15 @@ pub(super) fn evaluate<'q>(
                 ctx.work(grid.count)?;
                 let one_labels = one.variant_labels(*variant);
                 let filled_labels = signature(one_labels, matching);
-                let column = one.column(*variant);
+                one.column(*variant).unpack(&mut column)?;
+                column.present_mut().retain(|word| !groups.met[group].word(word));
+                if column.present().last().is_none() {
+                    continue;
+                }
+                let id = outputs.of(group, &filled_labels, one_labels)?;
                 for step in column.present().iter() {
-                    if let (false, Some(value)) = (groups.met[group].get(step), column.cell(step)) {
-                        let fill = Cell::Number(fill);
-                        outputs.add(step, group, (&filled_labels, &fill), (one_labels, &value))?;
-                    }
+                    let Some(value) = column.cell(step) else { continue };
+                    outputs.add(id, step, group, (&Cell::Number(fill), &value))?;
                 }
             }
         }
@@ -94,20 +105,18 @@ pub(super) fn evaluate<'q>(
 
 /// The match groups of both sides, those of the "one" side first, and at which steps a "many" series was in them.
 struct Groups<'q> {
-    met: Vec<Bits>,
+    met: Vec<SparseSet>,
     of_many_alone: HashMap<Labels, usize>,
-    steps: usize,
     charge: Charge<'q>,
 }
 
 impl<'q> Groups<'q> {
-    fn new(ctx: &'q Context<'q>, one: &OneSide<'q>, steps: usize) -> Result<Groups<'q>, EvalError> {
+    fn new(ctx: &'q Context<'q>, one: &OneSide<'q>) -> Result<Groups<'q>, EvalError> {
         let count = one.group_count();
         Ok(Groups {
-            charge: ctx.memory.charge(count * Bits::bytes(steps), 0)?,
-            met: vec![Bits::new(steps); count],
+            charge: ctx.memory.charge(count * size_of::<SparseSet>(), 0)?,
+            met: (0..count).map(|_| SparseSet::default()).collect(),
             of_many_alone: HashMap::new(),
-            steps,
         })
     }
 
@@ -126,8 +135,8 @@ impl<'q> Groups<'q> {
             .entry(signature(labels, matching))
             .or_insert(new);
         if group == new {
-            self.charge.grow(Bits::bytes(self.steps), 0)?;
-            self.met.push(Bits::new(self.steps));
+            self.charge.grow(size_of::<SparseSet>(), 0)?;
+            self.met.push(SparseSet::default());
         }
         Ok(group)
     }
@@ -139,52 +148,49 @@ struct Outputs<'q> {
     operation: Operation<'q>,
     matching: &'q VectorMatching,
     swapped: bool,
-    steps: usize,
     ids: HashMap<Labels, usize>,
     labels: Vec<Labels>,
-    columns: Vec<Column<'q>>,
+    columns: Vec<Packed<'q>>,
     /// For each result, the group that it was begun by, and the steps at which a pair of that group met.
-    matched: Vec<(usize, Bits)>,
+    matched: Vec<(usize, SparseSet)>,
     charge: Charge<'q>,
 }
 
 impl Outputs<'_> {
-    /// Adds what a sample of each side give.
+    /// The output of two series of a group, which may be a new one.
+    fn of(&mut self, group: usize, many: &Labels, one: &Labels) -> Result<usize, EvalError> {
+        let labels = result_labels(many, one, self.operation, self.matching);
+        if let Some(id) = self.ids.get(&labels) {
+            return Ok(*id);
+        }
+        let bytes = Context::labels_bytes(std::slice::from_ref(&labels)) + size_of::<SparseSet>();
+        self.charge.grow(bytes, 0)?;
+        self.columns
+            .push(Packed::new(&self.ctx.memory, self.operation.loses_metadata())?);
+        self.matched.push((group, SparseSet::default()));
+        self.labels.push(labels.clone());
+        self.ids.insert(labels, self.labels.len() - 1);
+        Ok(self.labels.len() - 1)
+    }
+
+    /// Adds what a sample of each side give to the output of this number.
     fn add(
         &mut self,
+        id: usize,
         step: usize,
         group: usize,
-        (many_labels, many): (&Labels, &Cell),
-        (one_labels, one): (&Labels, &Cell),
+        (many, one): (&Cell, &Cell),
     ) -> Result<(), EvalError> {
-        let labels = result_labels(many_labels, one_labels, self.operation, self.matching);
-        let steps = self.steps;
-        let id = match self.ids.get(&labels) {
-            Some(id) => *id,
-            None => {
-                self.charge.grow(
-                    Context::labels_bytes(std::slice::from_ref(&labels)) + Bits::bytes(steps),
-                    0,
-                )?;
-                let mut column = Column::new(&self.ctx.memory, steps)?;
-                column.set_loses_metadata(self.operation.loses_metadata());
-                self.columns.push(column);
-                self.matched.push((group, Bits::new(steps)));
-                self.labels.push(labels.clone());
-                self.ids.insert(labels, self.labels.len() - 1);
-                self.labels.len() - 1
-            }
-        };
         let (began_by, matched) = &mut self.matched[id];
         if *began_by == group {
-            if matched.get(step) {
+            if matched.slot(step).1 {
                 return Err(ambiguous("grouping labels must ensure unique matches"));
             }
-            matched.set(step);
+            matched.account(&mut self.charge)?;
         }
         let (lhs, rhs) = if self.swapped { (one, many) } else { (many, one) };
         if let Some(value) = self.operation.apply_cells(lhs, rhs) {
-            if self.columns[id].present().get(step) {
+            if has_step(self.columns[id].word(step / 64), step) {
                 return Err(duplicate_labels());
             }
             self.columns[id].set_cell(step, value)?;

@@ -5,15 +5,17 @@ use std::collections::hash_map::Entry;
 
 use quorate_series::{Labels, LabelsBuilder};
 
-use super::build;
 use super::one_side::OneSide;
 use super::operation::Operation;
 use crate::ast::{BinaryExpr, Cardinality, Expr, VectorMatching};
-use crate::eval::column::{Bits, Cell, Column};
+use crate::eval::bits::{has_step, steps_in};
+use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::labelset::{drop_metadata, only};
 use crate::eval::memory::Charge;
+use crate::eval::packed::Packed;
+use crate::eval::sparse::SparseSet;
 use crate::eval::vector::{Columns, Unlabelled, Vector, duplicate_labels};
 use crate::value::EvalError;
 
@@ -32,33 +34,18 @@ pub(super) fn evaluate<'q>(
     expr: &'q BinaryExpr,
     matching: &'q VectorMatching,
     grid: Grid,
-) -> Result<Vector<'q>, EvalError> {
-    let (many_expr, one_expr, _) = sides(expr, matching);
-    // Chains of operators recurse here, so this frame is kept small.
-    let many = build::vector(ctx, many_expr, grid)?;
-    let one = build::vector(ctx, one_expr, grid)?;
-    join(ctx, expr, matching, grid, (many, one))
-}
-
-#[inline(never)]
-fn join<'q>(
-    ctx: &'q Context<'q>,
-    expr: &'q BinaryExpr,
-    matching: &'q VectorMatching,
-    grid: Grid,
-    (many, one): (Vector<'q>, Vector<'q>),
+    (many, one): (Vector<'q>, OneSide<'q>),
 ) -> Result<Vector<'q>, EvalError> {
     let operation = Operation::of(ctx, expr)?;
     let (_, _, swapped) = sides(expr, matching);
     let (many_labels, many) = many.split();
-    let one = OneSide::new(ctx, one, matching)?;
     let group_of: Vec<Option<usize>> = many_labels
         .iter()
         .map(|labels| one.group_of(labels, matching))
         .collect();
 
     let pairs = Pairs::new(ctx, &many_labels, &one, &group_of, operation, matching)?;
-    let (matched, charge) = matched_steps(ctx, &group_of, &one, matching, grid.count)?;
+    let (matched, charge) = matched_steps(ctx, &group_of, &one, matching)?;
     let labels = pairs.labels.clone();
     let mut join = Join {
         ctx,
@@ -73,11 +60,12 @@ fn join<'q>(
         pending: HashMap::new(),
         next_many: 0,
         next_output: 0,
-        _charge: charge,
+        scratch: None,
+        charge,
     };
     if labels.is_empty() {
         // Nobody will ask for a column, but a side that isn't unique is an error still.
-        join.take_rest(grid.count)?;
+        join.take_until(join.group_of.len(), &mut Column::new(&ctx.memory, grid.count)?)?;
         return Ok(Vector::empty(ctx));
     }
     Vector::new(ctx, labels, join)
@@ -89,16 +77,15 @@ fn matched_steps<'q>(
     group_of: &[Option<usize>],
     one: &OneSide<'q>,
     matching: &VectorMatching,
-    steps: usize,
-) -> Result<(HashMap<usize, Bits>, Charge<'q>), EvalError> {
+) -> Result<(HashMap<usize, SparseSet>, Charge<'q>), EvalError> {
     let mut charge = ctx.memory.nothing();
     let mut matched = HashMap::new();
     if matching.cardinality == Cardinality::OneToOne {
         let mut seen = vec![false; one.group_count()];
         for group in group_of.iter().copied().flatten() {
             if seen[group] && !matched.contains_key(&group) {
-                charge.grow(Bits::bytes(steps), 0)?;
-                matched.insert(group, Bits::new(steps));
+                charge.grow(size_of::<SparseSet>(), 0)?;
+                matched.insert(group, SparseSet::default());
             }
             seen[group] = true;
         }
@@ -220,124 +207,202 @@ struct Join<'q> {
     group_of: Vec<Option<usize>>,
     pairs: Pairs<'q>,
     /// For groups that may be matched twice though they must not, at which steps they were matched.
-    matched: HashMap<usize, Bits>,
+    matched: HashMap<usize, SparseSet>,
     /// Outputs that were begun.
     pending: HashMap<usize, Output<'q>>,
     next_many: usize,
     next_output: usize,
-    _charge: Charge<'q>,
+    /// Exists from the first output to the last.
+    scratch: Option<Box<Scratch<'q>>>,
+    charge: Charge<'q>,
+}
+
+/// The columns that a pair of series is worked on in.
+struct Scratch<'q> {
+    many: Column<'q>,
+    /// The "one" side at the steps of `many`.
+    one: Column<'q>,
+    /// What they give for an output that isn't asked for yet.
+    result: Column<'q>,
+}
+
+impl<'q> Scratch<'q> {
+    #[inline(never)]
+    fn new(ctx: &'q Context<'q>, steps: usize) -> Result<Box<Scratch<'q>>, EvalError> {
+        Ok(Box::new(Scratch {
+            many: Column::new(&ctx.memory, steps)?,
+            one: Column::new(&ctx.memory, steps)?,
+            result: Column::new(&ctx.memory, steps)?,
+        }))
+    }
 }
 
 impl<'q> Columns<'q> for Join<'q> {
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
+        out.clear();
         let Some(last) = self.pairs.last_many.get(self.next_output).copied() else {
-            out.clear();
             return Ok(());
         };
-        self.one.read(out.len())?;
-        while self.next_many <= last {
-            self.take_many(out)?;
-        }
-        match self.pending.remove(&self.next_output) {
-            Some(output) => *out = output.column,
-            None => out.clear(),
-        }
-        out.set_loses_metadata(self.operation.loses_metadata());
-        self.next_output += 1;
+        self.take_until(last + 1, out)?;
+        self.complete(out)?;
         if self.next_output == self.pairs.labels.len() {
-            self.take_rest(out.len())?;
+            // The series behind the last one with a match add nothing, but may be an error.
+            self.take_until(self.group_of.len(), out)?;
+            self.scratch = None;
         }
         Ok(())
     }
 }
 
 impl<'q> Join<'q> {
-    /// Reads the "many" series behind the last that has a match.
-    fn take_rest(&mut self, steps: usize) -> Result<(), EvalError> {
-        self.one.read(steps)?;
-        let mut scratch = Column::new(&self.ctx.memory, steps)?;
-        while self.next_many < self.group_of.len() {
-            self.take_many(&mut scratch)?;
+    /// Reads the "many" series before the one of this number. What they give to the next output goes to `out`.
+    /// Chains of operators recurse here, so all other work has frames of its own.
+    fn take_until(&mut self, end: usize, out: &mut Column<'q>) -> Result<(), EvalError> {
+        self.one.read(out.len())?;
+        let mut scratch = match self.scratch.take() {
+            Some(scratch) => scratch,
+            None => Scratch::new(self.ctx, out.len())?,
+        };
+        while self.next_many < end {
+            self.many.next(&mut scratch.many)?;
+            self.take_many(&mut scratch, out)?;
         }
+        self.scratch = Some(scratch);
         Ok(())
     }
 
-    /// Reads the next "many" series and adds what it gives to its outputs.
-    fn take_many(&mut self, scratch: &mut Column<'q>) -> Result<(), EvalError> {
-        let many = self.next_many;
+    /// Adds what the next output got before it was asked for.
+    #[inline(never)]
+    fn complete(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
+        let earlier = self
+            .pending
+            .remove(&self.next_output)
+            .and_then(|output| output.samples);
+        self.next_output += 1;
+        out.set_loses_metadata(self.operation.loses_metadata());
+        earlier.map_or(Ok(()), |earlier| earlier.add_to(out))
+    }
+
+    /// Adds what the "many" series that was just read gives to its outputs.
+    #[inline(never)]
+    fn take_many(&mut self, scratch: &mut Scratch<'q>, out: &mut Column<'q>) -> Result<(), EvalError> {
+        let Scratch { many, one, result } = scratch;
+        let series = self.next_many;
         self.next_many += 1;
-        self.many.next(scratch)?;
-        self.ctx.work(scratch.len())?;
+        self.ctx.work(many.len())?;
         let side = if self.swapped { "left" } else { "right" };
-        self.one.check_unique(scratch.present(), side, self.matching)?;
-        let Some(group) = self.group_of[many] else {
+        self.one.check_unique(many.present(), side, self.matching)?;
+        let Some(group) = self.group_of[series] else {
             return Ok(());
         };
-        for (variant, output) in self.one.variants(group).iter().zip(&self.pairs.outputs[many]) {
+        for (variant, output) in self.one.variants(group).iter().zip(&self.pairs.outputs[series]) {
             let held = match self.pending.entry(*output) {
                 Entry::Occupied(entry) => entry.into_mut(),
-                Entry::Vacant(entry) => entry.insert(Output::new(self.ctx, scratch.len(), group)?),
+                Entry::Vacant(entry) => entry.insert(Output::new(self.ctx, group)?),
             };
-            let one = self.one.column(*variant);
-            let may_hold_histograms = one.may_hold_histograms() || scratch.may_hold_histograms();
-            for step in scratch.present().iter().filter(|step| one.present().get(*step)) {
+            self.one.column(*variant).unpack_within(many.present(), one)?;
+            let is_next = *output == self.next_output;
+            result.clear();
+            let into = if is_next { &mut *out } else { &mut *result };
+            let sides = if self.swapped {
+                (&*one, &*many)
+            } else {
+                (&*many, &*one)
+            };
+            let mut matched = self.matched.get_mut(&group);
+            if held.began_by == group {
+                held.matched.reserve(one.present());
+            }
+            for (word, met) in one.present().words() {
                 // A match that a comparison filters away is a match still.
-                if let Some(matched) = self.matched.get_mut(&group) {
-                    if matched.get(step) {
-                        return Err(ambiguous(
-                            "many-to-one matching must be explicit (group_left/group_right)",
-                        ));
-                    }
-                    matched.set(step);
-                }
-                if held.began_by == group {
-                    if held.matched.get(step) {
-                        return Err(ambiguous("grouping labels must ensure unique matches"));
-                    }
-                    held.matched.set(step);
-                }
-                let (lhs, rhs) = if self.swapped {
-                    (one, &*scratch)
-                } else {
-                    (&*scratch, one)
+                let again = Again {
+                    group: matched.as_mut().map_or(0, |matched| matched.mark(word, met)),
+                    output: if held.began_by == group {
+                        held.matched.mark(word, met)
+                    } else {
+                        0
+                    },
+                    sample: into.present().word(word)
+                        | held.samples.as_ref().map_or(0, |held| held.word(word)),
                 };
-                let result = if may_hold_histograms {
-                    let sides = lhs.cell(step).zip(rhs.cell(step));
-                    sides.and_then(|(lhs, rhs)| self.operation.apply_cells(&lhs, &rhs))
-                } else {
-                    let result = self.operation.apply(lhs.number(step), rhs.number(step));
-                    result.map(Cell::Number)
-                };
-                let Some(result) = result else { continue };
-                if held.column.present().get(step) {
-                    return Err(duplicate_labels());
-                }
-                held.column.set_cell(step, result)?;
+                apply(self.operation, sides, (word, met), again, into)?;
+            }
+            matched.map_or(Ok(()), |matched| matched.account(&mut self.charge))?;
+            held.matched.account(&mut held.charge)?;
+            match &mut held.samples {
+                _ if is_next => {}
+                Some(samples) => samples.take_in(result)?,
+                None => held.samples = Some(Packed::of(&self.ctx.memory, result)?),
             }
         }
         Ok(())
     }
 }
 
+/// The steps of a word at which a pair comes second, which is an error.
+#[derive(Clone, Copy)]
+struct Again {
+    /// Its group was matched, and may be only once.
+    group: u64,
+    /// Another pair of its group met for the same output.
+    output: u64,
+    /// Its output has a sample.
+    sample: u64,
+}
+
+/// Applies the operator at the steps of a word at which both sides have a sample.
+fn apply(
+    operation: Operation<'_>,
+    (lhs, rhs): (&Column<'_>, &Column<'_>),
+    (word, met): (usize, u64),
+    again: Again,
+    out: &mut Column<'_>,
+) -> Result<(), EvalError> {
+    let may_hold_histograms = lhs.may_hold_histograms() || rhs.may_hold_histograms();
+    for step in steps_in(word, met) {
+        if has_step(again.group, step) {
+            return Err(ambiguous(
+                "many-to-one matching must be explicit (group_left/group_right)",
+            ));
+        }
+        if has_step(again.output, step) {
+            return Err(ambiguous("grouping labels must ensure unique matches"));
+        }
+        let result = if may_hold_histograms {
+            let sides = lhs.cell(step).zip(rhs.cell(step));
+            sides.and_then(|(lhs, rhs)| operation.apply_cells(&lhs, &rhs))
+        } else {
+            operation
+                .apply(lhs.number(step), rhs.number(step))
+                .map(Cell::Number)
+        };
+        let Some(result) = result else { continue };
+        if has_step(again.sample, step) {
+            return Err(duplicate_labels());
+        }
+        out.set_cell(step, result)?;
+    }
+    Ok(())
+}
+
 /// A result that may get samples of several pairs.
 struct Output<'q> {
-    column: Column<'q>,
+    /// What it got before it was asked for.
+    samples: Option<Packed<'q>>,
     /// The group of the first pair. The others mostly are of it too.
     began_by: usize,
     /// The steps at which a pair of that group met.
-    matched: Bits,
-    _charge: Charge<'q>,
+    matched: SparseSet,
+    charge: Charge<'q>,
 }
 
 impl<'q> Output<'q> {
-    fn new(ctx: &'q Context<'q>, steps: usize, began_by: usize) -> Result<Output<'q>, EvalError> {
-        let charge = ctx.memory.charge(Bits::bytes(steps), 0)?;
-        let column = Column::new(&ctx.memory, steps)?;
+    fn new(ctx: &'q Context<'q>, began_by: usize) -> Result<Output<'q>, EvalError> {
         Ok(Output {
-            column,
+            samples: None,
             began_by,
-            matched: Bits::new(steps),
-            _charge: charge,
+            matched: SparseSet::default(),
+            charge: ctx.memory.charge(size_of::<Output<'_>>(), 0)?,
         })
     }
 }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use quorate_series::Labels;
 
+use self::one_side::OneSide;
 use self::operation::Operation;
 use super::build;
 use super::column::{Cell, Column};
@@ -21,6 +22,12 @@ use super::scalar;
 use super::vector::{Mapped, Vector, nameless};
 use crate::ast::{BinaryExpr, ValueType, VectorMatching};
 use crate::value::EvalError;
+
+/// [`join`] makes labels for each pair of a series and a variant of its group before it reads samples. Short-lived series
+/// mostly never meet, so beyond this many pairs, and [`MAX_PAIRS_PER_SERIES`], the samples are read first.
+const MAX_PAIRS: usize = 100_000;
+/// See [`MAX_PAIRS`].
+const MAX_PAIRS_PER_SERIES: usize = 4;
 
 /// Begins the evaluation.
 pub(super) fn evaluate<'q>(
@@ -45,13 +52,39 @@ fn between_vectors<'q>(
             "the sides of an operator have no matching".to_owned(),
         ));
     };
-    if matching.fill_left.is_some() || matching.fill_right.is_some() {
-        return fill::evaluate(ctx, expr, matching, grid);
-    }
     if expr.op.is_set() {
         return set::evaluate(ctx, expr, matching, grid);
     }
-    join::evaluate(ctx, expr, matching, grid)
+    let (many_expr, one_expr, _) = join::sides(expr, matching);
+    // Chains of operators recurse here, so this frame is kept small.
+    let many = build::vector(ctx, many_expr, grid)?;
+    let one = build::vector(ctx, one_expr, grid)?;
+    matched(ctx, expr, matching, grid, (many, one))
+}
+
+/// Arithmetic or a comparison between the "many" side and the "one" side.
+#[inline(never)]
+fn matched<'q>(
+    ctx: &'q Context<'q>,
+    expr: &'q BinaryExpr,
+    matching: &'q VectorMatching,
+    grid: Grid,
+    (many, one): (Vector<'q>, Vector<'q>),
+) -> Result<Vector<'q>, EvalError> {
+    let one = OneSide::new(ctx, one, matching)?;
+    let has_many_pairs = || {
+        let groups = many
+            .labels
+            .iter()
+            .filter_map(|labels| one.group_of(labels, matching));
+        let pairs: usize = groups.map(|group| one.variants(group).len()).sum();
+        pairs > MAX_PAIRS.max(MAX_PAIRS_PER_SERIES * many.labels.len())
+    };
+    let fills = matching.fill_left.is_some() || matching.fill_right.is_some();
+    if fills || (one.most_variants() > MAX_PAIRS_PER_SERIES && has_many_pairs()) {
+        return fill::evaluate(ctx, expr, matching, grid, (many, one));
+    }
+    join::evaluate(ctx, expr, matching, grid, (many, one))
 }
 
 /// The labels that must be equal for two series to match.

@@ -1,16 +1,18 @@
 //! The side of a join on which a match must be unique.
 
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 
 use quorate_series::Labels;
 
 use super::signature;
 use crate::ast::VectorMatching;
-use crate::eval::column::{Bits, Column};
+use crate::eval::bits::Bits;
+use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
 use crate::eval::labelset::{display, only};
 use crate::eval::memory::Charge;
+use crate::eval::packed::Packed;
+use crate::eval::sparse::Sparse;
 use crate::eval::vector::{Columns, Unlabelled, Vector};
 use crate::value::EvalError;
 
@@ -28,7 +30,9 @@ pub(super) struct OneSide<'q> {
     /// For each series, its group and its variant.
     place_of: Vec<(usize, usize)>,
     /// For each variant, its samples, once they are read.
-    columns: Vec<Column<'q>>,
+    columns: Vec<Packed<'q>>,
+    /// For groups of several series, whose sample each step has.
+    owners: HashMap<usize, Sparse<usize>>,
     conflict: Option<Conflict>,
     charge: Charge<'q>,
 }
@@ -74,6 +78,7 @@ impl<'q> OneSide<'q> {
             representatives,
             place_of,
             columns: Vec::new(),
+            owners: HashMap::new(),
             conflict: None,
             charge,
         })
@@ -95,8 +100,22 @@ impl<'q> OneSide<'q> {
     }
 
     /// The samples of a variant, once they are read.
-    pub(super) fn column(&self, variant: usize) -> &Column<'q> {
+    pub(super) fn column(&self, variant: usize) -> &Packed<'q> {
         &self.columns[variant]
+    }
+
+    /// The variant of a group that has a sample at a step where the group is unique, and that sample.
+    pub(super) fn partner(&self, group: usize, step: usize) -> Option<(usize, Cell)> {
+        let variant = match self.variants(group) {
+            [only] => *only,
+            _ => self.place_of[*self.owners.get(&group)?.get(step)?].1,
+        };
+        Some((variant, self.columns[variant].cell(step)?))
+    }
+
+    /// The most variants that a group has.
+    pub(super) fn most_variants(&self) -> usize {
+        self.variants_of.iter().map(Vec::len).max().unwrap_or(0)
     }
 
     pub(super) fn group_count(&self) -> usize {
@@ -109,30 +128,24 @@ impl<'q> OneSide<'q> {
             return Ok(());
         };
         for _ in 0..self.representatives.len() {
-            self.columns.push(Column::new(&self.ctx.memory, steps)?);
+            self.columns.push(Packed::new(&self.ctx.memory, false)?);
         }
         let mut series_of = vec![0_u32; self.variants_of.len()];
         self.place_of.iter().for_each(|(group, _)| series_of[*group] += 1);
-        // For groups of several series, whose sample each step has.
-        let mut owners: HashMap<usize, Vec<Option<usize>>> = HashMap::new();
         let mut column = Column::new(&self.ctx.memory, steps)?;
         for series in 0..self.labels.len() {
             unread.next(&mut column)?;
             self.ctx.work(steps)?;
             let (group, variant) = self.place_of[series];
+            self.columns[variant].take_in(&column)?;
             if series_of[group] == 1 {
-                std::mem::swap(&mut self.columns[variant], &mut column);
                 continue;
             }
-            let owners = match owners.entry(group) {
-                Entry::Occupied(entry) => entry.into_mut(),
-                Entry::Vacant(entry) => {
-                    self.charge.grow(steps * size_of::<Option<usize>>(), 0)?;
-                    entry.insert(vec![None; steps])
-                }
-            };
+            let owners = self.owners.entry(group).or_default();
             for step in column.present().iter() {
-                if let Some(owner) = owners[step].replace(series) {
+                let (slot, is_owned) = owners.slot(step);
+                let owner = std::mem::replace(slot, series);
+                if is_owned {
                     let conflict = self.conflict.get_or_insert_with(|| Conflict {
                         steps: Bits::new(steps),
                         series: (owner, series),
@@ -140,7 +153,7 @@ impl<'q> OneSide<'q> {
                     conflict.steps.set(step);
                 }
             }
-            self.columns[variant].take_in(&column)?;
+            owners.account(&mut self.charge)?;
         }
         Ok(())
     }
@@ -155,7 +168,7 @@ impl<'q> OneSide<'q> {
         let Some(conflict) = self
             .conflict
             .as_ref()
-            .filter(|conflict| conflict.steps.overlaps(present))
+            .filter(|conflict| present.overlaps(|word| conflict.steps.word(word)))
         else {
             return Ok(());
         };

@@ -6,10 +6,11 @@ use quorate_series::Labels;
 
 use super::{build, signature};
 use crate::ast::{BinaryExpr, BinaryOp, VectorMatching};
-use crate::eval::column::{Bits, Column};
+use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::memory::Charge;
+use crate::eval::sparse::SparseSet;
 use crate::eval::vector::{Columns, Unlabelled, Vector, relabel};
 use crate::value::EvalError;
 
@@ -41,7 +42,7 @@ pub(super) fn evaluate<'q>(
     };
     let lhs_signatures = signatures(&lhs_labels);
     let rhs_signatures = signatures(&rhs_labels);
-    let present = Presence::new(ctx, ids.len(), grid.count)?;
+    let present = Presence::new(ctx, ids.len())?;
     let sides = Sides {
         ctx,
         lhs,
@@ -73,18 +74,23 @@ pub(super) fn evaluate<'q>(
 
 /// For each signature, at which steps a series with it has a sample.
 struct Presence<'q> {
-    steps_of: Vec<Bits>,
-    _charge: Charge<'q>,
+    steps_of: Vec<SparseSet>,
+    charge: Charge<'q>,
 }
 
 impl<'q> Presence<'q> {
-    fn new(ctx: &'q Context<'q>, signatures: usize, steps: usize) -> Result<Presence<'q>, EvalError> {
-        let each = Bits::bytes(steps) + size_of::<Bits>();
-        let charge = ctx.memory.charge(signatures * each, 0)?;
+    fn new(ctx: &'q Context<'q>, signatures: usize) -> Result<Presence<'q>, EvalError> {
+        let charge = ctx.memory.charge(signatures * size_of::<SparseSet>(), 0)?;
         Ok(Presence {
-            steps_of: vec![Bits::new(steps); signatures],
-            _charge: charge,
+            steps_of: (0..signatures).map(|_| SparseSet::default()).collect(),
+            charge,
         })
+    }
+
+    /// Takes note of a series.
+    fn add(&mut self, signature: usize, column: &Column<'_>) -> Result<(), EvalError> {
+        self.steps_of[signature].union(column.present());
+        self.steps_of[signature].account(&mut self.charge)
     }
 }
 
@@ -113,7 +119,7 @@ impl<'q> Columns<'q> for Filter<'q> {
             for signature in &sides.rhs_signatures {
                 sides.rhs.next(out)?;
                 sides.ctx.work(out.len())?;
-                sides.present.steps_of[*signature].union(out.present());
+                sides.present.add(*signature, out)?;
             }
             self.rhs_is_read = true;
         }
@@ -121,9 +127,9 @@ impl<'q> Columns<'q> for Filter<'q> {
         let matched = &sides.present.steps_of[sides.lhs_signatures[sides.next]];
         sides.next += 1;
         if self.keep_matched {
-            out.present_mut().intersect(matched);
+            out.present_mut().retain(|word| matched.word(word));
         } else {
-            out.present_mut().subtract(matched);
+            out.present_mut().retain(|word| !matched.word(word));
         }
         Ok(())
     }
@@ -141,12 +147,13 @@ impl<'q> Columns<'q> for Union<'q> {
         match sides.lhs_signatures.get(index) {
             Some(signature) => {
                 sides.lhs.next(out)?;
-                sides.present.steps_of[*signature].union(out.present());
+                sides.present.add(*signature, out)?;
             }
             None => {
                 sides.rhs.next(out)?;
                 let signature = sides.rhs_signatures[index - sides.lhs_signatures.len()];
-                out.present_mut().subtract(&sides.present.steps_of[signature]);
+                let matched = &sides.present.steps_of[signature];
+                out.present_mut().retain(|word| !matched.word(word));
             }
         }
         Ok(())

@@ -4,7 +4,8 @@ use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
 
 use super::{build, range};
 use crate::ast::{Call, Expr};
-use crate::eval::column::{Bits, Column};
+use crate::eval::bits::Bits;
+use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::labelset::METRIC_NAME;

@@ -14,7 +14,9 @@ use crate::eval::context::Context;
 use crate::eval::format::open_metrics;
 use crate::eval::grid::Grid;
 use crate::eval::labelset::{BUCKET, metric_name};
+use crate::eval::packed::Packed;
 use crate::eval::scalar::Scalar;
+use crate::eval::sparse::across;
 use crate::eval::vector::{Columns, Nameless, Vector, relabel};
 use crate::value::EvalError;
 
@@ -308,9 +310,9 @@ fn parse_bound(text: &str) -> Option<f64> {
 #[derive(Default)]
 struct Parts<'q> {
     /// Bounds and counts of a classic histogram's buckets.
-    buckets: Vec<(f64, Column<'q>)>,
-    /// Native histograms; numbers in it were dropped.
-    native: Option<Column<'q>>,
+    buckets: Vec<(f64, Packed<'q>)>,
+    /// Native histograms; numbers in it mean nothing.
+    native: Option<Box<Packed<'q>>>,
 }
 
 struct Histograms<'q, F> {
@@ -335,21 +337,22 @@ struct Histograms<'q, F> {
 }
 
 impl<'q, F: OfHistogram> Histograms<'q, F> {
-    /// Reads the next series of the input.
-    fn read(&mut self, steps: usize) -> Result<(), EvalError> {
-        let mut column = Column::new(&self.ctx.memory, steps)?;
-        self.input.next(&mut column)?;
+    /// Reads the next series of the input, by way of `column`.
+    fn read(&mut self, column: &mut Column<'q>) -> Result<(), EvalError> {
+        self.input.next(column)?;
         let labels = &self.input.labels[self.next_series];
         match self.series[self.next_series] {
             (histogram, Some(upper_bound)) => {
-                self.pending[histogram].buckets.push((upper_bound, column));
+                column.drop_histograms();
+                let counts = Packed::of(&self.ctx.memory, column)?;
+                self.pending[histogram].buckets.push((upper_bound, counts));
             }
             (histogram, None) => {
                 if column.iter().next().is_some() {
                     annotate::bad_bucket_label(self.ctx, labels, labels.get(BUCKET).unwrap_or(""), self.span);
                 }
                 if column.may_hold_histograms() {
-                    self.pending[histogram].native = Some(column);
+                    self.pending[histogram].native = Some(Box::new(Packed::of(&self.ctx.memory, column)?));
                 }
             }
         }
@@ -368,8 +371,9 @@ impl<'q, F: OfHistogram> Columns<'q> for Histograms<'q, F> {
         self.next_output += 1;
         if output == 0 {
             while self.next_series <= last_series {
-                self.read(out.len())?;
+                self.read(out)?;
             }
+            out.clear();
             self.current = std::mem::take(&mut self.pending[histogram]);
         }
         // Prometheus has lost the name here unless names go from the final result alone.
@@ -378,31 +382,28 @@ impl<'q, F: OfHistogram> Columns<'q> for Histograms<'q, F> {
         } else {
             ""
         };
-        let mut scratch = Vec::with_capacity(self.current.buckets.len());
-        for step in 0..out.len() {
-            self.ctx.work(self.current.buckets.len())?;
-            scratch.clear();
-            scratch.extend(self.current.buckets.iter().filter_map(|(upper_bound, column)| {
-                column.get(step).map(|count| Bucket {
-                    upper_bound: *upper_bound,
-                    count,
-                })
-            }));
-            let native = self
-                .current
-                .native
+        let Parts { buckets, native } = &self.current;
+        let bucket = |number: usize, count| Bucket {
+            upper_bound: buckets[number].0,
+            count,
+        };
+        let counts = || buckets.iter().map(|(_, counts)| counts.numbers());
+        across(counts(), bucket, |step, buckets| {
+            if native
                 .as_ref()
-                .and_then(|column| column.histogram(step));
-            let value = match (scratch.is_empty(), native) {
-                (true, None) => None,
-                (false, None) => self.function.classic(step, output, &mut scratch, name),
-                (true, Some(native)) => self.function.native(step, output, native, name, self.span),
-                (false, Some(_)) => {
-                    annotate::mixed_classic_native(self.ctx, name, self.span);
-                    None
-                }
-            };
-            if let Some(value) = value {
+                .is_some_and(|native| native.histogram(step).is_some())
+            {
+                annotate::mixed_classic_native(self.ctx, name, self.span);
+            } else if let Some(value) = self.function.classic(step, output, buckets, name) {
+                out.set(step, value);
+            }
+            self.ctx.work(buckets.len())
+        })?;
+        for (step, native) in native.iter().flat_map(|native| native.histograms()) {
+            self.ctx.work(buckets.len())?;
+            if counts().all(|counts| counts.get(step).is_none())
+                && let Some(value) = self.function.native(step, output, native, name, self.span)
+            {
                 out.set(step, value);
             }
         }

@@ -11,7 +11,9 @@ use crate::eval::context::Context;
 use crate::eval::grid::{Grid, Times};
 use crate::eval::labelset::{METRIC_NAME, display, metric_name, only};
 use crate::eval::memory::Charge;
+use crate::eval::packed::Packed;
 use crate::eval::select::{Selected, is_stale};
+use crate::eval::sparse::Sparse;
 use crate::eval::vector::{Ready, Vector, relabel};
 use crate::source::SelectHints;
 use crate::value::EvalError;
@@ -47,7 +49,6 @@ pub(super) fn evaluate<'q>(
     };
     let mut enriched = Enriched {
         ctx,
-        steps: grid.count,
         ids: HashMap::new(),
         labels: Vec::new(),
         columns: Vec::new(),
@@ -92,10 +93,9 @@ pub(super) fn evaluate<'q>(
 /// The results so far.
 struct Enriched<'q> {
     ctx: &'q Context<'q>,
-    steps: usize,
     ids: HashMap<Labels, usize>,
     labels: Vec<Labels>,
-    columns: Vec<Column<'q>>,
+    columns: Vec<Packed<'q>>,
 }
 
 impl Enriched<'_> {
@@ -104,9 +104,7 @@ impl Enriched<'_> {
         if let Some(id) = self.ids.get(&labels) {
             return Ok(*id);
         }
-        let mut column = Column::new(&self.ctx.memory, self.steps)?;
-        column.set_loses_metadata(loses_metadata);
-        self.columns.push(column);
+        self.columns.push(Packed::new(&self.ctx.memory, loses_metadata)?);
         self.labels.push(labels.clone());
         self.ids.insert(labels, self.labels.len() - 1);
         Ok(self.labels.len() - 1)
@@ -219,8 +217,8 @@ struct Infos<'q> {
     labels: Vec<Labels>,
     /// By identifying labels: the groups.
     by_identity: HashMap<Labels, Vec<usize>>,
-    /// For each group and step, the series in force, which is the one with the newest sample.
-    current: Vec<Vec<Option<u32>>>,
+    /// For each group and step, the series in force, which is the one with the newest sample, and that sample's time.
+    current: Vec<Sparse<(usize, i64)>>,
     _charge: Charge<'q>,
 }
 
@@ -264,7 +262,6 @@ impl<'q> Infos<'q> {
         infos.labels = selected.labels();
         let mut charge = ctx.memory.charge(Context::labels_bytes(&infos.labels), 0)?;
         let mut groups: HashMap<Labels, usize> = HashMap::new();
-        let mut newest: Vec<Vec<i64>> = Vec::new();
         for (series, labels) in infos.labels.iter().enumerate() {
             let named = only(
                 labels,
@@ -273,13 +270,9 @@ impl<'q> Infos<'q> {
             let group = match groups.get(&named) {
                 Some(group) => *group,
                 None => {
-                    charge.grow(
-                        grid.count * (size_of::<Option<u32>>() + size_of::<i64>()),
-                        grid.count,
-                    )?;
-                    infos.current.push(vec![None; grid.count]);
-                    newest.push(vec![i64::MIN; grid.count]);
-                    let group = newest.len() - 1;
+                    charge.grow(size_of::<Sparse<(usize, i64)>>(), 0)?;
+                    infos.current.push(Sparse::default());
+                    let group = infos.current.len() - 1;
                     infos.by_identity.entry(identity(labels)).or_default().push(group);
                     groups.insert(named, group);
                     group
@@ -288,7 +281,10 @@ impl<'q> Infos<'q> {
             let samples = selected.next()?;
             ctx.work(grid.count)?;
             let mut past = 0;
-            for step in 0..grid.count {
+            for step in grid
+                .steps_near(times, &samples.timestamps, (lookback_ms, 0))
+                .flatten()
+            {
                 let reference_ms = times.reference_ms(grid.time_ms(step));
                 while past < samples.timestamps.len() && samples.timestamps[past] <= reference_ms {
                     past += 1;
@@ -304,22 +300,19 @@ impl<'q> Infos<'q> {
                         display(labels)
                     )));
                 }
-                let (current, newest) = (&mut infos.current[group][step], &mut newest[group][step]);
-                match current {
-                    Some(other) if *newest == time_ms => {
+                match infos.current[group].slot(step) {
+                    ((other, newest_ms), true) if *newest_ms == time_ms => {
                         return Err(EvalError::Execution(format!(
                             "found duplicate series for info metric: existing {} @ {time_ms}, new {} @ {time_ms}",
-                            display(&infos.labels[*other as usize]),
+                            display(&infos.labels[*other]),
                             display(labels)
                         )));
                     }
-                    Some(_) if *newest > time_ms => {}
-                    _ => {
-                        *current = u32::try_from(series).ok();
-                        *newest = time_ms;
-                    }
+                    ((_, newest_ms), true) if *newest_ms > time_ms => {}
+                    (current, _) => *current = (series, time_ms),
                 }
             }
+            infos.current[group].account_as_samples(&mut charge)?;
         }
         infos._charge = charge;
         Ok(infos)
@@ -334,7 +327,7 @@ impl<'q> Infos<'q> {
     }
 
     fn current(&self, group: usize, step: usize) -> Option<usize> {
-        self.current[group][step].map(|series| series as usize)
+        self.current[group].get(step).map(|(series, _)| *series)
     }
 }
 

@@ -11,6 +11,7 @@ use crate::eval::annotate;
 use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
+use crate::eval::packed::Packed;
 use crate::eval::vector::{Mapped, Ready, Vector};
 use crate::value::EvalError;
 
@@ -98,8 +99,7 @@ fn reorder<'q>(
     let mut columns = Vec::with_capacity(samples.len());
     let mut labels = Vec::with_capacity(samples.len());
     for (set, cell, loses_metadata) in samples {
-        let mut column = Column::new(&ctx.memory, 1)?;
-        column.set_loses_metadata(loses_metadata);
+        let mut column = Packed::new(&ctx.memory, loses_metadata)?;
         column.set_cell(0, cell)?;
         columns.push(column);
         labels.push(set);

@@ -94,7 +94,7 @@ pub(super) fn evaluate<'q>(
         return Err(unexpected());
     }
     match part.aggregate() {
-        Some(expr) => aggregate::merge_parts(ctx, expr.op, series, grid).map(Some),
+        Some(expr) => aggregate::merge_parts(ctx, expr.op, series).map(Some),
         None => joined(ctx, series).map(Some),
     }
 }
@@ -146,7 +146,10 @@ fn joined<'q>(ctx: &'q Context<'q>, mut series: Vec<PartSeries>) -> Result<Vecto
 
 /// Accounts for the samples of a series.
 pub(super) fn account_for(series: &PartSeries, charge: &mut Charge<'_>) -> Result<(), EvalError> {
-    charge.grow(series.steps.len() * 12, series.steps.len())?;
+    charge.grow(
+        size_of::<PartSeries>() + series.steps.len() * 12,
+        series.steps.len(),
+    )?;
     for (_, histogram) in &series.histograms {
         charge.grow(histogram.memory_bytes(), samples_of(histogram))?;
     }

@@ -1,12 +1,12 @@
 //! A source whose series must all be of one metric.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use quorate_series::Labels;
 
 use super::Gather;
 use crate::eval::labelset::{is_metadata, only_metadata};
-use crate::source::{SelectRequest, SeriesCursor, Source, SourceError};
+use crate::source::{Reservation, SelectRequest, SeriesCursor, Source, SourceError};
 
 /// Passes selections on. If names are dropped, series that differ in nothing else become one, or an error, wherever they
 /// lie: no place can tell alone. So all series must have the same name, type and unit; others are to be gathered.
@@ -52,5 +52,9 @@ impl Source for OneMetric<'_> {
         }
         *self.metadata.lock().unwrap_or_else(PoisonError::into_inner) = Some(first);
         Ok(selected)
+    }
+
+    fn reservation(&self) -> Option<Arc<dyn Reservation>> {
+        self.source.reservation()
     }
 }

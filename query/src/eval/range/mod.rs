@@ -250,12 +250,13 @@ impl<'q, K: Kernel + 'q> Rolling<'q, K> {
         let (mut first, mut end) = (0, 0);
         let mut any_number = false;
         let mut work = 0;
-        let mut steps = self.grid.count;
+        let mut seen = timestamps;
         if !self.kernel.looks_at_all() && self.outside_ms == (0, 0) && all.histograms.is_empty() {
             slide_plain(&mut self.kernel, all, (self.grid, self.times, self.range_ms), out);
-            (any_number, work, steps) = (out.present().last().is_some(), steps, 0);
+            (any_number, work, seen) = (out.present().last().is_some(), self.grid.count, &[]);
         }
-        for step in 0..steps {
+        let reach_ms = (self.range_ms.saturating_add(before_ms), after_ms);
+        for step in self.grid.steps_near(self.times, seen, reach_ms).flatten() {
             let time_ms = self.grid.time_ms(step);
             let end_ms = self.times.reference_ms(time_ms);
             let start_ms = end_ms.saturating_sub(self.range_ms);
@@ -312,32 +313,35 @@ fn slide_plain(
 ) {
     let (mut first, mut end) = (0, 0);
     let mut even = Even::new(grid.shift_ms(times));
-    out.fill(|step| {
-        if let Some(samples_on) = even.shift() {
-            (first, end) = (first + samples_on, end + samples_on);
-            if let Some(value) = kernel.evaluate_shifted(&samples.values[first..end]) {
-                return Some(value);
+    for steps in grid.steps_near(times, &samples.timestamps, (range_ms, 0)) {
+        even.skip();
+        out.fill(steps, |step| {
+            if let Some(samples_on) = even.shift() {
+                (first, end) = (first + samples_on, end + samples_on);
+                if let Some(value) = kernel.evaluate_shifted(&samples.values[first..end]) {
+                    return Some(value);
+                }
             }
-        }
-        let time_ms = grid.time_ms(step);
-        let end_ms = times.reference_ms(time_ms);
-        let start_ms = end_ms.saturating_sub(range_ms);
-        end = advance(&samples.timestamps, end, end_ms);
-        first = advance(&samples.timestamps, first, start_ms);
-        even.found(&samples.timestamps, first, end);
-        if first >= end {
-            return None;
-        }
-        kernel.evaluate(&Window {
-            samples,
-            first,
-            end,
-            start_ms,
-            end_ms,
-            time_ms,
-            step,
-        })
-    });
+            let time_ms = grid.time_ms(step);
+            let end_ms = times.reference_ms(time_ms);
+            let start_ms = end_ms.saturating_sub(range_ms);
+            end = advance(&samples.timestamps, end, end_ms);
+            first = advance(&samples.timestamps, first, start_ms);
+            even.found(&samples.timestamps, first, end);
+            if first >= end {
+                return None;
+            }
+            kernel.evaluate(&Window {
+                samples,
+                first,
+                end,
+                start_ms,
+                end_ms,
+                time_ms,
+                step,
+            })
+        });
+    }
 }
 
 /// A function over selected series.

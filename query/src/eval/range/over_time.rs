@@ -3,7 +3,8 @@
 use quorate_series::{Labels, SampleColumns};
 
 use super::{Kernel, OnHistograms, RangeVector, Series, Window};
-use crate::eval::column::{Bits, Cell, Column};
+use crate::eval::bits::Bits;
+use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::kahan::{Mean, Sum};
@@ -221,7 +222,11 @@ impl<'q> Columns<'q> for AbsentOverTime<'q> {
         for _ in 0..self.input.labels.len() {
             let samples = self.input.next()?;
             let mut past = 0;
-            for step in 0..self.grid.count {
+            for step in self
+                .grid
+                .steps_near(times, &samples.timestamps, (range_ms, 0))
+                .flatten()
+            {
                 let end_ms = times.reference_ms(self.grid.time_ms(step));
                 while past < samples.len() && samples.timestamps[past] <= end_ms {
                     past += 1;

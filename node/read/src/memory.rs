@@ -1,0 +1,345 @@
+//! The memory that all queries of a node share.
+//!
+//! A query reserves memory as it grows. The largest one may always grow up to the limit of one query. The others share a
+//! fixed amount and wait when it is used up. So one query always goes on, and none fails because others run.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+
+use parking_lot::{Condvar, Mutex};
+use quorate_api::ApiError;
+use quorate_cluster::memory::MemoryBudget;
+use quorate_proto::ErrorCode;
+use quorate_query::source::{Reservation, SourceError};
+use quorate_query::value::{Abort, EvalError, LimitKind};
+
+use super::activity::{aborted, eval_error};
+
+/// A query that takes no more than this never waits, and is answered by a node that is short of memory too.
+const SMALL_BYTES: u64 = 2 << 20;
+/// The least that is reserved at a time, so that the lock is seldom taken.
+const LEAST_BYTES: u64 = 128 << 10;
+/// A query stops waiting this long before its deadline, so that its client is told of memory and not of a timeout.
+const BEFORE_DEADLINE: Duration = Duration::from_millis(100);
+/// All queries but the largest share this part of the budget.
+const BUDGET_PER_SHARED_BYTE: u64 = 6;
+
+/// What memory is for. The largest of each of the first three goes on: a query waits for its parts, which must not wait
+/// for queries, and rules must not wait for dashboards.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Purpose {
+    Query,
+    /// What a replica does for a query.
+    Part,
+    Rule,
+    /// What other nodes have sent for a query that doesn't account for it yet.
+    Received,
+    /// A result that is being sent.
+    Answer,
+}
+
+/// The memory of all queries of a node.
+#[derive(Debug)]
+pub struct QueryMemory {
+    budget: Arc<MemoryBudget>,
+    per_query_bytes: u64,
+    shared_bytes: u64,
+    ledger: Mutex<Ledger>,
+    changed: Condvar,
+    next_id: AtomicU64,
+}
+
+#[derive(Debug, Default)]
+struct Ledger {
+    /// Purpose and bytes by the numbers of leases.
+    leases: BTreeMap<u64, (Purpose, u64)>,
+    /// The sum of `leases`.
+    reserved_bytes: u64,
+    /// What queries wait for. A selection has taken its memory by then.
+    awaited_bytes: u64,
+}
+
+impl Ledger {
+    fn set(&mut self, id: u64, purpose: Purpose, bytes: u64) {
+        let before = match bytes {
+            0 => self.leases.remove(&id),
+            _ => self.leases.insert(id, (purpose, bytes)),
+        };
+        self.reserved_bytes = self.reserved_bytes - before.map_or(0, |(_, bytes)| bytes) + bytes;
+    }
+
+    fn of(&self, purpose: Purpose) -> impl Iterator<Item = (u64, u64)> {
+        let leases = self
+            .leases
+            .iter()
+            .filter(move |(_, (other, _))| *other == purpose);
+        leases.map(|(id, (_, bytes))| (*id, *bytes))
+    }
+}
+
+impl QueryMemory {
+    /// Memory for queries of at most `per_query_bytes` each.
+    pub fn new(budget: Arc<MemoryBudget>, per_query_bytes: u64) -> Arc<QueryMemory> {
+        Arc::new(QueryMemory {
+            shared_bytes: budget.bytes() / BUDGET_PER_SHARED_BYTE,
+            budget,
+            per_query_bytes,
+            ledger: Mutex::default(),
+            changed: Condvar::new(),
+            next_id: AtomicU64::new(0),
+        })
+    }
+
+    pub(crate) fn budget(&self) -> &MemoryBudget {
+        &self.budget
+    }
+
+    /// A lease of nothing yet, which waits for memory until `deadline`.
+    pub(crate) fn lease(self: &Arc<Self>, purpose: Purpose, deadline: Instant) -> Arc<Lease> {
+        Arc::new(Lease {
+            memory: self.clone(),
+            id: self.next_id.fetch_add(1, Relaxed),
+            purpose,
+            deadline: deadline.checked_sub(BEFORE_DEADLINE).unwrap_or(deadline),
+            bytes: AtomicU64::new(0),
+            canceled: AtomicBool::new(false),
+        })
+    }
+
+    /// Whether a lease may grow to `bytes` now.
+    fn admits(&self, ledger: &Ledger, lease: &Lease, bytes: u64) -> bool {
+        if bytes <= SMALL_BYTES {
+            return true;
+        }
+        let own = lease.bytes.load(Relaxed);
+        let others = ledger.of(lease.purpose).filter(|(id, _)| *id != lease.id);
+        let largest_other = others.map(|(_, bytes)| bytes).max().unwrap_or(0);
+        if own >= largest_other || largest_other <= SMALL_BYTES {
+            let answers: u64 = ledger.of(Purpose::Answer).map(|(_, bytes)| bytes).sum();
+            return lease.purpose != Purpose::Query || answers <= self.per_query_bytes;
+        }
+        ledger.reserved_bytes - own + bytes - largest_other.max(bytes) <= self.shared_bytes
+    }
+
+    fn tell_budget(&self, ledger: &Ledger) {
+        self.budget
+            .note_queries(ledger.reserved_bytes + ledger.awaited_bytes);
+    }
+
+    /// An error if the process is larger than the budget and all that queries may add to it.
+    fn check_resident(&self) -> Result<(), ApiError> {
+        let (resident, budget) = (self.budget.resident(), self.budget.bytes());
+        if resident
+            <= budget
+                .saturating_add(self.per_query_bytes)
+                .saturating_add(self.shared_bytes)
+        {
+            return Ok(());
+        }
+        let message = format!(
+            "this node has no memory for a large query: it uses {} MiB with a budget of {} MiB (memory.budget_bytes); \
+             retry later or elsewhere",
+            resident >> 20,
+            budget >> 20
+        );
+        Err(ApiError::new(ErrorCode::Overloaded, message))
+    }
+
+    fn exhausted(&self, ledger: &Ledger) -> ApiError {
+        let message = format!(
+            "the query waited for memory until its timeout: queries and their answers hold {} MiB, and all but the \
+             largest share {} MiB, a sixth of memory.budget_bytes; retry",
+            ledger.reserved_bytes >> 20,
+            self.shared_bytes >> 20
+        );
+        ApiError::new(ErrorCode::Overloaded, message)
+    }
+}
+
+/// The memory of one query; given back when dropped.
+#[derive(Debug)]
+pub(crate) struct Lease {
+    memory: Arc<QueryMemory>,
+    id: u64,
+    purpose: Purpose,
+    deadline: Instant,
+    /// As in the ledger, and changed only under its lock.
+    bytes: AtomicU64,
+    canceled: AtomicBool,
+}
+
+impl Lease {
+    /// Makes the lease at least `bytes` large. Blocks while other queries have the memory.
+    pub(crate) fn grow_to(&self, bytes: u64) -> Result<(), ApiError> {
+        self.grow(bytes, QueryMemory::admits)
+    }
+
+    /// The same without waiting, for what another node sends. That node holds memory until it is taken, so nodes that
+    /// waited here could wait for each other.
+    pub(crate) fn receive(&self, bytes: u64) -> Result<(), ApiError> {
+        self.grow(bytes, |_, _, _, _| true)
+    }
+
+    fn grow(
+        &self,
+        bytes: u64,
+        admits: fn(&QueryMemory, &Ledger, &Lease, u64) -> bool,
+    ) -> Result<(), ApiError> {
+        if bytes <= self.bytes.load(Relaxed) {
+            return Ok(());
+        }
+        let memory = &self.memory;
+        if bytes > memory.per_query_bytes {
+            return Err(eval_error(EvalError::Limit {
+                limit: LimitKind::MemoryBytes,
+                max: memory.per_query_bytes,
+            }));
+        }
+        let wanted = (bytes + LEAST_BYTES.max(bytes / 16)).min(memory.per_query_bytes);
+        let mut ledger = memory.ledger.lock();
+        // Another thread of the query may have got it meanwhile.
+        while bytes > self.bytes.load(Relaxed) {
+            if wanted > SMALL_BYTES {
+                memory.check_resident()?;
+            }
+            if admits(memory, &ledger, self, wanted) {
+                self.set(&mut ledger, self.purpose, wanted);
+            } else if self.canceled.load(Relaxed) {
+                return Err(aborted(Abort::Canceled, "waiting for memory"));
+            } else if Instant::now() >= self.deadline {
+                return Err(memory.exhausted(&ledger));
+            } else {
+                let more = wanted - self.bytes.load(Relaxed);
+                ledger.awaited_bytes += more;
+                memory.tell_budget(&ledger);
+                memory.changed.wait_until(&mut ledger, self.deadline);
+                ledger.awaited_bytes -= more;
+            }
+        }
+        Ok(())
+    }
+
+    /// The query is evaluated, and its result takes `bytes` until it is sent.
+    pub(crate) fn keep_for_answer(&self, bytes: u64) {
+        self.set(&mut self.memory.ledger.lock(), Purpose::Answer, bytes);
+    }
+
+    /// Ends the lease's waiting when what this returns is dropped.
+    pub(crate) fn cancel_on_drop(self: &Arc<Self>) -> CancelOnDrop {
+        CancelOnDrop(self.clone())
+    }
+
+    fn set(&self, ledger: &mut Ledger, purpose: Purpose, bytes: u64) {
+        ledger.set(self.id, purpose, bytes);
+        self.bytes.store(bytes, Relaxed);
+        self.memory.tell_budget(ledger);
+        self.memory.changed.notify_all();
+    }
+}
+
+impl Reservation for Lease {
+    fn reserve(&self, bytes: u64) -> Result<(), SourceError> {
+        self.grow_to(bytes).map_err(SourceError::new)
+    }
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        self.set(&mut self.memory.ledger.lock(), self.purpose, 0);
+    }
+}
+
+/// Tells a query that waits for memory that its client is gone.
+pub(crate) struct CancelOnDrop(Arc<Lease>);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        // Under the lock, the query is either waiting or has yet to look at the flag.
+        let _ledger = self.0.memory.ledger.lock();
+        self.0.canceled.store(true, Relaxed);
+        self.0.memory.changed.notify_all();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    /// 40 MiB for one query, and 20 MiB for all others.
+    fn memory() -> Arc<QueryMemory> {
+        QueryMemory::new(MemoryBudget::new(120 * MIB), 40 * MIB)
+    }
+
+    fn later() -> Instant {
+        Instant::now() + Duration::from_secs(600)
+    }
+
+    #[test]
+    fn the_largest_goes_on_and_the_others_share_the_rest() {
+        let memory = memory();
+        let lease = |purpose| memory.lease(purpose, Instant::now());
+        let [largest, second, third] = [Purpose::Query; 3].map(lease);
+        largest.grow_to(30 * MIB).unwrap();
+        second.grow_to(15 * MIB).unwrap();
+        let refused = third.grow_to(10 * MIB).unwrap_err();
+        assert_eq!(refused.code, ErrorCode::Overloaded);
+        assert!(refused.message.contains("memory.budget_bytes"), "{refused}");
+        third.grow_to(MIB).unwrap();
+        largest.grow_to(40 * MIB).unwrap();
+        let too_large = largest.grow_to(40 * MIB + 1).unwrap_err();
+        assert_eq!(too_large.code, ErrorCode::QueryLimit);
+        assert!(
+            too_large.message.contains("read.max_memory_bytes_per_query"),
+            "{too_large}"
+        );
+        lease(Purpose::Part).grow_to(40 * MIB).unwrap();
+        lease(Purpose::Rule).grow_to(40 * MIB).unwrap();
+        drop((largest, second, third));
+        assert_eq!(memory.ledger.lock().reserved_bytes, 0);
+    }
+
+    #[test]
+    fn answers_that_nobody_takes_hold_up_large_queries() {
+        let memory = memory();
+        let [first, second, third] = [(); 3].map(|()| memory.lease(Purpose::Query, Instant::now()));
+        first.keep_for_answer(30 * MIB);
+        second.grow_to(40 * MIB).unwrap();
+        second.keep_for_answer(30 * MIB);
+        assert!(third.grow_to(MIB).is_ok() && third.grow_to(10 * MIB).is_err());
+        drop(first);
+        third.grow_to(40 * MIB).unwrap();
+    }
+
+    #[test]
+    fn many_large_queries_all_end_within_the_limit() {
+        let memory = memory();
+        let query = || {
+            let lease = memory.lease(Purpose::Query, later());
+            for bytes in (1..=40).map(|mib| mib * MIB) {
+                lease.grow_to(bytes).unwrap();
+                assert!(memory.ledger.lock().reserved_bytes <= 60 * MIB + 12 * SMALL_BYTES);
+                std::thread::yield_now();
+            }
+        };
+        std::thread::scope(|scope| (0..12).for_each(|_| drop(scope.spawn(query))));
+        assert!(memory.ledger.lock().leases.is_empty());
+    }
+
+    #[test]
+    fn a_query_whose_client_is_gone_stops_waiting() {
+        let memory = memory();
+        let [largest, waiting] = [(); 2].map(|()| memory.lease(Purpose::Query, later()));
+        largest.grow_to(40 * MIB).unwrap();
+        let client = waiting.cancel_on_drop();
+        let query = std::thread::spawn(move || waiting.grow_to(30 * MIB));
+        while memory.ledger.lock().awaited_bytes == 0 {
+            std::thread::yield_now();
+        }
+        drop(client);
+        assert_eq!(query.join().unwrap().unwrap_err().code, ErrorCode::Canceled);
+    }
+}

@@ -1,0 +1,138 @@
+//! A series that an operator keeps for later. A [`Column`] has room for all steps, so only a few of those exist at a time.
+
+use std::sync::Arc;
+
+use quorate_series::Histogram;
+
+use super::bits::Bits;
+use super::column::{Cell, Column, HistogramSlots};
+use super::memory::{Charge, Memory};
+use super::sparse::Sparse;
+use crate::value::EvalError;
+
+/// The samples of a series, in memory that follows their number.
+#[derive(Debug)]
+pub(super) struct Packed<'q> {
+    numbers: Sparse<f64>,
+    /// A histogram hides a number at its step.
+    histograms: HistogramSlots,
+    /// As [`Column::loses_metadata`].
+    pub(super) loses_metadata: bool,
+    charge: Charge<'q>,
+}
+
+impl<'q> Packed<'q> {
+    /// A series without samples.
+    pub(super) fn new(memory: &'q Memory, loses_metadata: bool) -> Result<Packed<'q>, EvalError> {
+        Ok(Packed {
+            numbers: Sparse::default(),
+            histograms: HistogramSlots::default(),
+            loses_metadata,
+            charge: memory.charge(size_of::<Packed<'_>>(), 0)?,
+        })
+    }
+
+    /// A copy of a column.
+    pub(super) fn of(memory: &'q Memory, column: &Column<'_>) -> Result<Packed<'q>, EvalError> {
+        let mut packed = Packed::new(memory, column.loses_metadata())?;
+        packed.take_in(column)?;
+        Ok(packed)
+    }
+
+    /// Adds all samples of a column.
+    pub(super) fn take_in(&mut self, column: &Column<'_>) -> Result<(), EvalError> {
+        if column.may_hold_histograms() || !self.histograms.is_empty() {
+            let mut steps = column.present().iter();
+            return steps.try_for_each(|step| self.take_sample(step, column));
+        }
+        self.numbers.reserve(column.present());
+        column.for_each_run(|run, values| self.numbers.run_mut(&run).0.copy_from_slice(values));
+        self.numbers.account_as_samples(&mut self.charge)
+    }
+
+    /// Takes over a column's sample at a step, if it has one there.
+    pub(super) fn take_sample(&mut self, step: usize, from: &Column<'_>) -> Result<(), EvalError> {
+        from.cell(step).map_or(Ok(()), |cell| self.set_cell(step, cell))
+    }
+
+    pub(super) fn set_cell(&mut self, step: usize, cell: Cell) -> Result<(), EvalError> {
+        match cell {
+            Cell::Number(value) => {
+                self.histograms.remove(step);
+                *self.numbers.slot(step).0 = value;
+                self.numbers.account_as_samples(&mut self.charge)
+            }
+            Cell::Histogram(histogram) => self.histograms.set(step, histogram, &mut self.charge),
+        }
+    }
+
+    /// Adds one to the number of a step, which is zero if there is none.
+    pub(super) fn count(&mut self, step: usize) -> Result<(), EvalError> {
+        *self.numbers.slot(step).0 += 1.0;
+        self.numbers.account_as_samples(&mut self.charge)
+    }
+
+    pub(super) fn numbers(&self) -> &Sparse<f64> {
+        &self.numbers
+    }
+
+    /// The step's sample if it is a histogram.
+    pub(super) fn histogram(&self, step: usize) -> Option<&Arc<Histogram>> {
+        self.histograms.get(step)
+    }
+
+    /// The samples that are histograms as (step, histogram).
+    pub(super) fn histograms(&self) -> impl Iterator<Item = (usize, &Arc<Histogram>)> {
+        self.histograms.iter()
+    }
+
+    /// The step's sample.
+    pub(super) fn cell(&self, step: usize) -> Option<Cell> {
+        match self.histogram(step) {
+            Some(histogram) => Some(Cell::Histogram(Arc::clone(histogram))),
+            None => self.numbers.get(step).copied().map(Cell::Number),
+        }
+    }
+
+    /// The steps with a sample in the word of this number.
+    pub(super) fn word(&self, word: usize) -> u64 {
+        self.numbers.word(word) | self.histograms.word(word)
+    }
+
+    /// The first step with a sample.
+    pub(super) fn first(&self) -> Option<usize> {
+        let number = self.numbers.iter().map(|(step, _)| step).next();
+        let histogram = self.histograms().map(|(step, _)| step).next();
+        number.into_iter().chain(histogram).min()
+    }
+
+    /// Adds all samples to a column that has none at their steps.
+    pub(super) fn add_to(&self, out: &mut Column<'_>) -> Result<(), EvalError> {
+        self.numbers
+            .for_each_run(|run, values| out.add_run(run).copy_from_slice(values));
+        self.histograms()
+            .try_for_each(|(step, histogram)| out.set_histogram(step, Arc::clone(histogram)))
+    }
+
+    /// Fills `out`, whatever it held, with the series.
+    pub(super) fn unpack(&self, out: &mut Column<'_>) -> Result<(), EvalError> {
+        out.clear();
+        out.set_loses_metadata(self.loses_metadata);
+        self.add_to(out)
+    }
+
+    /// Fills `out`, whatever it held, with the samples at the steps of `within`.
+    pub(super) fn unpack_within(&self, within: &Bits, out: &mut Column<'_>) -> Result<(), EvalError> {
+        out.clear();
+        self.numbers
+            .for_each_run_within(within, |run, values| out.add_run(run).copy_from_slice(values));
+        if !self.histograms.is_empty() {
+            for step in within.iter() {
+                if let Some(histogram) = self.histogram(step) {
+                    out.set_histogram(step, Arc::clone(histogram))?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
