@@ -36,6 +36,8 @@ pub struct Batches {
     random: Random,
     /// What deltas follow from, in the third of all runs that has them.
     deltas: Option<Random>,
+    /// What decides whether a part is a backfill.
+    backfills: Random,
     client: u64,
     /// Series that there are at first.
     series: u32,
@@ -58,6 +60,7 @@ impl Batches {
         Self {
             random: Random::new(plan.seed).fork("batches", client),
             deltas: (plan.seed % 3 == 2).then(|| Random::new(plan.seed).fork("deltas", client)),
+            backfills: Random::new(plan.seed).fork("backfills", client),
             client,
             series: plan.series,
             pace: plan.pace,
@@ -122,6 +125,7 @@ impl Batches {
         let tenant = self.random.below(TENANTS.len() as u64) as usize;
         let mut part = Part {
             tenant,
+            backfill: self.backfills.permille(300),
             ..Part::default()
         };
         let kind = match self.random.below(100) {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_series::{Labels, Metadata, MetricType};
 use quorate_storage::{
     Deletion, Delta, DeltaSeries, Limits, PartBuilder, Quota, encode_deletion_entry, encode_limits_entry,
-    encode_quota_entry, encode_retentions_entry, encode_write_entry,
+    encode_quota_entry, encode_quota_return_entry, encode_retentions_entry, encode_write_entry,
 };
 
 use crate::series::{Catalogue, Selector, Series, TENANTS};
@@ -26,6 +26,8 @@ pub enum Named {
 pub struct Part {
     /// Number of the tenant.
     pub tenant: usize,
+    /// Whether the out-of-order window is lifted.
+    pub backfill: bool,
     /// Series that come with labels.
     pub series: Vec<Series>,
     /// Series, timestamp, value.
@@ -65,6 +67,8 @@ pub enum Order {
     Limits(Limits),
     /// Gives a tenant, by number, a quota of series.
     Quota(usize, Quota),
+    /// A tenant, by number, returns the quota of this epoch that it doesn't use.
+    Return(usize, u64),
     /// Replaces the retentions that tenants have of their own, in milliseconds.
     Retentions(BTreeMap<usize, u64>),
     /// Deletes samples.
@@ -91,6 +95,7 @@ impl Content {
             }
             Order::Limits(limits) => encode_limits_entry(now_ms, limits),
             Order::Quota(tenant, quota) => encode_quota_entry(now_ms, TENANTS[*tenant], *quota),
+            Order::Return(tenant, epoch) => encode_quota_return_entry(now_ms, TENANTS[*tenant], *epoch),
             Order::Retentions(own) => {
                 let own = own.iter().map(|(tenant, ms)| (TENANTS[*tenant].to_owned(), *ms));
                 encode_retentions_entry(now_ms, &own.collect())
@@ -110,6 +115,9 @@ impl Content {
 
 fn encode_part(part: &Part, catalogue: &Catalogue) -> Bytes {
     let mut builder = PartBuilder::new(TENANTS[part.tenant], 1);
+    if part.backfill {
+        builder.backfill();
+    }
     for series in &part.series {
         builder.series(catalogue.get(*series).1.as_bytes());
     }

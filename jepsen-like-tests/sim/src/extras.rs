@@ -95,6 +95,14 @@ impl Kept {
         }
     }
 
+    /// Whether an exemplar of the series with this id is kept, even if no read shows it.
+    pub fn has_exemplar_of(&self, id: u64) -> bool {
+        self.exemplars
+            .values()
+            .flatten()
+            .any(|exemplar| exemplar.id == id)
+    }
+
     /// Takes what is said of a family, if it is known or there is room.
     pub fn describe(&mut self, tenant: usize, family: u32, revision: u32, most: u64) {
         let known = self.families.keys().filter(|(of, _)| *of == tenant).count() as u64;

@@ -1,6 +1,8 @@
 //! What a shard must hold and answer, written as plainly as possible, for every index of its log.
 
+mod cuts;
 mod deltas;
+mod lives;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +13,8 @@ use crate::content::{Content, Erasure, Named, Order, Part};
 use crate::extras::{Exemplar, Extras, Kept};
 use crate::series::{Series, TENANTS, sum_of, tenant_of};
 use crate::value::Value;
+use cuts::Cut;
+use lives::SinceEnding;
 
 /// What an outcome says, without its texts.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -81,29 +85,65 @@ struct Stored {
 #[derive(Default)]
 struct History {
     live: Option<Live>,
+    /// The oldest and the newest time of each series with these labels that has ended.
+    ended_ms: Vec<(i64, i64)>,
     /// By timestamp and index.
     samples: BTreeMap<(i64, u64), Stored>,
 }
 
+/// A tenant's quota.
+#[derive(Clone, Copy)]
+struct Share {
+    granted: u64,
+    returned: u64,
+    /// Nothing was granted beyond the series that were there, so it admits none.
+    is_inherited: bool,
+}
+
+impl Share {
+    fn of(granted: u64, is_inherited: bool) -> Self {
+        Self {
+            granted,
+            returned: 0,
+            is_inherited,
+        }
+    }
+
+    fn most(self) -> u64 {
+        if self.is_inherited {
+            0
+        } else {
+            self.granted - self.returned
+        }
+    }
+}
+
 struct Tenant {
-    retention_ms: Option<u64>,
-    quota: Option<u64>,
+    own: Cut,
+    quota: Option<Share>,
+    /// Samples before it are not read and not taken.
     cut_ms: i64,
     /// From which index on which retention cut counts.
     cuts: Vec<(u64, i64)>,
-    /// Registered series.
-    series: u64,
 }
 
 /// The shard after every index applied so far.
 pub struct Model {
     limits: Limits,
+    /// Whether an entry has set them.
+    has_limits: bool,
     now_ms: i64,
+    cut: Cut,
+    since: SinceEnding,
+    /// How many series have ended.
+    ended: u64,
+    /// Whether the part that is being applied is a backfill.
+    is_backfill: bool,
     tenants: Vec<Tenant>,
     series: BTreeMap<Series, History>,
     /// Series by id; the first id is 1.
     ids: Vec<Series>,
-    /// At which index a series' id was retired.
+    /// At which index a series ended or was retired, by its id.
     retired: BTreeMap<u64, u64>,
     deletions: Vec<(u64, Erasure)>,
     /// How often a limit kept a series from being registered.
@@ -115,15 +155,19 @@ pub struct Model {
 impl Default for Model {
     fn default() -> Self {
         let tenant = |_| Tenant {
-            retention_ms: None,
+            own: Cut::new(None),
             quota: None,
             cut_ms: i64::MIN,
             cuts: Vec::new(),
-            series: 0,
         };
         Self {
             limits: Limits::default(),
+            has_limits: false,
             now_ms: i64::MIN,
+            cut: Cut::new(Some(Limits::default().retention_ms)),
+            since: SinceEnding::default(),
+            ended: 0,
+            is_backfill: false,
             tenants: (0..TENANTS.len()).map(tenant).collect(),
             series: BTreeMap::new(),
             ids: Vec::new(),
@@ -145,73 +189,58 @@ impl Model {
                 if limits.quota_epoch != self.limits.quota_epoch {
                     self.tenants.iter_mut().for_each(|tenant| tenant.quota = None);
                 }
-                self.limits = *limits;
+                let active_series = limits.active_series || self.limits.active_series;
+                self.limits = Limits {
+                    active_series,
+                    ..*limits
+                };
                 self.change_extras(index, |kept| kept.trim(limits.max_exemplars_per_shard));
+                if !std::mem::replace(&mut self.has_limits, true) {
+                    self.forget_default_retention();
+                }
+                self.change_cuts(index, &self.own_retentions());
             }
             Order::Retentions(own) => {
-                for (number, tenant) in self.tenants.iter_mut().enumerate() {
-                    tenant.retention_ms = own.get(&number).copied();
-                }
+                let own: Vec<_> = (0..TENANTS.len())
+                    .map(|tenant| own.get(&tenant).copied())
+                    .collect();
+                self.change_cuts(index, &own);
             }
-            Order::Quota(tenant, quota) => {
-                let tenant = &mut self.tenants[*tenant];
-                if quota.epoch == self.limits.quota_epoch && quota.epoch > 0 {
-                    // What there is counts, and quotas of an epoch only grow.
-                    let held = tenant.quota.unwrap_or(tenant.series);
-                    tenant.quota = Some(held.max(quota.series));
-                }
+            Order::Quota(tenant, quota) if self.is_epoch(quota.epoch) => {
+                // What there is counts, and grants of an epoch only grow.
+                let first = Share::of(self.registered()[*tenant], false);
+                let share = self.tenants[*tenant].quota.get_or_insert(first);
+                share.is_inherited &= quota.series <= share.granted;
+                share.granted = share.granted.max(quota.series);
             }
+            Order::Return(tenant, epoch) if self.is_epoch(*epoch) => {
+                let active = self.registered()[*tenant];
+                let share = self.tenants[*tenant].quota.get_or_insert(Share::of(active, true));
+                share.returned = share.returned.max(share.granted.saturating_sub(active));
+            }
+            Order::Quota(..) | Order::Return(..) => {}
             Order::Delete(erasure) => self.delete(index, erasure),
         }
         self.advance(index, content.now_ms);
         Vec::new()
     }
 
+    fn is_epoch(&self, epoch: u64) -> bool {
+        epoch > 0 && epoch == self.limits.quota_epoch
+    }
+
     fn advance(&mut self, index: u64, now_ms: i64) {
         self.now_ms = self.now_ms.max(now_ms);
-        for number in 0..self.tenants.len() {
-            let tenant = &mut self.tenants[number];
-            let own_ms = tenant.retention_ms.unwrap_or(u64::MAX);
-            let retention_ms = own_ms.min(self.limits.retention_ms);
-            let cut_ms = self.now_ms.saturating_sub_unsigned(retention_ms);
-            if cut_ms <= tenant.cut_ms {
-                continue;
-            }
-            let passed = span_of(cut_ms) > span_of(tenant.cut_ms);
-            tenant.cut_ms = cut_ms;
-            tenant.cuts.push((index, cut_ms));
-            if passed {
-                self.retire(index, number);
-            }
-        }
-    }
-
-    /// Forgets the series of a tenant that were active in no span within retention.
-    fn retire(&mut self, index: u64, number: usize) {
-        let tenant = &mut self.tenants[number];
-        let first = span_of(tenant.cut_ms);
-        let own = self
-            .series
-            .iter_mut()
-            .filter(|(series, _)| tenant_of(**series) == number);
-        for (_, history) in own {
-            if let Some(live) = history.live.take_if(|live| live.last_span < first) {
-                self.retired.insert(live.id, index);
-                tenant.series -= 1;
-            }
-        }
-    }
-
-    fn is_full(&self) -> bool {
-        let all: u64 = self.tenants.iter().map(|tenant| tenant.series).sum();
-        all >= self.limits.max_series_per_shard
+        self.advance_cuts(index);
+        self.retire_expired(index);
+        self.end_inactive(index);
     }
 
     fn part(&mut self, index: u64, part: &Part) -> Expected {
         let mut expected = Expected::default();
-        for series in &part.series {
-            let id = self.register(part.tenant, *series);
-            expected.new_ids.push(id);
+        self.is_backfill = part.backfill;
+        for ordinal in 0..part.series.len() {
+            expected.new_ids.push(self.register(part, ordinal));
         }
         // Of a part, numbers count as sent before histograms.
         let of_kind = |histograms: bool| {
@@ -219,8 +248,16 @@ impl Model {
             samples.filter(move |(_, _, value)| value.is_histogram() == histograms)
         };
         for (named, t, value) in of_kind(false).chain(of_kind(true)) {
-            if let Some(series) = self.series_of(part, *named, &mut expected) {
-                expected.count(self.sample(index, series, *t, *value));
+            if let Some(series) = self.series_of(part, *named, *t, &mut expected) {
+                // A number that follows another in the same span is no news for the rule that ends series.
+                let follows = self
+                    .newest_ms(series)
+                    .is_some_and(|ms| ms < *t && span_of(ms) == span_of(*t));
+                let is_new = self.sample(index, series, *t, *value);
+                if is_new == Ok(true) && (value.is_histogram() || !follows) {
+                    self.note_written(span_of(*t));
+                }
+                expected.count(is_new);
             }
         }
         self.part_deltas(index, part, &mut expected);
@@ -229,13 +266,27 @@ impl Model {
     }
 
     /// The series that a sample is for. Without one, `expected` says why.
-    fn series_of(&self, part: &Part, named: Named, expected: &mut Expected) -> Option<Series> {
+    fn series_of(&self, part: &Part, named: Named, t: i64, expected: &mut Expected) -> Option<Series> {
         match self.id_of(part, named, expected)? {
             UNREGISTERED if self.is_full() => expected.count(Err(RejectReason::SeriesLimit)),
             UNREGISTERED => expected.count(Err(RejectReason::TenantSeriesLimit)),
-            id => return Some(self.ids[id as usize - 1]),
+            id => {
+                let series = self.ids[id as usize - 1];
+                let live = self.series[&series].live.as_ref();
+                if !self.counts(span_of(t)) || live.is_some_and(|live| self.counts(live.last_span)) {
+                    return Some(series);
+                }
+                // It has to come with its labels to get room under the limits.
+                expected.unknown_ids.insert(id);
+            }
         }
         None
+    }
+
+    /// The newest time of the series that has these labels now.
+    fn newest_ms(&self, series: Series) -> Option<i64> {
+        let (_, newest_ms) = self.series.get(&series)?.live.as_ref()?.ends_ms?;
+        Some(newest_ms)
     }
 
     /// The id that a part names, if it is unregistered or of a series that the tenant has.
@@ -297,31 +348,6 @@ impl Model {
         self.extras.push((index, kept));
     }
 
-    fn register(&mut self, tenant: usize, series: Series) -> u64 {
-        let known = self.series.get(&series).and_then(|history| history.live.as_ref());
-        if let Some(live) = known {
-            return live.id;
-        }
-        let quota = match self.limits.quota_epoch {
-            0 => u64::MAX,
-            _ => self.tenants[tenant].quota.unwrap_or(0),
-        };
-        if self.is_full() || self.tenants[tenant].series >= quota {
-            self.refused += 1;
-            return UNREGISTERED;
-        }
-        self.tenants[tenant].series += 1;
-        self.ids.push(series);
-        let id = self.ids.len() as u64;
-        let live = Live {
-            id,
-            ends_ms: None,
-            last_span: span_of(self.now_ms),
-        };
-        self.series.entry(series).or_default().live = Some(live);
-        id
-    }
-
     /// Whether the sample is new.
     fn sample(&mut self, index: u64, series: Series, t: i64, value: Value) -> Result<bool, RejectReason> {
         if t < self.tenants[tenant_of(series)].cut_ms {
@@ -338,7 +364,7 @@ impl Model {
             return Err(RejectReason::SeriesLimit);
         };
         let newest_ms = live.ends_ms.map_or(i64::MIN, |(_, newest_ms)| newest_ms);
-        if t < newest_ms.saturating_sub_unsigned(self.limits.ooo_window_ms) {
+        if !self.is_backfill && t < newest_ms.saturating_sub_unsigned(self.limits.ooo_window_ms) {
             return Err(RejectReason::OutOfOrder);
         }
         if t > self.now_ms.saturating_add_unsigned(self.limits.max_ahead_ms) {
@@ -357,23 +383,31 @@ impl Model {
         if start_ms > end_ms {
             return;
         }
-        let cut_ms = self.tenants[erasure.selector.tenant].cut_ms;
+        let (cut_ms, now_ms) = (self.gone_ms(erasure.selector.tenant), self.now_ms);
+        let takes_all = |(oldest_ms, newest_ms): (i64, i64)| {
+            start_ms <= cut_ms.max(oldest_ms) && (start_ms..=end_ms).contains(&newest_ms)
+        };
         let mut meant = BTreeSet::new();
-        for (series, history) in &mut self.series {
-            let Some(live) = history.live.as_mut().filter(|_| erasure.selector.takes(*series)) else {
+        for (_, history) in self
+            .series
+            .iter_mut()
+            .filter(|(series, _)| erasure.selector.takes(**series))
+        {
+            for (_, stored) in history.samples.range_mut((start_ms, 0)..=(end_ms, u64::MAX)) {
+                stored.until = stored.until.min(index);
+            }
+            history.ended_ms.retain(|ends_ms| !takes_all(*ends_ms));
+            let Some(live) = &mut history.live else {
                 continue;
             };
             meant.insert(live.id);
-            let window = (start_ms, 0)..=(end_ms, u64::MAX);
-            for (_, stored) in history.samples.range_mut(window) {
-                stored.until = stored.until.min(index);
+            // A series without samples goes if all that it could have would.
+            if self.limits.active_series && takes_all(live.ends_ms.unwrap_or((cut_ms, now_ms))) {
+                self.retired.insert(live.id, index);
+                history.live = None;
+            } else {
+                live.ends_ms.take_if(|ends_ms| takes_all(*ends_ms));
             }
-            // Where nothing of it lies in the window, the series goes on as it was.
-            let all = |(oldest_ms, newest_ms): &mut (i64, i64)| {
-                let touched = start_ms <= *newest_ms && end_ms >= *oldest_ms;
-                touched && start_ms <= cut_ms.max(*oldest_ms) && end_ms >= *newest_ms
-            };
-            live.ends_ms.take_if(all);
         }
         self.change_extras(index, |kept| {
             kept.remove(erasure.selector.tenant, |exemplar| {
@@ -467,11 +501,6 @@ impl Model {
             .any(|(_, erasure)| erasure.takes(series, t))
     }
 
-    /// How many series each tenant has.
-    pub fn registered(&self) -> Vec<u64> {
-        self.tenants.iter().map(|tenant| tenant.series).collect()
-    }
-
     /// How often a limit kept a series from being registered.
     pub fn refused(&self) -> u64 {
         self.refused
@@ -479,7 +508,12 @@ impl Model {
 
     /// How many series were retired.
     pub fn retired(&self) -> u64 {
-        self.retired.len() as u64
+        self.retired.len() as u64 - self.ended
+    }
+
+    /// How many series ended.
+    pub fn ended(&self) -> u64 {
+        self.ended
     }
 
     /// How many deletions there were.

@@ -18,6 +18,9 @@ pub fn order(random: &mut Random, plan: &Plan, now_ms: i64) -> Order {
             // Some of an epoch that is over, or that is still to come.
             let epoch = plan.limits.quota_epoch + u64::from(random.permille(100));
             let series = random.below(60);
+            if plan.limits.active_series && random.permille(250) {
+                return Order::Return(tenant, epoch);
+            }
             Order::Quota(tenant, Quota { epoch, series })
         }
         40..50 => {
@@ -30,9 +33,12 @@ pub fn order(random: &mut Random, plan: &Plan, now_ms: i64) -> Order {
             });
             Order::Retentions(own.collect::<BTreeMap<_, _>>())
         }
-        50..56 => Order::Limits(Limits {
+        50..66 => Order::Limits(Limits {
+            retention_ms: plan.limits.retention_ms / 2 * random.pick(&[1, 2, 2, 6]),
             max_exemplars_per_shard: *random.pick(&[0, 3, 30]),
             max_metadata_per_shard: *random.pick(&[2, 20]),
+            // A run that began before format level 6 may be upgraded.
+            active_series: plan.limits.active_series || random.permille(300),
             ..plan.limits
         }),
         _ => Order::Delete(erasure(random, plan, now_ms)),

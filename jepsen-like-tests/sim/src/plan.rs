@@ -244,7 +244,7 @@ impl Plan {
             sync_max: sync_min + Duration::from_micros(r.between(0, 15_000)),
             fail_next_sync: false,
         };
-        let (pace, limits) = limits(r);
+        let (pace, limits) = limits(r, seed);
         let mut faults: Vec<(Duration, Fault)> = (0..r.between(2, 9))
             .map(|_| {
                 let at = Duration::from_millis(r.between(800, lasts.as_millis() as u64));
@@ -301,8 +301,8 @@ impl Plan {
     }
 }
 
-/// How fast clocks are, and the limits that go with it.
-fn limits(r: &mut Random) -> (i64, Limits) {
+/// How fast clocks are, and the limits that go with it. A quarter of all runs begins before format level 6.
+fn limits(r: &mut Random, seed: u64) -> (i64, Limits) {
     let pace: i64 = *r.pick(&[1, 1, 2_000, 30_000]);
     let scale = pace.unsigned_abs();
     let short = pace > 1 || r.permille(300);
@@ -317,6 +317,7 @@ fn limits(r: &mut Random) -> (i64, Limits) {
         max_exemplars_per_shard: *r.pick(&[5, 40]),
         max_metadata_per_shard: *r.pick(&[3, 20]),
         quota_epoch: u64::from(r.permille(250)),
+        active_series: seed % 4 != 3,
     };
     (pace, limits)
 }

@@ -51,6 +51,8 @@ pub struct Outcome {
     pub compared: u64,
     /// Deletions, and series that were retired.
     pub gone: (u64, u64),
+    /// Series that ended.
+    pub ended: u64,
     /// Series that were refused because of a limit.
     pub over_limit: u64,
     /// Digest of the trace, and its lines' number.
@@ -114,6 +116,7 @@ async fn history(world: Arc<World>) -> Outcome {
         entries: observer.applied_len(),
         compared: observer.compared,
         gone: (observer.model.deletions(), observer.model.retired()),
+        ended: observer.model.ended(),
         over_limit: observer.model.refused(),
         digest: trace.digest(),
         trace: trace.take(),

@@ -39,6 +39,8 @@ pub struct Summary {
     pub compared: u64,
     /// Deletions, series retired, series refused because of a limit.
     pub storage: (u64, u64, u64),
+    /// Series that ended.
+    pub ended: u64,
     /// The first seed that broke a rule.
     pub failed: Option<(u64, Violation)>,
 }
@@ -65,6 +67,7 @@ impl Summary {
         self.compared += outcome.compared;
         self.storage.0 += outcome.gone.0;
         self.storage.1 += outcome.gone.1;
+        self.ended += outcome.ended;
         self.storage.2 += outcome.over_limit;
     }
 
@@ -100,7 +103,8 @@ impl std::fmt::Display for Summary {
         let (deletions, retired, refused) = self.storage;
         writeln!(
             f,
-            "{deletions} deletions, {retired} series retired, {refused} refused because of a limit"
+            "{deletions} deletions, {} series ended, {retired} retired, {refused} refused because of a limit",
+            self.ended
         )?;
         write!(
             f,

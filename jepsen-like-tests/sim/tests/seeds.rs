@@ -48,6 +48,7 @@ fn no_seed_breaks_a_rule() {
             ("compared checksums", summary.compared),
             ("deletions", summary.storage.0),
             ("retired series", summary.storage.1),
+            ("ended series", summary.ended),
             ("series refused because of a limit", summary.storage.2),
         ] {
             assert!(count > 0, "there were no {what} in {} seeds", summary.seeds);

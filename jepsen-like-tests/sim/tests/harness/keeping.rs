@@ -11,7 +11,9 @@ use quorate_sim::observer::{Kind, Observer};
 use quorate_sim::series::Selector;
 use quorate_sim::value::Value;
 use quorate_storage::entry::UNREGISTERED;
-use quorate_storage::{ACTIVITY_SPAN_MS, ApplyOutcome, Limits, PartOutcome, Quota, RejectReason, Rejection};
+use quorate_storage::{
+    ACTIVITY_SPAN_MS, ApplyOutcome, Limits, PartOutcome, Quota, RETENTION_GRACE_MS, RejectReason, Rejection,
+};
 use xxhash_rust::xxh3::xxh3_64;
 
 const NOW: i64 = 1_700_000_000_000;
@@ -165,6 +167,47 @@ fn retention_takes_what_is_older_and_nothing_else() {
         assert_eq!(judge(&orders, index, &[(20, A)]), None);
         assert_eq!(judge(&orders, index, &[(1, A), (20, A)]), Some("unexpired"));
         assert_eq!(judge(&orders, index, &[]), Some("lost"));
+    }
+}
+
+fn level_6(retention_ms: u64) -> Order {
+    Order::Limits(Limits {
+        retention_ms,
+        active_series: true,
+        ..Limits::default()
+    })
+}
+
+#[test]
+fn a_shorter_retention_can_be_undone_only_for_a_while() {
+    let (long_ms, both) = (100 * RETENTION_GRACE_MS as u64, [(1, A), (20, A)]);
+    for (raised, is_back) in [
+        (30 + RETENTION_GRACE_MS - 1, true),
+        (30 + RETENTION_GRACE_MS, false),
+    ] {
+        let orders = [
+            (0, level_6(long_ms)),
+            (0, write(&both)),
+            (30, level_6(20)),
+            (raised, level_6(long_ms)),
+        ];
+        assert_eq!(judge(&orders, 2, &[(20, A)]), None);
+        assert_eq!(judge(&orders, 2, &both), Some("unexpired"));
+        assert_eq!(judge(&orders, 3, &both), (!is_back).then_some("undeleted"));
+        assert_eq!(judge(&orders, 3, &[]), is_back.then_some("lost"));
+    }
+}
+
+#[test]
+fn series_that_are_deleted_or_silent_stop_counting() {
+    let long_ms = 100 * ACTIVITY_SPAN_MS as u64;
+    for last in [(0, erase(0, 5)), (2 * ACTIVITY_SPAN_MS, level_6(long_ms))] {
+        let orders = [(0, level_6(long_ms)), (0, write(&[(1, A)])), last];
+        for (index, series, found) in [(1, 1, None), (2, 0, None), (2, 1, Some("over_limit"))] {
+            let mut observer = applied(&orders);
+            observer.registered(1, index, &[series, 0]);
+            assert_eq!(observer.violation().map(|violation| violation.checker), found);
+        }
     }
 }
 
