@@ -1,33 +1,104 @@
 //! Samples that are deleted again while faults go on, numbers and native histograms: pure functions of page and series, so
-//! that a history need not hold values. Two tenants of their own have them, whom nobody else reads or writes.
+//! that a history need not hold values. They belong to tenants that nobody else reads or writes.
+//!
+//! A series is a number. Its hundreds are its pod, which decides its tenant and its shard.
+
+use std::ops::Range;
+use std::time::Duration;
 
 use quorate_client::{BucketSpan, Histogram, LabelSet, Series, SeriesData, histogram};
 use serde::{Deserialize, Serialize};
 
-/// Whose samples are deleted, and whose retention changes.
+/// Whose series get samples all the time, of which some are deleted. Its retention changes.
 pub const KEPT: &str = "kept";
+/// Who has months of short-lived series. Its retention changes.
+pub const ARCHIVE: &str = "archive";
+/// As [`ARCHIVE`], but it also calls `clean_tombstones`, after which a shorter retention can't be undone.
+pub const CLEANED: &str = "cleaned";
 /// Whose series are limited.
 pub const LIMITED: &str = "limited";
-/// Series of [`KEPT`]; every second one holds histograms.
+/// All of them.
+pub const TENANTS: [&str; 4] = [KEPT, ARCHIVE, CLEANED, LIMITED];
+
+/// Series of [`KEPT`]. In all tenants, every second series holds histograms.
 pub const SERIES: u32 = 12;
+/// The pods of [`ARCHIVE`].
+pub const ARCHIVE_PODS: Range<u32> = 4..64;
+/// The pods of [`CLEANED`].
+pub const CLEANED_PODS: Range<u32> = 64..104;
+/// The first pod of [`LIMITED`].
+pub const LIMITED_PODS: u32 = 200;
+/// The most series of a pod.
+const POD: u32 = 100;
+
+/// A day.
+pub const DAY_MS: i64 = 24 * 3_600_000;
 /// The shortest retention that [`KEPT`] gets.
 pub const LEAST_RETENTION_MS: i64 = 3_600_000;
+/// The shortest retention that the other tenants get.
+pub const LEAST_MONTHS_RETENTION_MS: i64 = 10 * DAY_MS;
+/// A series with a sample that is younger is certainly active: younger than a span of 2 h 20 min.
+pub const ACTIVE_MS: i64 = 2 * 3_600_000;
+/// A series whose samples are this old is certainly not active: older than two spans.
+pub const INACTIVE_MS: i64 = 6 * 3_600_000;
+
+/// How long after its end a request may still take effect. Nodes try a part again at other leaders, and an
+/// abandoned attempt may be on its way to a paused node. A late write stores samples again after a deletion, and a
+/// late deletion may remove samples that were written since. This is longer than a request's time limit and a pause
+/// together.
+pub const LATE: Duration = Duration::from_secs(20);
+/// A request that is answered within this time had no attempt that timed out.
+pub const PROMPT: Duration = Duration::from_millis(1_500);
+
+/// The pod of a series.
+pub fn pod_of(series: u32) -> u32 {
+    series / POD
+}
+
+/// The first series of a pod.
+pub fn series_of_pod(pod: u32, count: u32) -> Range<u32> {
+    pod * POD..pod * POD + count.min(POD)
+}
+
+/// The tenant of a series.
+pub fn tenant_of(series: u32) -> &'static str {
+    match pod_of(series) {
+        0 => KEPT,
+        pod if ARCHIVE_PODS.contains(&pod) => ARCHIVE,
+        pod if CLEANED_PODS.contains(&pod) => CLEANED,
+        _ => LIMITED,
+    }
+}
+
+/// How many series a tenant with this limit must be able to have: refusals may begin at 95 %.
+pub fn least_refilled(max_series: u64) -> u64 {
+    max_series * 95 / 100
+}
+
+/// The selector of these series.
+pub fn selector_of(series: &[u32]) -> String {
+    let numbers: Vec<String> = series.iter().map(u32::to_string).collect();
+    format!("{{number=~\"{}\"}}", numbers.join("|"))
+}
 
 /// One write: a sample of each of some series, all at one time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
     /// Tells it from all others, also from those at the same time.
     pub number: u64,
-    /// Of which series, from 0 to below [`SERIES`].
+    /// Of which series, all of one tenant.
     pub series: Vec<u32>,
     /// Of every sample, in milliseconds since the Unix epoch.
     pub timestamp_ms: i64,
+    /// Whether it may be older than the out-of-order window allows.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub backfill: bool,
 }
 
 /// A deletion of samples.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deletion {
-    /// Of which series.
+    /// Of which series, all of one tenant.
     pub series: Vec<u32>,
     /// The first time that it takes.
     pub start_ms: i64,
@@ -43,10 +114,35 @@ pub enum Order {
     Write(Page),
     /// Samples to delete.
     Delete(Deletion),
+    /// Samples at the end of their retention. It is acknowledged when a read no longer shows them.
+    Expire(Deletion),
     /// How many series [`LIMITED`] may have.
     MaxSeries(u64),
-    /// How long samples of [`KEPT`] are kept, in milliseconds; none of its own is that of all.
-    Retention(Option<u64>),
+    /// How long samples are kept.
+    Retention {
+        /// Whose; without one, those of all.
+        tenant: Option<String>,
+        /// Without one, the tenant has the retention of all.
+        ms: Option<u64>,
+    },
+    /// [`CLEANED`] calls `clean_tombstones`.
+    Clean,
+    /// Samples to read.
+    Read(Extent),
+    /// Notes that all active series of [`LIMITED`] were deleted, and that it now sends as many as this limit allows.
+    Refill(u64),
+}
+
+/// What a read asks for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Extent {
+    /// Everything of all tenants, when nothing changes any more.
+    All,
+    /// The samples that make series of [`LIMITED`] active.
+    Active,
+    /// All samples of these series of one tenant.
+    Series(Vec<u32>),
 }
 
 /// A sample as it is compared.
@@ -63,11 +159,25 @@ pub struct Sample {
 /// The bits of no sample that is written.
 pub const NOBODYS: u64 = u64::MAX;
 
+impl Sample {
+    /// Whether it makes its series count for the limit of [`LIMITED`] at this time.
+    pub fn is_active(self, now_ms: i64) -> bool {
+        tenant_of(self.series) == LIMITED && self.timestamp_ms > now_ms - ACTIVE_MS
+    }
+}
+
 impl Page {
+    /// Whether it belongs to [`ARCHIVE`] or [`CLEANED`].
+    pub fn is_short_lived(&self) -> bool {
+        let tenant = self.series.first().copied().map(tenant_of);
+        matches!(tenant, Some(ARCHIVE | CLEANED))
+    }
+
     /// What it writes.
     pub fn samples(&self) -> impl Iterator<Item = Sample> {
         // A finite number, between 2 and 4, whose bits spell page and series.
-        let bits = |series: u32| 0x4000 << 48 | (self.number & 0xff_ffff_ffff) << 8 | u64::from(series);
+        let bits =
+            |series: u32| 0x4000 << 48 | (self.number & 0xff_ffff_ffff) << 8 | u64::from(series & 0xff);
         self.series.iter().map(move |series| Sample {
             series: *series,
             timestamp_ms: self.timestamp_ms,
@@ -80,6 +190,10 @@ impl Page {
         let series = |sample: Sample| {
             let mut series =
                 Series::new(format!("kept_{}", sample.series % 3)).label("number", sample.series.to_string());
+            // Series with the same instance lie on one shard.
+            if tenant_of(sample.series) != KEPT {
+                series = series.label("instance", format!("pod-{}", pod_of(sample.series)));
+            }
             match sample.series % 2 {
                 0 => series.push(sample.timestamp_ms, f64::from_bits(sample.bits)),
                 _ => series.push_histogram(histogram_of(sample.timestamp_ms, sample.bits)),
@@ -91,19 +205,22 @@ impl Page {
 }
 
 impl Deletion {
+    /// Of all samples of these series.
+    pub fn whole(series: impl IntoIterator<Item = u32>) -> Deletion {
+        Deletion {
+            series: series.into_iter().collect(),
+            start_ms: i64::MIN,
+            end_ms: i64::MAX,
+        }
+    }
+
     /// Whether it takes samples of this series and time.
     pub fn takes(&self, series: u32, timestamp_ms: i64) -> bool {
         (self.start_ms..=self.end_ms).contains(&timestamp_ms) && self.series.contains(&series)
     }
-
-    /// The selector of its series.
-    pub fn selector(&self) -> String {
-        let numbers: Vec<String> = self.series.iter().map(u32::to_string).collect();
-        format!("{{number=~\"{}\"}}", numbers.join("|"))
-    }
 }
 
-/// The samples of a series that a node returned. `None` if it is none of [`KEPT`].
+/// The samples of a series that a node returned. `None` if it has no number.
 pub fn read(data: &SeriesData) -> Option<Vec<Sample>> {
     let series = number_of(&data.labels)?;
     let numbers = data.samples().map(|sample| Sample {
@@ -129,12 +246,9 @@ pub fn read(data: &SeriesData) -> Option<Vec<Sample>> {
     Some(numbers.chain(histograms).collect())
 }
 
-fn number_of(labels: &LabelSet) -> Option<u32> {
-    labels
-        .get("number")?
-        .parse()
-        .ok()
-        .filter(|series| *series < SERIES)
+/// The series that has these labels.
+pub fn number_of(labels: &LabelSet) -> Option<u32> {
+    labels.get("number")?.parse().ok()
 }
 
 /// Another layout and other buckets for each sum, in the form in which nodes return histograms.
@@ -183,6 +297,7 @@ mod tests {
                 number,
                 series: vec![3],
                 timestamp_ms: 7,
+                backfill: false,
             };
             let sent: Vec<Sample> = page.samples().collect();
             let mut data = data(&sent);

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 use crate::checker::{self, Verdict};
 use crate::cluster::{Node, client_of};
-use crate::history::{Action, Found, GroupSum, Kept, Level, Operation, Outcomes, Recorder, Sorter, Stage};
-use crate::keeping::{self, KEPT, LIMITED};
+use crate::history::{Action, Found, GroupSum, Level, Operation, Outcomes, Recorder, Sorter, Stage};
+use crate::keeping::Extent;
 use crate::values::SeriesId;
 use crate::wait;
 use crate::workload;
@@ -54,7 +54,7 @@ pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -
             for level in [Level::Linearizable, Level::Local] {
                 stored.push(read_node(node, level, &outcomes).await?);
                 if keeps {
-                    kept.push(read_kept(node, level).await?);
+                    kept.push(workload::read_kept(node, level, Extent::All, READ_LIMIT, recorder).await?);
                 }
             }
         }
@@ -156,31 +156,6 @@ async fn read_writer(
         sorter.add(own, &mut points);
     }
     Ok(sorter.finish(node, Some(level), writer))
-}
-
-/// What a node holds of the tenants whose samples are deleted and whose series are limited.
-async fn read_kept(node: &Node, level: Level) -> Result<Kept> {
-    let (start_ms, end_ms) = ALL_TIME;
-    let read = async |tenant: &str| {
-        let client = client_of(node)?.with_timeout(READ_LIMIT).with_tenant(tenant)?;
-        let answer = client.read("{__name__!=\"\"}", start_ms, end_ms, workload::read_level(level));
-        let answer = answer
-            .await
-            .with_context(|| format!("tenant {tenant} at node {}", node.id))?;
-        anyhow::Ok(answer.series)
-    };
-    let mut samples = Vec::new();
-    for series in read(KEPT).await? {
-        let own = keeping::read(&series);
-        samples.extend(own.with_context(|| format!("nobody writes {}", series.labels))?);
-    }
-    Ok(Kept {
-        node: node.id,
-        level,
-        at_ms: workload::now_ms(),
-        samples,
-        limited_series: read(LIMITED).await?.len() as u64,
-    })
 }
 
 /// Series of nobody.

@@ -16,7 +16,7 @@ use crate::process::Process;
 use crate::readback;
 use crate::report::say;
 use crate::server::Server;
-use crate::workload::{self, WorkloadOptions};
+use crate::workload::{self, Keeping, WorkloadOptions};
 
 /// How long a node may take to stop, and to be ready.
 const STOP: Duration = Duration::from_secs(40);
@@ -46,6 +46,7 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     for server in &mut servers {
         // Both versions write rows, merge them and purge their logs in the time that there is.
         server.settings.push(("flush.interval".into(), "5s".into()));
+        server.settings.push(("enable_admin_api".into(), "true".into()));
     }
     let mut processes = Vec::new();
     for server in &servers {
@@ -62,6 +63,8 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
         seed: options.seed,
     };
     let workload = workload::start_all(&nodes, load, &recorder).await?;
+    // What is deleted under the rules of one format level has to stay deleted under those of the next.
+    let keeping = Keeping::start(&nodes, options.seed, &recorder).await?;
     let began = Instant::now();
     let elections = Elections::watch(&nodes)?;
     let agents = Agents::start(&nodes, &recorder);
@@ -73,7 +76,7 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     finalize(&nodes).await?;
     tokio::time::sleep(options.pause).await;
     let seen = tokio::task::spawn_blocking(|| agents.stop()).await??;
-    workload.stop().await?;
+    tokio::try_join!(workload.stop(), keeping.stop())?;
     let changes = elections.stop().await?;
     let calm = calm(began, &changes, Instant::now());
 

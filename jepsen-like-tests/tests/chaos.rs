@@ -1,4 +1,4 @@
-//! A minute of overlapping faults on real processes, power cuts of all voters among them. Everything is encrypted.
+//! Short runs of overlapping faults on real processes, power cuts of all voters among them. Everything is encrypted.
 
 use std::path::Path;
 use std::time::Duration;
@@ -6,41 +6,53 @@ use std::time::Duration;
 use anyhow::Result;
 use quorate_jepsen_like_tests::bed::{Bed, Medium};
 use quorate_jepsen_like_tests::history::FaultKind;
-use quorate_jepsen_like_tests::nemesis::mixes::CHAOS;
+use quorate_jepsen_like_tests::nemesis::mixes::{CHAOS, MONTHS, Mix};
 use quorate_jepsen_like_tests::process::quorate_binary;
 use quorate_jepsen_like_tests::report::{number_from_env, say, skip};
-use quorate_jepsen_like_tests::run::{RunOptions, run};
+use quorate_jepsen_like_tests::run::{RunOptions, RunResult, run};
 use quorate_jepsen_like_tests::turn;
 
-/// How long faults are begun. `QUORATE_TEST_SECONDS` sets another time.
-const SECONDS: u64 = 60;
 /// Load in samples per second. `QUORATE_TEST_RATE` sets another.
 const RATE: u64 = 15_000;
 
 #[test]
 fn nothing_acknowledged_is_lost_in_chaos() -> Result<()> {
+    if let Some(result) = torment(CHAOS, 60)? {
+        assert!(result.fired.contains_key(&FaultKind::PowerCutAll));
+    }
+    Ok(())
+}
+
+/// Each kind of fault has its turn, however short the time is.
+#[test]
+fn nothing_deleted_returns_and_no_limit_is_exceeded_in_months() -> Result<()> {
+    torment(MONTHS, 15).map(drop)
+}
+
+/// Begins faults for this many seconds, or as many as `QUORATE_TEST_SECONDS` says. `None` if the machine can't.
+fn torment(mix: Mix, seconds: u64) -> Result<Option<RunResult>> {
+    let name = mix.name;
     if let Some(missing) = Bed::missing() {
-        skip("nothing_acknowledged_is_lost_in_chaos", missing);
-        return Ok(());
+        skip(name, missing);
+        return Ok(None);
     }
     let _turn = turn::take()?;
     let seed = number_from_env("QUORATE_TEST_SEED", u64::from(rand::random::<u32>()));
-    say(format_args!("chaos: QUORATE_TEST_SEED={seed} repeats it"));
+    say(format_args!("{name}: QUORATE_TEST_SEED={seed} repeats it"));
     let options = RunOptions {
         seed,
-        duration: Duration::from_secs(number_from_env("QUORATE_TEST_SECONDS", SECONDS)),
-        mix: CHAOS,
+        duration: Duration::from_secs(number_from_env("QUORATE_TEST_SECONDS", seconds)),
+        mix,
         medium: Medium::Memory,
         certificates: true,
         rate: number_from_env("QUORATE_TEST_RATE", RATE),
         binary: quorate_binary()?,
         environment: Vec::new(),
-        out_dir: Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("chaos-{seed}")),
+        out_dir: Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{seed}")),
     };
     let result = run(&options)?.into_result()?;
-    say(format_args!("chaos: {result}"));
+    say(format_args!("{result}"));
     assert!(result.acked > 0, "nothing was acknowledged");
     assert!(result.deleted > 0, "nothing was deleted");
-    assert!(result.fired.contains_key(&FaultKind::PowerCutAll));
-    Ok(())
+    Ok(Some(result))
 }

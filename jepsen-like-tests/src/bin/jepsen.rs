@@ -41,7 +41,7 @@ struct Args {
     /// Give nodes and clients certificates: nothing goes without encryption.
     #[arg(long)]
     certificates: bool,
-    /// Load in samples per second. The scenes of `operator` have a light load of their own.
+    /// Load in samples per second. The mixes `months` and `operator` have a light load of their own.
     #[arg(long, default_value_t = 20_000)]
     rate: u64,
     /// Minutes of one run; a mix has several runs if its share is longer.

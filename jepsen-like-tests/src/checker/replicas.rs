@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Violation;
 use crate::history::{Action, Found, GroupSum, Operation};
+use crate::keeping::Extent;
 
 /// Checks the newest checksums in a history.
 pub fn check_replicas(history: &[Operation]) -> Vec<Violation> {
@@ -60,7 +61,7 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
                 last.insert(found.writer, found);
             }
             Action::Strangers { series, .. } => strangers += series.len(),
-            Action::Kept(own) => kept = Some(own),
+            Action::Kept(own) if own.extent == Extent::All => kept = Some(own),
             _ => {}
         }
     }
@@ -141,17 +142,19 @@ mod tests {
     fn series_of_all_tenants_count() {
         let sums = [1, 2].map(|node| (node, vec![sum(1, 7, 3), sum(2, 8, 3)]));
         let mut history = script(&sums, 4);
-        let sample = |timestamp_ms| Sample {
-            series: 5,
+        let sample = |series, timestamp_ms| Sample {
+            series,
             timestamp_ms,
             bits: 1,
         };
         let kept = Kept {
             node: 1,
             level: Level::Local,
+            extent: Extent::All,
+            began_us: 98,
             at_ms: 0,
-            samples: vec![sample(1), sample(2), sample(3)],
-            limited_series: 1,
+            samples: vec![sample(5, 1), sample(5, 2), sample(5, 3), sample(20_000, 1)],
+            listed: vec![5, 20_000],
         };
         assert_eq!(check_replicas(&history).len(), 1);
         history.push(Operation {

@@ -174,7 +174,7 @@ pub enum Violation {
     NeverFired(FaultKind),
     /// Nothing was written, or nothing was read: the run proves nothing.
     Idle(&'static str),
-    /// A sample is there that was deleted.
+    /// A sample is there that was deleted or had expired.
     Undeleted {
         /// The node that returned it.
         node: u64,
@@ -195,7 +195,23 @@ pub enum Violation {
         /// The sample.
         sample: Sample,
     },
-    /// A tenant has more series than it ever was allowed.
+    /// A series of a tenant whose samples are deleted is listed twice, or has a timestamp twice.
+    Twice {
+        /// The node that returned it.
+        node: u64,
+        /// The series.
+        series: u32,
+    },
+    /// A tenant whose series were all deleted could not use its limit again.
+    QuotaLost {
+        /// The node that returned the series.
+        node: u64,
+        /// How many it has.
+        series: u64,
+        /// Its limit.
+        most: u64,
+    },
+    /// A tenant has more active series than it ever was allowed.
     OverLimit {
         /// The node that returned them.
         node: u64,
@@ -214,7 +230,7 @@ pub enum Violation {
 }
 
 /// Every name that [`Violation::checker`] gives.
-pub const CHECKERS: [&str; 20] = [
+pub const CHECKERS: [&str; 21] = [
     "lost",
     "invented",
     "altered",
@@ -233,6 +249,7 @@ pub const CHECKERS: [&str; 20] = [
     "undeleted",
     "vanished",
     "over_limit",
+    "quota_lost",
     "void",
     "crashed",
 ];
@@ -244,7 +261,7 @@ impl Violation {
             Violation::Lost(_) => "lost",
             Violation::Invented(_) => "invented",
             Violation::Altered { .. } | Violation::Strange { .. } => "altered",
-            Violation::Repeated(_) | Violation::StoredTwice { .. } => "repeated",
+            Violation::Repeated(_) | Violation::StoredTwice { .. } | Violation::Twice { .. } => "repeated",
             Violation::UnknownSeries(_) => "unknown_series",
             Violation::TwoTerms { .. } | Violation::LogWentBack { .. } => "two_terms",
             Violation::Stale { level, .. }
@@ -263,6 +280,7 @@ impl Violation {
             Violation::Undeleted { .. } => "undeleted",
             Violation::Vanished { .. } => "vanished",
             Violation::OverLimit { .. } => "over_limit",
+            Violation::QuotaLost { .. } => "quota_lost",
             Violation::NeverFired(_) | Violation::Idle(_) => "void",
             Violation::Crashed { .. } => "crashed",
         }

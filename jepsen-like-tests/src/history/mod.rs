@@ -6,7 +6,7 @@ use std::io::{BufRead, Write};
 use anyhow::{Context as _, Result};
 use serde::{Deserialize, Serialize};
 
-use crate::keeping::{Order, Sample};
+use crate::keeping::{Extent, Order, Sample};
 use crate::values::Batch;
 
 mod fault;
@@ -96,11 +96,14 @@ pub enum Action {
         id: u64,
         /// What.
         order: Order,
+        /// How many samples the answer to a write refused. It doesn't say which.
+        #[serde(default)]
+        refused: u64,
         /// Why it was not acknowledged.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<String>,
     },
-    /// What a node holds in the end of the tenants to whom that is done.
+    /// What a node returned of the tenants to whom that is done; recorded when the read ended.
     Kept(Box<Kept>),
     /// What a run set out to do. A run in which a wished fault never happened proves nothing.
     Plan {
@@ -168,27 +171,36 @@ pub enum Action {
     },
 }
 
-/// What a node holds of [`crate::keeping::KEPT`], and how much of [`crate::keeping::LIMITED`].
+/// What a node returned of [`crate::keeping::TENANTS`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kept {
     /// The node.
     pub node: u64,
     /// How it was asked.
     pub level: Level,
-    /// When, in milliseconds since the Unix epoch.
+    /// For what.
+    pub extent: Extent,
+    /// When it was asked, since the history's start.
+    pub began_us: u64,
+    /// When it had answered, in milliseconds since the Unix epoch.
     pub at_ms: i64,
     /// All samples.
     pub samples: Vec<Sample>,
-    /// Series of the limited tenant; each has one sample.
-    pub limited_series: u64,
+    /// The series that it lists.
+    pub listed: Vec<u32>,
 }
 
 impl Kept {
-    /// How many series and samples of both tenants there are.
+    /// How many series and samples there are.
     pub fn size(&self) -> (u64, u64) {
         let series: BTreeSet<u32> = self.samples.iter().map(|sample| sample.series).collect();
-        let (series, samples) = (series.len() as u64, self.samples.len() as u64);
-        (series + self.limited_series, samples + self.limited_series)
+        (series.len() as u64, self.samples.len() as u64)
+    }
+
+    /// The series that count for the limit of [`crate::keeping::LIMITED`].
+    pub fn active_series(&self) -> BTreeSet<u32> {
+        let active = self.samples.iter().filter(|sample| sample.is_active(self.at_ms));
+        active.map(|sample| sample.series).collect()
     }
 }
 

@@ -13,12 +13,12 @@ use crate::bed::{Clock, DiskFault, Rot, Wal};
 use crate::cluster::{client_of, client_of_all};
 use crate::history::{Action, Level, Stage as Outcome};
 use crate::http::Http;
-use crate::keeping::LIMITED;
+use crate::keeping::{Extent, LEAST_MONTHS_RETENTION_MS, LIMITED, Order};
 use crate::remote_write::{self, TimeSeries};
 use crate::values::{Batch, Entry, FIRST_PROBE, Kind};
 use crate::wait;
 use crate::workload::probes;
-use crate::workload::{conclude, now_ms, series_of};
+use crate::workload::{Keeping, conclude, now_ms, read_kept, series_of};
 
 /// How long something may take that happens only to some clusters.
 const PERHAPS: Duration = Duration::from_secs(8);
@@ -59,6 +59,7 @@ pub(super) async fn play(stage: &Stage) -> Result<Extra> {
         Scenario::PartsFail => extra.given_up = parts_fail(stage).await?,
         Scenario::ManySeries => extra.max_series = Some(many_series(stage).await?),
         Scenario::LateSamples => extra.outdated = late_samples(stage).await?,
+        Scenario::Months => months(stage).await?,
     }
     Ok(extra)
 }
@@ -523,6 +524,32 @@ async fn late_samples(stage: &Stage) -> Result<u64> {
         outdated += u64::from(!is_there);
     }
     Ok(outdated)
+}
+
+/// Goes on until the retention of all was shortened, and records what every node holds when that is undone.
+async fn months(stage: &Stage) -> Result<()> {
+    let (nodes, recorder) = (stage.bed.nodes(), &stage.recorder);
+    let keeping = Keeping::start_months(&nodes, stage.seed, recorder).await?;
+    let shortest = Order::Retention {
+        tenant: None,
+        ms: Some(LEAST_MONTHS_RETENTION_MS.unsigned_abs()),
+    };
+    wait::until_async("the shortest retention", READY, async || {
+        let is_set = recorder.any_since(0, |operation| {
+            operation.stage == Outcome::Ok
+                && matches!(&operation.action, Action::Keep { order, .. } if *order == shortest)
+        });
+        ensure!(is_set, "it is not set yet");
+        Ok(())
+    })
+    .await?;
+    stage.acknowledged(300).await?;
+    keeping.stop().await?;
+    for node in &nodes {
+        let kept = read_kept(node, Level::Linearizable, Extent::All, READY, recorder).await?;
+        recorder.record(Outcome::Ok, Action::Kept(Box::new(kept)));
+    }
+    Ok(())
 }
 
 /// The leader of shard 2, after it was moved away from that of shard 1 if it was the same.

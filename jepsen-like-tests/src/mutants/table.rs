@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use crate::workload::MONTHS_SETTINGS;
+
 /// How long followers of [`Scenario::ForgottenLease`] believe in a leader: its longest election timeout.
 pub(super) const LEASE: Duration = Duration::from_secs(5);
 
@@ -56,10 +58,12 @@ pub enum Scenario {
     ManySeries,
     /// Samples come late, and a query is asked again after each.
     LateSamples,
+    /// The load of the mix `months`, without its faults.
+    Months,
 }
 
 /// Every scenario.
-pub const SCENARIOS: [Scenario; 18] = [
+pub const SCENARIOS: [Scenario; 19] = [
     Scenario::Calm,
     Scenario::Overwrites,
     Scenario::PowerCuts,
@@ -78,6 +82,7 @@ pub const SCENARIOS: [Scenario; 18] = [
     Scenario::PartsFail,
     Scenario::ManySeries,
     Scenario::LateSamples,
+    Scenario::Months,
 ];
 
 const fn mutant(name: &'static str, scenario: Scenario, expected: &'static str) -> Mutant {
@@ -90,7 +95,7 @@ const fn mutant(name: &'static str, scenario: Scenario, expected: &'static str) 
 
 /// The planted bugs that real nodes show, each with the invariant that it breaks. Where something else would hide a
 /// bug, that is switched off too.
-pub const MUTANTS: [Mutant; 26] = [
+pub const MUTANTS: [Mutant; 32] = [
     // ACK-1: the leader answers when the entry is in its own log.
     mutant("ack_before_quorum", Scenario::DeafLeader, "lost"),
     // ACK-1, RFT-3: the log writer reports entries as synced that are only written.
@@ -152,6 +157,18 @@ pub const MUTANTS: [Mutant; 26] = [
     mutant("quota_given_twice", Scenario::ManySeries, "over_limit"),
     // RDS-5: a shard doesn't note that a late sample has changed its minute, so kept answers lack it.
     mutant("late_sample_unmarked", Scenario::LateSamples, "outdated"),
+    // STO-22: a flush drops ended series without writing their index block.
+    mutant("ended_series_not_flushed", Scenario::Months, "vanished"),
+    // STO-2: a write doesn't look for a stored sample of an ended series with the same labels.
+    mutant("ended_samples_not_compared", Scenario::Months, "vanished"),
+    // STO-12: a deletion leaves ended series alone.
+    mutant("deletion_skips_ended_series", Scenario::Months, "undeleted"),
+    // STO-23: a shorter retention drops samples at once, so a raise can't undo it.
+    mutant("shorter_retention_drops_at_once", Scenario::Months, "vanished"),
+    // STO-15: an inactive series becomes active without quota.
+    mutant("returning_series_not_counted", Scenario::Months, "over_limit"),
+    // STO-15: a shard forgets what it has returned of its quota when it is granted more.
+    mutant("grant_undoes_return", Scenario::Months, "over_limit"),
 ];
 
 /// The mutant of this name.
@@ -173,6 +190,9 @@ impl Scenario {
                 settings.extend([("flush.interval", "1s"), ("write.linger", "1ms")]);
             }
             Scenario::KillAfterFlush | Scenario::CrashInFlush => settings.push(("flush.interval", "1s")),
+            Scenario::Months => {
+                settings.extend(MONTHS_SETTINGS.into_iter().chain([("enable_admin_api", "true")]))
+            }
             // A lease that outlasts the restart of a process.
             Scenario::ForgottenLease => settings.extend([
                 ("raft.election_timeout_min", "4s"),
@@ -204,7 +224,10 @@ impl Scenario {
 
     /// Whether there is load from the start.
     pub(super) fn has_load(self) -> bool {
-        !matches!(self, Scenario::ForgottenLease | Scenario::ReadsInTurn)
+        !matches!(
+            self,
+            Scenario::ForgottenLease | Scenario::ReadsInTurn | Scenario::Months
+        )
     }
 
     /// Whether probes look how fresh reads are.

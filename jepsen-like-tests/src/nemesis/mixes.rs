@@ -21,6 +21,8 @@ pub struct Mix {
     pub small_logs: bool,
     /// Longest pause between two faults of a lane.
     pub max_gap: Duration,
+    /// Whether the load is months of short-lived series, whose retention changes, instead of many current samples.
+    pub months: bool,
 }
 
 /// Faults one at a time, of a kind, without others beside them: for clean figures.
@@ -38,11 +40,12 @@ const fn mix(name: &'static str, kinds: &'static [FaultKind]) -> Mix {
         wire: Wire::Bridge,
         small_logs: false,
         max_gap: GAP,
+        months: false,
     }
 }
 
 /// The mixes that the long tier takes turns with.
-pub const ROTATION: [Mix; 12] = [
+pub const ROTATION: [Mix; 13] = [
     Mix {
         lanes: ALONE,
         ..mix("kills", &[KillLeader])
@@ -145,6 +148,7 @@ pub const ROTATION: [Mix; 12] = [
             ],
         )
     },
+    MONTHS,
     Mix {
         wire: Wire::Switch,
         small_logs: true,
@@ -190,6 +194,25 @@ pub const ROTATION: [Mix; 12] = [
         )
     },
 ];
+
+/// Retention, backfill, deletions and a limit of series, while replicas die, fall behind and are filled by snapshots.
+pub const MONTHS: Mix = Mix {
+    lanes: 2,
+    months: true,
+    ..mix(
+        "months",
+        &[
+            KillLeader,
+            KillRandom,
+            PowerCutOne,
+            PowerCutAll,
+            PartitionMajority,
+            PartitionMinority,
+            WipedDisk,
+            InterruptedSnapshot,
+        ],
+    )
+};
 
 /// Crashes at named places of the code. Needs a binary that has such places.
 pub const CRASH_POINTS: Mix = Mix {

@@ -103,7 +103,7 @@ pub struct Coverage {
 }
 
 /// Every checker with what it watches over.
-pub const CHECKERS: [(&str, &str); 20] = [
+pub const CHECKERS: [(&str, &str); 21] = [
     ("lost", "Every acknowledged sample is returned by every node."),
     (
         "invented",
@@ -159,7 +159,11 @@ pub const CHECKERS: [(&str, &str); 20] = [
     ),
     (
         "over_limit",
-        "A tenant never has more series than it is allowed, on all shards together.",
+        "A tenant never has more active series than it is allowed, on all shards together.",
+    ),
+    (
+        "quota_lost",
+        "Quota that a deletion frees can be used on any shard.",
     ),
     ("crashed", "No node ends unless it is told or made to."),
     ("void", "Every fault wished for came, and the load ran under it."),

@@ -27,7 +27,7 @@ use crate::nemesis::mixes::Mix;
 use crate::nemesis::scene::Scene;
 use crate::nemesis::{Deeds, Nemesis, RESERVE_BYTES};
 use crate::report_html;
-use crate::workload::{self, Keeping, WorkloadOptions};
+use crate::workload::{self, Keeping, MONTHS_SETTINGS, Workload, WorkloadOptions};
 
 /// Of each node, in MiB: far more than a run writes, so that a full disk is always the nemesis's doing.
 const DISK_MIB: u64 = 1_024;
@@ -99,6 +99,11 @@ fn bed_options(options: &RunOptions) -> BedOptions {
         settings.push(("flush.interval".to_owned(), "4s".to_owned()));
         settings.push(("flush.log_bytes".to_owned(), "1MiB".to_owned()));
     }
+    if options.mix.months {
+        // Few shards fill up with inactive series sooner, and have longer logs.
+        let own = MONTHS_SETTINGS.into_iter().chain([("shards", "3")]);
+        settings.extend(own.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    }
     BedOptions {
         nodes: 3,
         network: options.mix.wire,
@@ -126,13 +131,7 @@ fn torment_and_judge(
     let mut scene = Scene::new(bed, recorder.clone(), runtime.handle().clone())?;
     let variable = options.environment.iter().find(|(name, _)| name == CRASH_FILE);
     scene.crash_file = variable.map(|(_, path)| PathBuf::from(path));
-    let load = WorkloadOptions {
-        samples_per_second: options.rate,
-        shards,
-        seed: options.seed,
-    };
-    let workload = runtime.block_on(workload::start_all(&nodes, load, recorder))?;
-    let keeping = runtime.block_on(Keeping::start(&nodes, options.seed, recorder))?;
+    let (workload, keeping) = runtime.block_on(start_load(options, &nodes, shards, recorder))?;
     let (over, deeds, mut troubles) = torment(options, &scene);
     let mut result = RunResult::new(options, &deeds);
     // Whatever went wrong, the cluster has to come together now.
@@ -144,17 +143,37 @@ fn torment_and_judge(
             .block_on(verify::await_writes(recorder, from, shards))
             .context("after healing")
     });
-    runtime.block_on(async { tokio::try_join!(workload.stop(), keeping.stop()) })?;
+    let (stopped, concluded) = runtime.block_on(async { tokio::join!(workload.stop(), keeping.stop()) });
+    stopped?;
     result.loaded_s = recorder.now_us() as f64 / 1e6;
     result.troubles.append(&mut troubles);
-    result
-        .troubles
-        .extend(writes.err().map(|error| format!("{error:#}")));
+    let errors = [writes, concluded].into_iter().filter_map(Result::err);
+    result.troubles.extend(errors.map(|error| format!("{error:#}")));
     if is_whole {
         judge(options, &scene, runtime, &nodes, &mut result)?;
     }
     result.measure(&recorder.operations());
     Ok(result)
+}
+
+async fn start_load(
+    options: &RunOptions,
+    nodes: &[Node],
+    shards: u32,
+    recorder: &Recorder,
+) -> Result<(Workload, Keeping)> {
+    let seed = options.seed;
+    if options.mix.months {
+        let workload = workload::start_light(nodes, shards, recorder).await?;
+        return Ok((workload, Keeping::start_months(nodes, seed, recorder).await?));
+    }
+    let load = WorkloadOptions {
+        samples_per_second: options.rate,
+        shards,
+        seed,
+    };
+    let workload = workload::start_all(nodes, load, recorder).await?;
+    Ok((workload, Keeping::start(nodes, seed, recorder).await?))
 }
 
 /// Reads everything, restarts all nodes, and reads everything.

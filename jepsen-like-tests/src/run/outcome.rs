@@ -160,6 +160,11 @@ impl RunResult {
             fired: self.fired.get(kind).copied().unwrap_or_default(),
         };
         let (network, medium) = (options.mix.wire, options.medium);
+        let load = if options.mix.months {
+            "months of short-lived series".to_owned()
+        } else {
+            format!("{} samples/s", options.rate)
+        };
         RunSummary {
             name: self.mix.clone(),
             began: self.began.clone(),
@@ -178,7 +183,7 @@ impl RunResult {
                 ),
                 ("network".to_owned(), format!("{network:?}")),
                 ("disks".to_owned(), format!("{medium:?}")),
-                ("load".to_owned(), format!("{} samples/s", options.rate)),
+                ("load".to_owned(), load),
             ],
             outcome,
             acked: self.acked,

@@ -30,7 +30,7 @@ use send::Target;
 
 pub use append::{Load, LoadOptions};
 pub use ask::read_level;
-pub use keeping::Keeping;
+pub use keeping::{Keeping, MONTHS_SETTINGS, read_kept};
 pub use readers::ask_in_the_end;
 pub use send::{conclude, remote_series_of, series_of};
 
@@ -38,6 +38,11 @@ pub use send::{conclude, remote_series_of, series_of};
 const LOAD_SERIES: u32 = 200;
 /// Load writers.
 const LOAD_WRITERS: u32 = 6;
+const LIGHT_LOAD: LoadOptions = LoadOptions {
+    samples_per_second: 300,
+    writers: 3,
+    series: 10,
+};
 
 /// How much of everything.
 #[derive(Debug, Clone, Copy)]
@@ -96,6 +101,16 @@ pub async fn start_all(nodes: &[Node], options: WorkloadOptions, recorder: &Reco
     let probes = Some(Probes::start(nodes, options.shards, recorder).await?);
     let others = start_without_probes(nodes, options, recorder)?;
     Ok(Workload { probes, ..others })
+}
+
+/// Only probes and a load of a few series, for clusters whose shards have room for no more.
+pub async fn start_light(nodes: &[Node], shards: u32, recorder: &Recorder) -> Result<Workload> {
+    Ok(Workload {
+        probes: Some(Probes::start(nodes, shards, recorder).await?),
+        load: Load::start(nodes, LIGHT_LOAD, recorder)?,
+        stop: watch::channel(false).0,
+        tasks: JoinSet::new(),
+    })
 }
 
 /// As [`start_all`], for runs that measure no outages. Probes send most of the requests.

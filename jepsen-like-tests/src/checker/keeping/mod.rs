@@ -1,0 +1,147 @@
+//! Deletions, retention and limits: what was deleted or has expired is gone and stays gone, nothing else went, no
+//! tenant has more active series than it may, and quota that was freed can be used.
+
+mod orders;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeSet, HashSet};
+
+use super::Violation;
+use crate::history::{Action, Kept, Operation};
+use crate::keeping::{
+    ARCHIVE, Extent, KEPT, LEAST_MONTHS_RETENTION_MS, LEAST_RETENTION_MS, Sample, least_refilled, tenant_of,
+};
+use orders::{Orders, Time};
+
+/// How far the clocks of a cluster may be off: younger samples must not have gone by retention.
+const CLOCKS_MS: i64 = 5 * 60_000;
+
+/// Judges everything that nodes returned of those tenants; says also how many samples had to be gone.
+pub fn check_keeping(history: &[Operation]) -> (Vec<Violation>, u64) {
+    let orders = Orders::of(history);
+    let mut violations = Vec::new();
+    for operation in history {
+        if let Action::Kept(kept) = &operation.action {
+            let ended_us = operation.time_us;
+            let reading = Reading {
+                orders: &orders,
+                kept,
+                ended_us,
+            };
+            violations.extend(reading.surplus());
+            violations.extend(reading.repeated());
+            violations.extend(reading.vanished());
+            violations.extend(reading.limit());
+        }
+    }
+    let is_deleted = |(sample, times): &(&Sample, &Vec<Time>)| {
+        times
+            .iter()
+            .all(|time| orders.is_deleted(**sample, *time, u64::MAX))
+    };
+    (
+        violations,
+        orders.written.iter().filter(is_deleted).count() as u64,
+    )
+}
+
+/// One answer, and all that was asked for before, during and after it.
+struct Reading<'a> {
+    orders: &'a Orders<'a>,
+    kept: &'a Kept,
+    ended_us: u64,
+}
+
+impl Reading<'_> {
+    /// Samples that nobody had sent, or that were deleted after each time that they were sent.
+    fn surplus(&self) -> impl Iterator<Item = Violation> {
+        let Kept { node, began_us, .. } = *self.kept;
+        self.kept.samples.iter().filter_map(move |&sample| {
+            let times = self.orders.written.get(&sample).into_iter().flatten();
+            let mut times = times.filter(|time| time.began_us <= self.ended_us).peekable();
+            if times.peek().is_none() {
+                return Some(Violation::Strange { node, sample });
+            }
+            let is_deleted = times.all(|time| self.orders.is_deleted(sample, *time, began_us));
+            is_deleted.then_some(Violation::Undeleted { node, sample })
+        })
+    }
+
+    /// Series that are listed twice or have a timestamp twice.
+    fn repeated(&self) -> impl Iterator<Item = Violation> {
+        let (mut listed, mut read) = (HashSet::new(), HashSet::new());
+        let mut twice: BTreeSet<u32> = BTreeSet::new();
+        twice.extend(self.kept.listed.iter().filter(|series| !listed.insert(**series)));
+        let samples = self.kept.samples.iter();
+        let again = samples.filter(|sample| !read.insert((sample.series, sample.timestamp_ms)));
+        twice.extend(again.map(|sample| sample.series));
+        let node = self.kept.node;
+        twice
+            .into_iter()
+            .map(move |series| Violation::Twice { node, series })
+    }
+
+    /// Acknowledged samples that are missing although no deletion and no retention can have taken them.
+    fn vanished(&self) -> impl Iterator<Item = Violation> {
+        let Kept { node, began_us, .. } = *self.kept;
+        let found: BTreeSet<&Sample> = self.kept.samples.iter().collect();
+        let is_missing = move |(&sample, times): (&Sample, &Vec<Time>)| {
+            let had_to_stay = |time: &Time| {
+                time.is_acked_by(began_us)
+                    && !self.orders.may_be_deleted(sample, time.began_us, self.ended_us)
+            };
+            let is_missing = self.covers(sample) && !found.contains(&sample) && times.iter().any(had_to_stay);
+            is_missing.then_some(Violation::Vanished { node, sample })
+        };
+        self.orders.written.iter().filter_map(is_missing)
+    }
+
+    /// Whether the read asked for a sample, and no retention can have hidden it.
+    fn covers(&self, sample: Sample) -> bool {
+        let (extent, tenant) = (&self.kept.extent, tenant_of(sample.series));
+        let is_asked = match extent {
+            Extent::All => true,
+            Extent::Series(series) => series.contains(&sample.series),
+            Extent::Active => sample.is_active(self.kept.at_ms),
+        };
+        let retention_ms = match (tenant, extent) {
+            (KEPT, _) => LEAST_RETENTION_MS,
+            // Every shortening was undone by then, and this tenant never gives up the time to do so.
+            (ARCHIVE, Extent::All) => return true,
+            _ => LEAST_MONTHS_RETENTION_MS,
+        };
+        is_asked && sample.timestamp_ms >= self.kept.at_ms - retention_ms + CLOCKS_MS
+    }
+
+    fn limit(&self) -> Option<Violation> {
+        let Kept {
+            node,
+            began_us,
+            at_ms,
+            ..
+        } = *self.kept;
+        let is_last = self.kept.extent == Extent::All;
+        // Shards are read one after another. A series that was deleted meanwhile may have left its quota to one that
+        // was read later, so it doesn't count.
+        let counts = |sample: &&Sample| {
+            sample.is_active(at_ms)
+                && (is_last || !self.orders.may_be_deleted(**sample, began_us, self.ended_us))
+        };
+        let active = self
+            .kept
+            .samples
+            .iter()
+            .filter(counts)
+            .map(|sample| sample.series);
+        let series = active.collect::<BTreeSet<u32>>().len() as u64;
+        if let Some(most) = self.orders.max_series.filter(|most| series > *most) {
+            return Some(Violation::OverLimit { node, series, most });
+        }
+        let most = self
+            .orders
+            .refilled
+            .filter(|most| is_last && series < least_refilled(*most))?;
+        Some(Violation::QuotaLost { node, series, most })
+    }
+}

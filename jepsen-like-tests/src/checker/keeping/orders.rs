@@ -1,0 +1,126 @@
+//! What was asked of the tenants whose samples are deleted, and when each request can have taken effect.
+
+use std::collections::{BTreeMap, HashMap};
+
+use crate::history::{Action, Operation, Phase, Stage};
+use crate::keeping::{Deletion, LATE, Order, PROMPT, Sample};
+
+/// When a request was under way.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Time {
+    pub(super) began_us: u64,
+    /// When it was acknowledged as a whole.
+    acked_us: Option<u64>,
+    /// When it can have taken effect for the last time. `None` if it had no answer: it may take effect at any time.
+    settled_us: Option<u64>,
+}
+
+impl Time {
+    /// Whether it took effect for the last time before this moment.
+    pub(super) fn is_settled_by(self, time_us: u64) -> bool {
+        self.settled_us.is_some_and(|settled_us| settled_us < time_us)
+    }
+
+    /// Whether all of it had taken effect before this moment.
+    pub(super) fn is_acked_by(self, time_us: u64) -> bool {
+        self.acked_us.is_some_and(|acked_us| acked_us < time_us)
+    }
+}
+
+/// What was asked for.
+#[derive(Debug, Default)]
+pub(super) struct Orders<'a> {
+    /// Each sample with all the times that it was sent.
+    pub(super) written: BTreeMap<Sample, Vec<Time>>,
+    /// Deletions and expiries, by series.
+    deletions: HashMap<u32, Vec<(&'a Deletion, Time)>>,
+    /// The highest limit of series, if one was set.
+    pub(super) max_series: Option<u64>,
+    /// The limit that the tenant tried to use in the end.
+    pub(super) refilled: Option<u64>,
+}
+
+impl<'a> Orders<'a> {
+    pub(super) fn of(history: &'a [Operation]) -> Orders<'a> {
+        let mut orders = Orders::default();
+        for (order, time) in timed(history) {
+            match order {
+                Order::Write(page) => {
+                    for sample in page.samples() {
+                        orders.written.entry(sample).or_default().push(time);
+                    }
+                }
+                Order::Delete(deletion) | Order::Expire(deletion) => {
+                    for series in &deletion.series {
+                        orders
+                            .deletions
+                            .entry(*series)
+                            .or_default()
+                            .push((deletion, time));
+                    }
+                }
+                Order::MaxSeries(most) => orders.max_series = orders.max_series.max(Some(*most)),
+                Order::Refill(most) => orders.refilled = Some(*most),
+                Order::Retention { .. } | Order::Clean | Order::Read(_) => {}
+            }
+        }
+        orders
+    }
+
+    /// The deletions that cover a sample.
+    pub(super) fn taking(&self, sample: Sample) -> impl Iterator<Item = Time> {
+        let of_series = self.deletions.get(&sample.series).into_iter().flatten();
+        let taking =
+            of_series.filter(move |(deletion, _)| deletion.takes(sample.series, sample.timestamp_ms));
+        taking.map(|(_, time)| *time)
+    }
+
+    /// Whether a deletion had certainly taken away what this write stored, before the moment `by_us`.
+    pub(super) fn is_deleted(&self, sample: Sample, written: Time, by_us: u64) -> bool {
+        self.taking(sample)
+            .any(|deleted| deleted.is_acked_by(by_us) && written.is_settled_by(deleted.began_us))
+    }
+
+    /// Whether a deletion may have taken the sample away between two moments.
+    pub(super) fn may_be_deleted(&self, sample: Sample, from_us: u64, to_us: u64) -> bool {
+        self.taking(sample)
+            .any(|deleted| deleted.began_us <= to_us && !deleted.is_settled_by(from_us))
+    }
+}
+
+/// Every order with its time. One that was answered promptly while no fault was in effect has left no attempt behind.
+fn timed(history: &[Operation]) -> impl Iterator<Item = (&Order, Time)> {
+    let mut orders: BTreeMap<u64, (&Order, Time)> = BTreeMap::new();
+    let (mut faults, mut last_fault_us) = (0_u64, None);
+    for operation in history {
+        let now_us = operation.time_us;
+        match &operation.action {
+            Action::Fault { phase, .. } => {
+                faults = match phase {
+                    Phase::Begin => faults + 1,
+                    Phase::End => faults.saturating_sub(1),
+                };
+                last_fault_us = Some(now_us);
+            }
+            Action::Keep {
+                id, order, refused, ..
+            } => {
+                let time = Time {
+                    began_us: now_us,
+                    acked_us: None,
+                    settled_us: None,
+                };
+                let (_, time) = orders.entry(*id).or_insert((order, time));
+                if operation.stage == Stage::Ok {
+                    let is_prompt = u128::from(now_us - time.began_us) <= PROMPT.as_micros();
+                    let is_calm = is_prompt && faults == 0 && last_fault_us < Some(time.began_us);
+                    let late_us = if is_calm { 0 } else { LATE.as_micros() as u64 };
+                    time.settled_us = Some(now_us + late_us);
+                    time.acked_us = (*refused == 0).then_some(now_us);
+                }
+            }
+            _ => {}
+        }
+    }
+    orders.into_values()
+}

@@ -1,0 +1,48 @@
+//! A tenant that is kept at its limit of series. Its pods lie on changing shards, so quota has to move.
+
+use std::ops::Range;
+
+use rand::RngExt as _;
+use rand::rngs::StdRng;
+
+use super::desk::Desk;
+use crate::keeping::{Deletion, Extent, INACTIVE_MS, Order, series_of_pod};
+use crate::workload::now_ms;
+
+pub(super) const FIRST_LIMIT: u64 = 200;
+const LATER_LIMITS: Range<u64> = 100..800;
+/// Series of a pod.
+pub(super) const POD_SERIES: u32 = 20;
+
+/// A new pod, a pod with old samples, which takes no quota, or a current sample for such a pod.
+pub(super) fn next_page(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
+    let inactive = &mut desk.memory.lock().inactive;
+    let (pod, age_ms) = match rng.random_range(0..4) {
+        0 => {
+            let pod = desk.new_pod();
+            inactive.push(pod);
+            (pod, INACTIVE_MS)
+        }
+        // Some of these pods are still in memory, and others have ended.
+        1 if inactive.len() > 1 => (inactive.remove(rng.random_range(0..inactive.len() - 1)), 0),
+        _ => (desk.new_pod(), 0),
+    };
+    let series = series_of_pod(pod, POD_SERIES);
+    Some(Order::Write(desk.page(series, now_ms() - age_ms)))
+}
+
+/// A pod that takes quota is deleted whole.
+pub(super) fn next_deletion(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
+    let active = &mut desk.memory.lock().active;
+    let at = (!active.is_empty()).then(|| rng.random_range(0..active.len()))?;
+    let series = series_of_pod(active.swap_remove(at), POD_SERIES);
+    Some(Order::Delete(Deletion::whole(series)))
+}
+
+pub(super) fn next_read(_: &Desk, _: &mut StdRng) -> Option<Order> {
+    Some(Order::Read(Extent::Active))
+}
+
+pub(super) fn next_limit(_: &Desk, rng: &mut StdRng) -> Option<Order> {
+    Some(Order::MaxSeries(rng.random_range(LATER_LIMITS)))
+}

@@ -1,0 +1,107 @@
+//! An operator at work while faults go on: samples are written, deleted and written again, retentions change, and a
+//! tenant sends more series than it may have.
+
+mod desk;
+mod limited;
+mod months;
+mod read;
+mod steady;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::pace::Pace;
+use crate::cluster::Node;
+use crate::history::Recorder;
+use crate::keeping::Order;
+use desk::Desk;
+
+pub use months::MONTHS_SETTINGS;
+pub use read::read_kept;
+
+/// The milliseconds between two orders of a kind, and what chooses the next one.
+type Duty = (u64, fn(&Desk, &mut StdRng) -> Option<Order>);
+
+/// What is done in every run.
+const ALWAYS: [Duty; 6] = [
+    (200, steady::next_page),
+    (1_300, steady::next_deletion),
+    (5_000, steady::next_retention),
+    (300, limited::next_page),
+    (1_100, limited::next_deletion),
+    (1_500, limited::next_read),
+];
+
+/// The operator and the writers, running.
+#[derive(Debug)]
+pub struct Keeping {
+    stop: watch::Sender<bool>,
+    tasks: JoinSet<()>,
+    /// Set in the mix `months`, which has work left when the faults are over.
+    months: Option<Arc<Desk>>,
+}
+
+impl Keeping {
+    /// Sets the first limits, and starts. The nodes have to have `enable_admin_api`.
+    pub async fn start(nodes: &[Node], seed: u64, recorder: &Recorder) -> Result<Keeping> {
+        let desk = Arc::new(Desk::new(nodes, recorder)?);
+        let first = desk.carry_out(Order::MaxSeries(limited::FIRST_LIMIT)).await;
+        first.context("the first limit of series")?;
+        Ok(Keeping::run(&desk, &[(5_000, limited::next_limit)], seed))
+    }
+
+    /// As [`Keeping::start`], and also backfills and deletes months of short-lived series while their retention
+    /// changes. The nodes also need [`MONTHS_SETTINGS`].
+    pub async fn start_months(nodes: &[Node], seed: u64, recorder: &Recorder) -> Result<Keeping> {
+        let desk = Arc::new(Desk::new(nodes, recorder)?);
+        months::prepare(&desk).await.context("the first samples")?;
+        let running = Keeping::run(&desk, &months::DUTIES, seed);
+        let months = Some(desk);
+        Ok(Keeping { months, ..running })
+    }
+
+    fn run(desk: &Arc<Desk>, more: &[Duty], seed: u64) -> Keeping {
+        let (stop, stopped) = watch::channel(false);
+        let mut tasks = JoinSet::new();
+        let mut rng = StdRng::seed_from_u64(seed);
+        for &(interval_ms, next) in ALWAYS.iter().chain(more) {
+            let (desk, mut rng) = (desk.clone(), StdRng::seed_from_u64(rng.random()));
+            let mut pace = Pace::new(Duration::from_millis(interval_ms), stopped.clone());
+            tasks.spawn(async move {
+                while let Some(slot) = pace.next().await {
+                    let Some(order) = next(&desk, &mut rng) else {
+                        continue;
+                    };
+                    let desk = desk.clone();
+                    tokio::spawn(async move {
+                        // What became of it is in the history.
+                        let _ = desk.carry_out(order).await;
+                        drop(slot);
+                    });
+                }
+                pace.drain().await;
+            });
+        }
+        let months = None;
+        Keeping { stop, tasks, months }
+    }
+
+    /// Stops, and waits for the outcome of everything that was asked for. After [`Keeping::start_months`] it then
+    /// undoes every shorter retention and uses the quota that deletions free, which needs a healed cluster.
+    pub async fn stop(mut self) -> Result<()> {
+        self.stop.send_replace(true);
+        while let Some(ended) = self.tasks.join_next().await {
+            ended?;
+        }
+        match &self.months {
+            Some(desk) => months::conclude(desk).await,
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,242 @@
+//! Months of history: short-lived series with old timestamps, which end and come again, while their retention is
+//! raised and lowered and parts of them are deleted.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use rand::RngExt as _;
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom as _, IteratorRandom as _};
+
+use super::Duty;
+use super::desk::Desk;
+use super::limited::POD_SERIES;
+use crate::keeping::{
+    ARCHIVE, ARCHIVE_PODS, CLEANED, CLEANED_PODS, DAY_MS, Deletion, Extent, INACTIVE_MS,
+    LEAST_MONTHS_RETENTION_MS, Order, Page, least_refilled, pod_of, series_of_pod,
+};
+use crate::wait;
+use crate::workload::now_ms;
+
+/// The configuration of nodes that this workload needs. A shard has room for all active series of a light load, and
+/// the same number of inactive ones makes them end.
+pub const MONTHS_SETTINGS: [(&str, &str); 3] = [
+    ("flush.interval", "2s"),
+    ("limits.max_series_per_shard", "200"),
+    ("limits.retention", "15d"),
+];
+/// As in [`MONTHS_SETTINGS`].
+const FIRST_RETENTION_MS: i64 = 15 * DAY_MS;
+/// Later retentions of all tenants and of one.
+const RETENTIONS_MS: [i64; 4] = [LEAST_MONTHS_RETENTION_MS, 20 * DAY_MS, 60 * DAY_MS, 60 * DAY_MS];
+/// Longer than all of them, so that a shard shows that it has this one by taking older samples.
+const LAST_RETENTION_MS: i64 = 62 * DAY_MS;
+/// The ages of samples. None is within a day of a retention, so none expires by chance during a run.
+const AGES_MS: [i64; 5] = [INACTIVE_MS, 3 * DAY_MS, 13 * DAY_MS, 25 * DAY_MS, 45 * DAY_MS];
+/// Timestamps are whole minutes, of which each age has only a few, so that writes meet stored samples.
+const MINUTES: i64 = 6;
+const MINUTE_MS: i64 = 60_000;
+/// Series of a short-lived pod.
+const SERIES: u32 = 10;
+/// The limit of the limited tenant.
+const MAX_SERIES: u64 = 60;
+/// How long after their write the first samples expire.
+const EXPIRES_IN_MS: i64 = 4_000;
+/// How long a healed cluster may take for each step of the conclusion.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// How long freed quota may take to reach the shard that needs it.
+const REFILL: Duration = Duration::from_secs(20);
+
+pub(super) const DUTIES: [Duty; 6] = [
+    (120, next_page),
+    (600, next_deletion),
+    (1_200, next_retention),
+    (400, next_read),
+    (4_000, |_, _| Some(Order::Clean)),
+    // Each change begins an epoch of quotas. The lower limit is only a little lower, so the check stays tight.
+    (7_000, |_, rng| {
+        Some(Order::MaxSeries(MAX_SERIES - rng.random_range(0..2)))
+    }),
+];
+
+/// Writes history before any fault, so that it is certain what later deletions take away.
+pub(super) async fn prepare(desk: &Desk) -> Result<()> {
+    until_done(desk, Order::MaxSeries(MAX_SERIES)).await?;
+    for pods in [ARCHIVE_PODS, CLEANED_PODS] {
+        for age_ms in AGES_MS.into_iter().filter(|age_ms| *age_ms < FIRST_RETENTION_MS) {
+            let series = pods.clone().flat_map(|pod| series_of_pod(pod, SERIES));
+            backfill_all(desk, series, minute_at(age_ms, 0)).await?;
+        }
+    }
+    let series = ARCHIVE_PODS.flat_map(|pod| series_of_pod(pod, 2));
+    let page = backfill_of(desk, series, now_ms() - FIRST_RETENTION_MS + EXPIRES_IN_MS);
+    desk.carry_out(Order::Write(page.clone())).await?;
+    let mut memory = desk.memory.lock();
+    // If these samples were sent again after a raise, they would be there by right.
+    memory.pages.retain(|stored| *stored != page);
+    memory.expiring = Some(Deletion {
+        series: page.series,
+        start_ms: page.timestamp_ms,
+        end_ms: page.timestamp_ms,
+    });
+    memory.first_retentions_ms = vec![LEAST_MONTHS_RETENTION_MS, 60 * DAY_MS];
+    Ok(())
+}
+
+fn minute_at(age_ms: i64, minute: i64) -> i64 {
+    let hour_ms = 60 * MINUTE_MS;
+    (now_ms() - age_ms) / hour_ms * hour_ms + minute * MINUTE_MS
+}
+
+fn backfill_of(desk: &Desk, series: impl IntoIterator<Item = u32>, timestamp_ms: i64) -> Page {
+    Page {
+        backfill: true,
+        ..desk.page(series, timestamp_ms)
+    }
+}
+
+/// Sends one page until all of it is stored.
+async fn backfill_all(desk: &Desk, series: impl IntoIterator<Item = u32>, timestamp_ms: i64) -> Result<()> {
+    until_done(desk, Order::Write(backfill_of(desk, series, timestamp_ms))).await
+}
+
+async fn until_done(desk: &Desk, order: Order) -> Result<()> {
+    wait::until_async("an order to be carried out", PATIENCE, async || {
+        let refused = desk.carry_out(order.clone()).await?;
+        ensure!(refused == 0, "{refused} samples were refused");
+        Ok(())
+    })
+    .await
+}
+
+/// The part of a stored page that belongs to one pod.
+fn stored_page(desk: &Desk, rng: &mut StdRng) -> Option<Page> {
+    let mut page = desk.memory.lock().pages.choose(rng)?.clone();
+    let pod = pod_of(*page.series.choose(rng)?);
+    page.series.retain(|series| pod_of(*series) == pod);
+    Some(page)
+}
+
+fn next_page(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
+    let pod = rng.random_range(ARCHIVE_PODS.start..CLEANED_PODS.end);
+    let page = match rng.random_range(0..10) {
+        // The same samples again.
+        0 => stored_page(desk, rng)?,
+        // Other values at their timestamps.
+        1 => {
+            let stored = stored_page(desk, rng)?;
+            backfill_of(desk, stored.series, stored.timestamp_ms)
+        }
+        // A few series with a past are active too.
+        2 => desk.page(series_of_pod(pod - pod % 4, 1), now_ms()),
+        _ => {
+            let timestamp_ms = minute_at(*AGES_MS.choose(rng)?, rng.random_range(0..MINUTES));
+            Page {
+                backfill: rng.random_ratio(4, 5),
+                ..desk.page(series_of_pod(pod, SERIES), timestamp_ms)
+            }
+        }
+    };
+    Some(Order::Write(page))
+}
+
+/// Some series of a pod: whole, up to a time, from a time on, or for a few minutes.
+fn next_deletion(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
+    let page = stored_page(desk, rng)?;
+    let count = rng.random_range(1..5);
+    let at_ms = page.timestamp_ms;
+    let (start_ms, end_ms) = match rng.random_range(0..6) {
+        0 | 1 => (i64::MIN, i64::MAX),
+        2 => (i64::MIN, at_ms),
+        3 => (at_ms, i64::MAX),
+        _ => (at_ms, at_ms + rng.random_range(0..MINUTES) * MINUTE_MS),
+    };
+    let series = page.series.into_iter().sample(rng, count);
+    Some(Order::Delete(Deletion {
+        series,
+        start_ms,
+        end_ms,
+    }))
+}
+
+fn next_retention(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
+    let mut memory = desk.memory.lock();
+    if let Some(expiring) = memory.expiring.clone() {
+        return Some(Order::Expire(expiring));
+    }
+    // Even a short run has a raise and a shortening.
+    if let Some(ms) = memory.first_retentions_ms.pop() {
+        let (tenant, ms) = (None, Some(ms.unsigned_abs()));
+        return Some(Order::Retention { tenant, ms });
+    }
+    let tenant = *[None, None, Some(ARCHIVE), Some(CLEANED)].choose(rng)?;
+    let ms = RETENTIONS_MS.choose(rng)?.unsigned_abs();
+    Some(Order::Retention {
+        tenant: tenant.map(str::to_owned),
+        ms: (tenant.is_none() || rng.random_ratio(2, 3)).then_some(ms),
+    })
+}
+
+/// Reads a pod, mostly one of which something was deleted lately.
+fn next_read(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
+    let memory = desk.memory.lock();
+    let pods = memory
+        .deleted
+        .iter()
+        .rev()
+        .take(20)
+        .map(|(_, deletion)| pod_of(deletion.series[0]));
+    let all = ARCHIVE_PODS.start..CLEANED_PODS.end;
+    let pod = pods
+        .filter(|pod| all.contains(pod))
+        .chain([rng.random_range(all.clone())]);
+    let series = series_of_pod(pod.choose(rng)?, SERIES);
+    Some(Order::Read(Extent::Series(series.collect())))
+}
+
+/// Brings a healed cluster into the state in which it is read for the last time.
+pub(super) async fn conclude(desk: &Desk) -> Result<()> {
+    refill(desk).await.context("using freed quota")?;
+    let unsettled_until = desk.memory.lock().unsettled_until;
+    if let Some(until) = unsettled_until {
+        tokio::time::sleep_until(until).await;
+    }
+    undo_shortenings(desk).await.context("the last retention")
+}
+
+/// Spreads the limited tenant's quota over the shards, deletes all its active series, and asks for the whole limit on
+/// one shard. The checker judges how much of it was given.
+async fn refill(desk: &Desk) -> Result<()> {
+    until_done(desk, Order::MaxSeries(MAX_SERIES)).await?;
+    let pods = (0..8).flat_map(|_| series_of_pod(desk.new_pod(), POD_SERIES / 2));
+    desk.carry_out(Order::Write(desk.page(pods, now_ms()))).await?;
+    let active = async || anyhow::Ok(desk.read(Extent::Active).await?.active_series());
+    let series = wait::until_async("the active series", PATIENCE, active).await?;
+    if !series.is_empty() {
+        until_done(desk, Order::Delete(Deletion::whole(series))).await?;
+    }
+    desk.carry_out(Order::Refill(MAX_SERIES)).await?;
+    let pod = desk.new_pod();
+    let refilled = wait::until_async("freed quota", REFILL, async || {
+        let page = desk.page(series_of_pod(pod, MAX_SERIES as u32), now_ms());
+        desk.carry_out(Order::Write(page)).await?;
+        ensure!(
+            active().await?.len() as u64 >= least_refilled(MAX_SERIES),
+            "too few"
+        );
+        Ok(())
+    });
+    let _judged_later = refilled.await;
+    Ok(())
+}
+
+async fn undo_shortenings(desk: &Desk) -> Result<()> {
+    for tenant in [Some(ARCHIVE), Some(CLEANED), None] {
+        let ms = tenant.is_none().then_some(LAST_RETENTION_MS.unsigned_abs());
+        let tenant = tenant.map(str::to_owned);
+        until_done(desk, Order::Retention { tenant, ms }).await?;
+    }
+    // Shards learn of a retention a moment later. These pods lie on all of them.
+    let series = ARCHIVE_PODS.flat_map(|pod| series_of_pod(pod, 1));
+    backfill_all(desk, series, now_ms() - LAST_RETENTION_MS + DAY_MS).await
+}

@@ -1,0 +1,62 @@
+//! Reads what a node holds of the tenants whose samples are deleted and whose series are limited.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use quorate_client::LabelOptions;
+
+use crate::cluster::{Node, client_of};
+use crate::history::{Kept, Level, Recorder};
+use crate::keeping::{self, ACTIVE_MS, Extent, LIMITED, TENANTS};
+use crate::workload::{now_ms, read_level};
+
+const EVERYTHING: &str = "{__name__!=\"\"}";
+const END_MS: i64 = i64::MAX / 2;
+
+/// Asks for samples, and for the list of series. Each request may take `limit`. `recorder` only tells the time.
+pub async fn read_kept(
+    node: &Node,
+    level: Level,
+    extent: Extent,
+    limit: Duration,
+    recorder: &Recorder,
+) -> Result<Kept> {
+    let (began_us, at_ms) = (recorder.now_us(), now_ms());
+    let (tenants, selector, start_ms) = match &extent {
+        Extent::All => (TENANTS.to_vec(), EVERYTHING.to_owned(), 0),
+        Extent::Active => (vec![LIMITED], EVERYTHING.to_owned(), at_ms - ACTIVE_MS),
+        Extent::Series(series) => {
+            let tenant = keeping::tenant_of(*series.first().context("a read without series")?);
+            (vec![tenant], keeping::selector_of(series), 0)
+        }
+    };
+    let listing = LabelOptions {
+        matches: vec![selector.clone()],
+        start_ms,
+        end_ms: END_MS,
+        read: read_level(level),
+        ..LabelOptions::default()
+    };
+    let (mut samples, mut listed) = (Vec::new(), Vec::new());
+    for tenant in tenants {
+        let place = || format!("tenant {tenant} at node {}", node.id);
+        let client = client_of(node)?.with_timeout(limit).with_tenant(tenant)?;
+        let answer = client.read(&selector, start_ms, END_MS, read_level(level)).await;
+        for series in answer.with_context(place)?.series {
+            let own = keeping::read(&series);
+            samples.extend(own.with_context(|| format!("nobody writes {}", series.labels))?);
+        }
+        // The client joins pieces with the same labels, so only this list shows a series that is there twice.
+        let (series, _) = client.series(&listing).await.with_context(place)?;
+        listed.extend(series.iter().filter_map(keeping::number_of));
+    }
+    Ok(Kept {
+        node: node.id,
+        level,
+        extent,
+        began_us,
+        at_ms: now_ms(),
+        samples,
+        listed,
+    })
+}

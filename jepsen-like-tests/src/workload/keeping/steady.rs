@@ -1,0 +1,63 @@
+//! A few series that get samples all the time. Windows of them are deleted, and some are written again.
+
+use rand::RngExt as _;
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom as _, IteratorRandom as _};
+
+use super::desk::{Desk, Memory};
+use crate::keeping::{Deletion, KEPT, LATE, LEAST_RETENTION_MS, Order, SERIES, tenant_of};
+use crate::workload::now_ms;
+
+/// How old samples are when they are written: young against the shortest retention, by more than a run lasts.
+const AGE_MS: i64 = 30 * 60_000;
+
+/// Mostly the next time for all series; now and then one whose samples were deleted.
+pub(super) fn next_page(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
+    let mut memory = desk.memory.lock();
+    if rng.random_ratio(1, 6)
+        && let Some(deletion) = settled_deletion(&memory, rng)
+        && let Some(at) = memory
+            .times
+            .iter()
+            .filter(|at| deletion.takes(deletion.series[0], **at))
+            .choose(rng)
+    {
+        return Some(Order::Write(desk.page(deletion.series, *at)));
+    }
+    let newest_ms = memory.times.last().copied().unwrap_or(0);
+    let timestamp_ms = (now_ms() - AGE_MS).max(newest_ms + 1);
+    memory.times.push(timestamp_ms);
+    Some(Order::Write(desk.page(0..SERIES, timestamp_ms)))
+}
+
+/// A deletion that can no longer arrive late.
+fn settled_deletion(memory: &Memory, rng: &mut StdRng) -> Option<Deletion> {
+    let settled = memory
+        .deleted
+        .iter()
+        .filter(|(acked, deletion)| acked.elapsed() > LATE && tenant_of(deletion.series[0]) == KEPT);
+    settled.choose(rng).map(|(_, deletion)| deletion.clone())
+}
+
+/// A few series, for a few pages.
+pub(super) fn next_deletion(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
+    let times = &desk.memory.lock().times;
+    let first = rng.random_range(0..times.len().max(1));
+    let last = first + rng.random_range(0..20);
+    // Now and then up to what is being written.
+    let end_ms = times.get(last).copied().unwrap_or(now_ms() - AGE_MS);
+    let series = rng.random_range(1..4);
+    Some(Order::Delete(Deletion {
+        series: (0..SERIES).sample(rng, series),
+        start_ms: times.get(first).copied().unwrap_or(end_ms),
+        end_ms,
+    }))
+}
+
+pub(super) fn next_retention(_: &Desk, rng: &mut StdRng) -> Option<Order> {
+    let hours: Option<u64> = *[None, Some(1), Some(1), Some(2)].choose(rng)?;
+    Some(Order::Retention {
+        tenant: Some(KEPT.to_owned()),
+        ms: hours.map(|hours| hours * LEAST_RETENTION_MS as u64),
+    })
+}
