@@ -160,7 +160,7 @@ pub const MUTANTS: [Mutant; 32] = [
     // STO-22: a flush drops ended series without writing their index block.
     mutant("ended_series_not_flushed", Scenario::Months, "vanished"),
     // STO-2: a write doesn't look for a stored sample of an ended series with the same labels.
-    mutant("ended_samples_not_compared", Scenario::Months, "vanished"),
+    mutant("ended_samples_not_compared", Scenario::Months, "repeated"),
     // STO-12: a deletion leaves ended series alone.
     mutant("deletion_skips_ended_series", Scenario::Months, "undeleted"),
     // STO-23: a shorter retention drops samples at once, so a raise can't undo it.
