@@ -12,8 +12,8 @@ use quorate_replica::LogSpace;
 use quorate_storage::{CF_CHUNKS, CF_SERIES, Store, StoreOptions};
 use rocksdb::{Cache, ColumnFamilyDescriptor, Options};
 
-/// Bytes of write-ahead log that RocksDB keeps for column families that are rarely flushed.
-const MAX_WAL_BYTES: u64 = 1 << 30;
+/// Bytes of write-ahead log that RocksDB keeps for column families that are rarely flushed. A start reads all of it.
+const MAX_WAL_BYTES: u64 = 128 << 20;
 /// The journal gives disk space back in pieces of this size.
 const SEGMENT_BYTES: u64 = 16 << 20;
 /// Bounds of RocksDB's block cache and of its write buffers, each.
@@ -31,7 +31,8 @@ pub(crate) async fn open(
     let scratch = config.data_dir.join("scratch");
     let tables = Descriptors::of(config).tables;
     let opened = tokio::task::spawn_blocking(move || -> anyhow::Result<_> {
-        let mut options = Options::default();
+        // RocksDB would reserve 74 MiB for logs that get little: entries go to the journal.
+        let mut options = Options::default().get_options_from_string("allow_fallocate=false")?;
         options.create_if_missing(true);
         options.create_missing_column_families(true);
         options.set_max_total_wal_size(MAX_WAL_BYTES);

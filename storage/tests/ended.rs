@@ -122,6 +122,8 @@ fn series_that_are_replaced_daily_never_reach_the_limit_and_leave_memory() {
 #[test]
 fn history_in_fast_motion_leaves_memory_while_a_sender_that_catches_up_keeps_its_series() {
     let mut replica = replica(1_000_000);
+    // A large request must not make series end more rarely from then on.
+    write(&mut replica, BASE_MS, 200_000..260_000, BASE_MS - 30 * DAY);
     for day in 0..8 {
         write(
             &mut replica,

@@ -177,10 +177,14 @@ impl MemoryBudget {
 pub async fn watch_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) {
     tracing::info!(budget_bytes = memory.bytes(), "memory budget");
     limit_kept_memory(memory.bytes());
-    let (mut trimmed, mut left) = (Instant::now(), 0);
+    let (mut trimmed, mut left, mut was_wanted) = (Instant::now(), 0, false);
     loop {
         // What a flush or a query has freed stays resident until the allocator is told to return it.
-        if resident_bytes().is_some_and(|resident| memory.wants_trim(resident, trimmed.elapsed(), left)) {
+        let is_wanted =
+            resident_bytes().is_some_and(|resident| memory.wants_trim(resident, trimmed.elapsed(), left));
+        // The work that made the process grow may still have held its memory the last time.
+        if is_wanted || (was_wanted && trimmed.elapsed() >= TRIM_PAUSE) {
+            was_wanted = is_wanted;
             let trimming = memory.clone();
             let _ = tokio::task::spawn_blocking(move || trimming.trim()).await;
             (trimmed, left) = (Instant::now(), resident_bytes().unwrap_or(0));

@@ -192,8 +192,13 @@ impl WritePath {
             self.cache
                 .insert(learnt.into_iter().map(|(_, key, known)| (key, known)));
         }
+        let now = Instant::now();
+        self.cache.forget_stale(now, || {
+            let open = |shard| Some(self.shards.get(shard)?.storage().stats().series);
+            view.shards().map(open).sum()
+        });
         if outcome.failure.is_none() {
-            self.described.insert(placed.described, Instant::now());
+            self.described.insert(placed.described, now);
         }
         advise_backfill(&mut outcome.report.rejections, view.level);
         if mutant!("partial_acked_whole") && !outcome.receipts.is_empty() {

@@ -7,9 +7,15 @@
 //! from front to back, where a hash table would miss the CPU's caches for every series.
 
 use std::num::NonZeroU16;
+use std::time::{Duration, Instant};
 
 use hashbrown::HashTable;
 use parking_lot::{RwLock, RwLockReadGuard};
+
+/// A generation with fewer series is not worth ending before it is full.
+const GENERATION_MIN: usize = 1 << 16;
+/// A larger one ends after this time, so that series that nobody sends any more are forgotten.
+const GENERATION_AGE_MAX: Duration = Duration::from_secs(2 * 3600);
 
 /// Where a series lives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,7 +26,7 @@ pub struct KnownSeries {
     pub id: u64,
 }
 
-/// A bounded map from hash to series. When it is full, the older half of it goes.
+/// A bounded map from hash to series. When it is full, or much of it is stale, the older half of it goes.
 pub struct SeriesCache {
     state: RwLock<State>,
     per_generation: usize,
@@ -31,6 +37,14 @@ struct State {
     young: Generation,
     old: Generation,
     epoch: u64,
+    /// How many slots `young` may have before [`SeriesCache::forget_stale`] asks again.
+    expected: usize,
+}
+
+impl State {
+    fn begin_generation(&mut self) {
+        self.old = std::mem::take(&mut self.young);
+    }
 }
 
 #[derive(Default)]
@@ -38,6 +52,8 @@ struct Generation {
     slots: Vec<Slot>,
     /// Positions in `slots` by key.
     index: HashTable<u32>,
+    /// When [`SeriesCache::forget_stale`] first saw it with [`GENERATION_MIN`] series.
+    since: Option<Instant>,
 }
 
 /// Without padding: a node has millions.
@@ -92,9 +108,36 @@ impl SeriesCache {
         for (key, known) in series {
             // Forgotten series keep their slots.
             if state.young.slots.len() >= self.per_generation {
-                state.old = std::mem::take(&mut state.young);
+                state.begin_generation();
             }
             state.young.put(key, known);
+        }
+    }
+
+    /// Drops the older generation if the younger one is old, or twice as large as the number of series that take
+    /// samples. `open_series` says that number, if this node can tell. Series that are in use move on as they are found.
+    pub(super) fn forget_stale(&self, now: Instant, open_series: impl FnOnce() -> Option<u64>) {
+        let is_old = |state: &State| {
+            state
+                .young
+                .since
+                .is_some_and(|since| now >= since + GENERATION_AGE_MAX)
+        };
+        {
+            let state = self.state.read();
+            let series = state.young.slots.len();
+            if series < GENERATION_MIN
+                || (state.young.since.is_some() && series < state.expected && !is_old(&state))
+            {
+                return;
+            }
+        }
+        let expected = open_series().and_then(|series| usize::try_from(2 * series).ok());
+        let mut state = self.state.write();
+        state.expected = expected.unwrap_or(usize::MAX).max(GENERATION_MIN);
+        state.young.since.get_or_insert(now);
+        if state.young.slots.len() >= state.expected || is_old(&state) {
+            state.begin_generation();
         }
     }
 
@@ -250,6 +293,25 @@ mod tests {
             cache.remove(key(1));
         }
         assert!(cache.state.read().young.slots.len() <= 50);
+    }
+
+    #[test]
+    fn series_that_have_ended_are_forgotten_long_before_the_bound() {
+        let start = Instant::now();
+        let fill = |open_series: Option<u64>, pause: Duration| {
+            let cache = SeriesCache::new(10_000_000);
+            for round in 0..100 {
+                let ids = u64::from(round) * 10_000..u64::from(round + 1) * 10_000;
+                cache.insert(ids.map(|n| (key(n), known(n))));
+                cache.forget_stale(start + pause * round, || open_series);
+                assert_eq!(get(&cache, 7), Some(7));
+            }
+            cache.len()
+        };
+        assert!(fill(Some(10_000), Duration::ZERO) <= 140_002);
+        assert!(fill(None, GENERATION_AGE_MAX) <= 160_002);
+        assert_eq!(fill(Some(600_000), Duration::ZERO), 1_000_000);
+        assert_eq!(fill(None, Duration::ZERO), 1_000_000);
     }
 
     #[test]

@@ -15,6 +15,15 @@ use crate::head::series::{SeriesChunks, SeriesState};
 use crate::shard::apply::PredecessorCache;
 use crate::shard::{Frozen, Shard, State};
 
+/// Bounds of the timestamps of the series of a deletion. Its tombstone is no wider, so that other days need not be read.
+struct Lives(i64, i64);
+
+impl Lives {
+    fn add(&mut self, (oldest_ms, newest_ms): (i64, i64)) {
+        *self = Self(self.0.min(oldest_ms), self.1.max(newest_ms));
+    }
+}
+
 impl Shard {
     /// Deletes what the shard holds of the series that match, in the window. Which series and samples
     /// those are follows from the log alone; only where they lie differs between replicas.
@@ -43,11 +52,13 @@ impl Shard {
                 takes_whole(deletion, life_ms, cut_ms)
             }));
         }
+        let mut lives = Lives(i64::MAX, i64::MIN);
         for id in matching_in_window(state, &mut series, start_ms, end_ms) {
+            lives.add(state.table.life_ms(id));
             self.delete_from_head(state, id, (start_ms, end_ms), cut_ms)?;
         }
         self.retire_series(state, &whole)?;
-        series |= self.delete_from_index(state, deletion, cut_ms)?;
+        series |= self.delete_from_index(state, deletion, cut_ms, &mut lives)?;
         series.optimize();
         if series.is_empty() {
             return Ok(());
@@ -60,8 +71,8 @@ impl Shard {
         // What a flush has frozen gets a generation older than the bound.
         let tombstone = Tombstone {
             series,
-            start_ms,
-            end_ms,
+            start_ms: start_ms.max(lives.0),
+            end_ms: end_ms.min(lives.1),
             before: state.next_generation,
         };
         Arc::make_mut(&mut state.tombstones).add(tombstone);
@@ -74,6 +85,7 @@ impl Shard {
         state: &mut State,
         deletion: &Deletion,
         cut_ms: i64,
+        lives: &mut Lives,
     ) -> Result<RoaringBitmap, StorageError> {
         state.predecessors = PredecessorCache::default();
         let (mut series, mut whole) = (RoaringBitmap::new(), RoaringBitmap::new());
@@ -91,6 +103,7 @@ impl Shard {
                 block.each(selection, |found| {
                     let one = found.series;
                     series.insert(one.id);
+                    lives.add((one.oldest_ms, one.newest_ms));
                     if takes_whole(deletion, (one.oldest_ms, one.newest_ms), cut_ms) {
                         whole.insert(one.id);
                     }

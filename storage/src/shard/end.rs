@@ -10,8 +10,8 @@ use crate::error::StorageError;
 use crate::index::activity::span_of;
 use crate::shard::{Shard, State};
 
-/// Series end after this many were registered, and half as many as there are. History can arrive much faster than the
-/// log's time passes.
+/// Series end after this many were registered, and a quarter as many as there are: history can arrive much faster than
+/// the log's time passes. Those registered since the last time mostly stay, so with a half their number would never fall.
 const REGISTERED_MIN: u64 = 16_384;
 
 impl Shard {
@@ -29,7 +29,7 @@ impl Shard {
             .saturating_sub(state.activity.since().first_id);
         let inactive = open.saturating_sub(state.activity.active().len());
         let is_full = registered > 0 && inactive >= limits.max_series_per_shard;
-        if !is_new_span && !is_full && registered < REGISTERED_MIN.max(open / 2) {
+        if !is_new_span && !is_full && registered < REGISTERED_MIN.max(open / 4) {
             return Ok(());
         }
         let written = state.activity.take_written(state.table.next_id());

@@ -12,11 +12,15 @@ use std::sync::Arc;
 use roaring::RoaringBitmap;
 use rocksdb::WriteBatch;
 
-use crate::disk::flushed::cf;
+use crate::disk::flushed::{RowRange, cf};
+use crate::disk::recover::delete_range;
 use crate::disk::rows::{CF_SERIES, synced};
 use crate::error::StorageError;
 use crate::index::activity::{ACTIVITY_SPAN_MS, span_of};
 use crate::shard::{Shard, State};
+
+/// So many label rows in a row are deleted as a range. Many short ranges would slow every read down.
+const RANGE_MIN: u32 = 1024;
 
 /// Label rows of retired series, waiting for their last reader.
 #[derive(Debug, Default)]
@@ -110,8 +114,19 @@ impl Shard {
         }
         let family = cf(&self.db, self.key.shard, CF_SERIES)?;
         let mut batch = WriteBatch::default();
-        for id in &stale.ids {
-            batch.delete_cf(&family, self.key.labels(stale.epoch, u64::from(id)));
+        let key = |id: u32| self.key.labels(stale.epoch, id.into());
+        let mut ids = stale.ids.iter();
+        while let Some(run) = ids.next_range() {
+            if run.end() - run.start() < RANGE_MIN {
+                run.for_each(|id| batch.delete_cf(&family, key(id)));
+                continue;
+            }
+            let rows = RowRange {
+                cf: CF_SERIES,
+                from: key(*run.start()),
+                to: [key(*run.end()), vec![0]].concat(),
+            };
+            delete_range(&self.db, self.key.shard, &rows)?;
         }
         self.db.write_opt(batch, &synced()).map_err(StorageError::rocks(
             self.key.shard,
