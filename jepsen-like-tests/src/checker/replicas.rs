@@ -76,7 +76,9 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
     }
     let held_series: u64 = copy.values().map(|sum| sum.series).sum();
     let held_samples: u64 = copy.values().map(|sum| sum.samples).sum();
-    (held_series != series || held_samples != samples).then(|| Violation::Owner {
+    // A shard counts labels that ended and came again once for each time, and each time has a sample.
+    let most_series = series + kept.map_or(0, |kept| kept.possible_returns());
+    (!(series..=most_series).contains(&held_series) || held_samples != samples).then(|| Violation::Owner {
         detail: format!(
             "shards hold {held_series} series with {held_samples} samples, reads return {series} with {samples}"
         ),
@@ -164,6 +166,33 @@ mod tests {
             action: Action::Kept(Box::new(kept)),
         });
         assert_eq!(check_replicas(&history), []);
+    }
+
+    #[test]
+    fn only_series_that_can_end_may_be_held_in_several_parts() {
+        let sums = [1, 2].map(|node| (node, vec![sum(1, 7, 3), sum(2, 8, 3)]));
+        for (series, violations) in [(5, 1), (20_000, 0)] {
+            let mut script = Script {
+                operations: script(&sums, 4),
+                now_us: 99,
+            };
+            let sample = |timestamp_ms| Sample {
+                series,
+                timestamp_ms,
+                bits: 1,
+            };
+            let kept = Kept {
+                node: 1,
+                level: Level::Local,
+                extent: Extent::All,
+                began_us: 98,
+                at_ms: 0,
+                samples: (0..4).map(sample).collect(),
+                listed: vec![series],
+            };
+            script.add(Stage::Ok, Action::Kept(Box::new(kept)));
+            assert_eq!(check_replicas(&script.operations).len(), violations);
+        }
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::io::{BufRead, Write};
 use anyhow::{Context as _, Result};
 use serde::{Deserialize, Serialize};
 
-use crate::keeping::{Extent, Order, Sample};
+use crate::keeping::{Extent, KEPT, Order, Sample, tenant_of};
 use crate::values::Batch;
 
 mod fault;
@@ -195,6 +195,13 @@ impl Kept {
     pub fn size(&self) -> (u64, u64) {
         let series: BTreeSet<u32> = self.samples.iter().map(|sample| sample.series).collect();
         (series.len() as u64, self.samples.len() as u64)
+    }
+
+    /// How often at most series have ended and come again. Those of [`KEPT`] are always active.
+    pub fn possible_returns(&self) -> u64 {
+        let series = self.samples.iter().map(|sample| sample.series);
+        let series: Vec<u32> = series.filter(|series| tenant_of(*series) != KEPT).collect();
+        (series.len() - BTreeSet::from_iter(&series).len()) as u64
     }
 
     /// The series that count for the limit of [`crate::keeping::LIMITED`].
