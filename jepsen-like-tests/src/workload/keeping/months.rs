@@ -204,16 +204,19 @@ pub(super) async fn conclude(desk: &Desk) -> Result<()> {
     undo_shortenings(desk).await.context("the last retention")
 }
 
-/// Spreads the limited tenant's quota over the shards, deletes all its active series, and asks for the whole limit on
+/// Moves the limited tenant's quota between the shards, deletes all its active series, and asks for the whole limit on
 /// one shard. The checker judges how much of it was given.
 async fn refill(desk: &Desk) -> Result<()> {
     until_done(desk, Order::MaxSeries(MAX_SERIES)).await?;
-    let pods = (0..8).flat_map(|_| series_of_pod(desk.new_pod(), POD_SERIES / 2));
-    desk.carry_out(Order::Write(desk.page(pods, now_ms()))).await?;
     let active = async || anyhow::Ok(desk.read(Extent::Active).await?.active_series());
-    let series = wait::until_async("the active series", PATIENCE, active).await?;
-    if !series.is_empty() {
-        until_done(desk, Order::Delete(Deletion::whole(series))).await?;
+    // Shards are granted quota, return it, and are granted more.
+    for pods in [8, 1, 8] {
+        let series = (0..pods).flat_map(|_| series_of_pod(desk.new_pod(), MAX_SERIES as u32));
+        desk.carry_out(Order::Write(desk.page(series, now_ms()))).await?;
+        let series = wait::until_async("the active series", PATIENCE, active).await?;
+        if !series.is_empty() {
+            until_done(desk, Order::Delete(Deletion::whole(series))).await?;
+        }
     }
     desk.carry_out(Order::Refill(MAX_SERIES)).await?;
     let pod = desk.new_pod();
@@ -227,6 +230,14 @@ async fn refill(desk: &Desk) -> Result<()> {
         Ok(())
     });
     let _judged_later = refilled.await;
+    // The limit is used up, so series that come back from the past find no room. Some may have ended in between.
+    for _ in 0..3 {
+        let series = series_of_pod(desk.new_pod(), POD_SERIES);
+        for age_ms in [INACTIVE_MS, 0] {
+            desk.carry_out(Order::Write(desk.page(series.clone(), now_ms() - age_ms)))
+                .await?;
+        }
+    }
     Ok(())
 }
 
