@@ -189,16 +189,17 @@ fn deleted_and_expired_series_leave_the_index() {
 #[test]
 fn a_sum_of_deltas_goes_on_after_its_series_has_ended() {
     let mut replica = replica(1_000);
+    let add_two = |part: &mut PartBuilder, timestamp_ms: i64| {
+        let series = part.series(labels(1).as_bytes());
+        let companion = part.series(delta_companion_labels(labels(1).as_bytes()).as_bytes());
+        part.delta(
+            DeltaSeries::New([series, companion]),
+            timestamp_ms,
+            Delta::Float(2.0),
+        );
+    };
     let mut add = |now_ms: i64, timestamp_ms: i64| {
-        let outcome = send(&mut replica, now_ms, |part| {
-            let series = part.series(labels(1).as_bytes());
-            let companion = part.series(delta_companion_labels(labels(1).as_bytes()).as_bytes());
-            part.delta(
-                DeltaSeries::New([series, companion]),
-                timestamp_ms,
-                Delta::Float(2.0),
-            );
-        });
+        let outcome = send(&mut replica, now_ms, |part| add_two(part, timestamp_ms));
         wait_until(&mut replica, now_ms + DAY / 2);
         outcome.duplicates
     };
@@ -206,10 +207,19 @@ fn a_sum_of_deltas_goes_on_after_its_series_has_ended() {
     add(BASE_MS + DAY, BASE_MS + DAY);
     assert_eq!(add(BASE_MS + 2 * DAY, BASE_MS), 1, "a resend adds nothing");
     add(BASE_MS + 3 * DAY, BASE_MS + 5);
+    // History that is imported meanwhile is not what the sum goes on from.
+    let now_ms = BASE_MS + 4 * DAY;
+    write(&mut replica, now_ms, 1..2, BASE_MS - DAY);
+    send(&mut replica, now_ms, |part| add_two(part, now_ms));
     let sums: Vec<(i64, f64)> = read(&replica, "v1")[0].iter().collect();
     assert_eq!(
-        sums,
-        [(BASE_MS, 2.0), (BASE_MS + DAY, 4.0), (BASE_MS + DAY + 1, 6.0)]
+        sums[1..],
+        [
+            (BASE_MS, 2.0),
+            (BASE_MS + DAY, 4.0),
+            (BASE_MS + DAY + 1, 6.0),
+            (now_ms, 8.0)
+        ]
     );
 }
 
@@ -227,7 +237,10 @@ fn start_timestamps_and_exemplars_outlast_the_end_of_series() {
             }
             part.exemplar(0, now_ms, 1.0, &Labels::from_pairs([("trace_id", "t")]).unwrap());
         });
-        wait_until(&mut replica, now_ms + DAY / 2);
+        // The series with the exemplar stays, and its companion ends.
+        replica.append(encode_write_entry(now_ms + DAY / 2, &[]));
+        assert_eq!(read(&replica, "v0")[0].starts.last(), Some(&(now_ms - 7)));
+        replica.node.flush();
     }
     let found = read(&replica, ".+");
     assert_eq!(found.len(), 2);

@@ -146,6 +146,24 @@ impl SeriesTable {
         (self.oldest_ms(id).unwrap_or(i64::MAX), newest_ms)
     }
 
+    /// Whether a series may have samples in an inclusive window.
+    #[inline]
+    pub(crate) fn lives_in(&self, id: u32, (start_ms, end_ms): (i64, i64)) -> bool {
+        let (oldest_ms, newest_ms) = self.life_ms(id.into());
+        oldest_ms <= end_ms && newest_ms >= start_ms
+    }
+
+    /// Those of some series that may.
+    pub(crate) fn living_in(&self, ids: RoaringBitmap, window_ms: (i64, i64)) -> RoaringBitmap {
+        let mut outside = RoaringBitmap::new();
+        ids.iter().for_each(|id| {
+            if !self.lives_in(id, window_ms) {
+                outside.insert(id);
+            }
+        });
+        ids - outside
+    }
+
     /// The id that the next series gets.
     pub(crate) fn next_id(&self) -> u64 {
         self.heads.len() as u64 + 1

@@ -79,6 +79,15 @@ impl Postings {
         self.set().map_or(0, RoaringBitmap::len) + self.list().len() as u64
     }
 
+    /// Whether `wanted` accepts one of its ids that is in `within`.
+    pub(crate) fn any_within(&self, within: &RoaringBitmap, wanted: impl Fn(u32) -> bool) -> bool {
+        // The newest ids are the likeliest.
+        self.list().iter().any(|id| within.contains(*id) && wanted(*id))
+            || self
+                .set()
+                .is_some_and(|set| (set & within).iter().rev().any(wanted))
+    }
+
     /// The ids that any of these has, of those in `within` if it is given. All are joined at once: one after the other,
     /// each would copy what there is so far.
     pub(crate) fn union(all: &[&Self], within: Option<&RoaringBitmap>) -> RoaringBitmap {

@@ -1,5 +1,6 @@
 //! The inverted index of one tenant: label → value → ids of series.
 
+use hashbrown::HashSet;
 use quorate_fault::mutant;
 use quorate_series::{Labels, Matcher, Values, labels::LabelPair};
 use roaring::RoaringBitmap;
@@ -13,6 +14,9 @@ use crate::index::pairs::{NameId, PairId, Pairs};
 const PROBE_MAX: u64 = 256;
 /// A look-up of the values with a given beginning costs as much as testing this many values.
 const SEEK_COST: usize = 8;
+/// To look at the postings of a value costs as much as to look at the labels of this many series.
+const SERIES_PER_VALUE: u64 = 8;
+
 /// All but the highest id, as a range that ends one too early would give.
 fn without_highest(mut ids: RoaringBitmap) -> RoaringBitmap {
     let highest = ids.max();
@@ -116,18 +120,28 @@ impl TenantIndex {
             .map(|(_, name)| name)
     }
 
-    /// The values of a label, sorted, that occur on `within`; on any series when it is `None`.
-    pub(crate) fn values<'a>(
-        &'a self,
+    /// The values of a label, in any order, on those series of `within` that `wanted` accepts. It is asked about few.
+    pub(crate) fn values<'p>(
+        &self,
         name: &str,
-        within: Option<&'a RoaringBitmap>,
-    ) -> impl Iterator<Item = &'a str> {
-        self.pairs
-            .find_name(name)
-            .into_iter()
-            .flat_map(|name| self.pairs.values(name))
-            .filter(move |pair| within.is_none_or(|set| self.postings(*pair).intersects(set)))
-            .map(|pair| self.pairs.value(pair))
+        within: &RoaringBitmap,
+        wanted: impl Fn(u32) -> bool,
+        pairs_of: impl Fn(u32) -> PairIter<'p>,
+    ) -> Vec<&str> {
+        let Some(name) = self.pairs.find_name(name) else {
+            return Vec::new();
+        };
+        if within.len() > SERIES_PER_VALUE * self.pairs.values_len(name) as u64 {
+            let pairs = self.pairs.values(name);
+            let found = pairs.filter(|pair| self.postings(*pair).any_within(within, &wanted));
+            return found.map(|pair| self.pairs.value(pair)).collect();
+        }
+        let mut found = HashSet::new();
+        for id in within {
+            let pair = pairs_of(id).find(|pair| self.pairs.name_of(*pair) == name);
+            found.extend(pair.filter(|pair| !found.contains(pair) && wanted(id)));
+        }
+        found.into_iter().map(|pair| self.pairs.value(pair)).collect()
     }
 
     /// Calls `visit` with each value of a label and the number of series of `within` that have it,
@@ -464,7 +478,12 @@ mod tests {
             expected_names.sort_unstable();
             expected_names.dedup();
             prop_assert_eq!(names, expected_names);
-            let values: Vec<&str> = index.values("x", Some(&within)).collect();
+            let all_ids: RoaringBitmap = (1..=all.len() as u32).collect();
+            let mut values = index.values("x", &within, |_| true, pairs_of);
+            let mut of_wanted = index.values("x", &all_ids, |id| within.contains(id), pairs_of);
+            values.sort_unstable();
+            of_wanted.sort_unstable();
+            prop_assert_eq!(&values, &of_wanted);
             let mut expected_values: Vec<&str> =
                 expected.iter().filter_map(|id| labels_of(*id).get("x")).collect();
             expected_values.sort_unstable();

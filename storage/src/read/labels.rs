@@ -24,7 +24,7 @@ impl Shard {
     ) -> Result<Vec<Labels>, StorageError> {
         let mut labels = self.list(
             (tenant, matcher_sets, (start_ms, end_ms)),
-            |table, _, ids| labels_of(table, ids),
+            |table, _, ids, window_ms| labels_of(table, &table.living_in(ids, window_ms)),
             |block, selection, labels| {
                 block.each(selection, |mut found| {
                     found.labels().map(|found| labels.push(found))
@@ -46,7 +46,8 @@ impl Shard {
     ) -> Result<Vec<String>, StorageError> {
         let names: BTreeSet<String> = self.list(
             (tenant, matcher_sets, (start_ms, end_ms)),
-            |table, index, ids| {
+            |table, index, ids, window_ms| {
+                let ids = &table.living_in(ids, window_ms);
                 if index.are_few(ids) {
                     return distinct(labels_of(table, ids).iter().flatten().map(|(name, _)| name));
                 }
@@ -68,14 +69,10 @@ impl Shard {
     ) -> Result<Vec<String>, StorageError> {
         let mut values: Vec<String> = self.list(
             (tenant, matcher_sets, (start_ms, end_ms)),
-            |table, index, ids| {
-                if index.are_few(ids) {
-                    return distinct(labels_of(table, ids).iter().filter_map(|labels| labels.get(name)));
-                }
-                index
-                    .values(name, index.unless_all(ids))
-                    .map(str::to_owned)
-                    .collect()
+            |table, index, ids, window_ms| {
+                let lives = |id| table.lives_in(id, window_ms);
+                let values = index.values(name, &ids, lives, |id| table.pairs_of(id.into()));
+                values.into_iter().map(str::to_owned).collect()
             },
             |block, selection, values| block.add_values(selection, name, values),
         )?;
@@ -84,11 +81,12 @@ impl Shard {
         Ok(values)
     }
 
-    /// What `in_memory` makes of the series that are there, under the lock, and `on_disk` adds for each block.
+    /// What `in_memory` makes of the series that were active in the window's spans, under the lock, and what `on_disk`
+    /// adds for each block.
     fn list<T: Default>(
         &self,
         (tenant, matcher_sets, (start_ms, end_ms)): (&str, &[Vec<Matcher>], (i64, i64)),
-        in_memory: impl FnOnce(&SeriesTable, &TenantIndex, &RoaringBitmap) -> T,
+        in_memory: impl FnOnce(&SeriesTable, &TenantIndex, RoaringBitmap, (i64, i64)) -> T,
         on_disk: impl Fn(&BlockReader<'_>, Selection<'_>, &mut T) -> Result<(), StorageError>,
     ) -> Result<T, StorageError> {
         self.check_poison()?;
@@ -102,10 +100,10 @@ impl Shard {
         let window_ms = (start_ms.max(state.cut_ms(tenant)), end_ms);
         let mut ids = RoaringBitmap::new();
         for matchers in matcher_sets {
-            ids |= Self::resolve(&state, tenant, matchers, window_ms);
+            ids |= Self::resolve_by_spans(&state, tenant, matchers, window_ms);
         }
         let index = state.table.index_of(tenant);
-        let mut found = index.map_or_else(T::default, |index| in_memory(&state.table, index, &ids));
+        let mut found = index.map_or_else(T::default, |index| in_memory(&state.table, index, ids, window_ms));
         let (flushed, deleted) = (state.flushed.clone(), state.deleted.clone());
         drop(state);
         for block in self.disk_index(&flushed).blocks(tenant, window_ms) {
@@ -126,8 +124,8 @@ fn labels_of(table: &SeriesTable, ids: &RoaringBitmap) -> Vec<Labels> {
     ids.iter().filter_map(|id| table.labels(u64::from(id))).collect()
 }
 
-/// Sorted, each once.
-fn distinct<'t, T: FromIterator<String>>(texts: impl Iterator<Item = &'t str>) -> T {
+/// Each once.
+fn distinct<'t>(texts: impl Iterator<Item = &'t str>) -> BTreeSet<String> {
     BTreeSet::from_iter(texts)
         .into_iter()
         .map(str::to_owned)

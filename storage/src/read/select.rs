@@ -108,7 +108,11 @@ impl Shard {
             .blocks(tenant, window_ms)
             .next()
             .is_some();
-        if on_disk || !ids.is_disjoint(state.table.ended()) {
+        let wants_starts = !needs.without_starts && needs.labels.is_none();
+        let any_starts = wants_starts && state.table.index_of(tenant).is_some_and(starts::any);
+        // Start timestamps may have ended before their series.
+        let starts_ended = any_starts && state.table.ended_ms() >= Some(start_ms);
+        if on_disk || starts_ended || !ids.is_disjoint(state.table.ended()) {
             let view = View::new(self, &state, window_ms);
             let begun = Self::begin_joined(&state, (tenant, matchers), (&ids, view), needs, limits)?;
             drop(state);
@@ -133,7 +137,6 @@ impl Shard {
         selected.reserve_exact(ids.len());
         let mut bytes = 0;
         let take = |id: u32| hold(&state, &view, id, needs.newest_only);
-        let any_starts = !needs.without_starts && needs.labels.is_none() && starts::any(index);
         for (at, id) in ids.iter().copied().enumerate() {
             if !needs.newest_only && at.is_multiple_of(PREFETCH_SERIES) {
                 table.prefetch_chunks(&ids[at..ids.len().min(at + PREFETCH_SERIES)], start_ms);
@@ -159,26 +162,27 @@ impl Shard {
         state: &State,
         tenant: &str,
         matchers: &[Matcher],
+        window_ms: (i64, i64),
+    ) -> RoaringBitmap {
+        let ids = Self::resolve_by_spans(state, tenant, matchers, window_ms);
+        state.table.living_in(ids, window_ms)
+    }
+
+    /// The same with those that were active in the window's spans, but only before or after it.
+    pub(super) fn resolve_by_spans(
+        state: &State,
+        tenant: &str,
+        matchers: &[Matcher],
         (start_ms, end_ms): (i64, i64),
     ) -> RoaringBitmap {
         let table = &state.table;
-        let Some(index) = table.index_of(tenant) else {
+        let Some(index) = table.index_of(tenant).filter(|index| !index.rules_out(matchers)) else {
             return RoaringBitmap::new();
         };
-        if index.rules_out(matchers) {
-            return RoaringBitmap::new();
-        }
         let active = state.activity.within(start_ms, end_ms);
         let mut ids = index.resolve(matchers, Some(&*active), |id| table.pairs_of(u64::from(id)));
         starts::leave_out(index, matchers, &mut ids);
-        let mut outside = RoaringBitmap::new();
-        ids.iter().for_each(|id| {
-            let (oldest_ms, newest_ms) = table.life_ms(u64::from(id));
-            if oldest_ms > end_ms || newest_ms < start_ms {
-                outside.insert(id);
-            }
-        });
-        ids - outside
+        ids
     }
 }
 

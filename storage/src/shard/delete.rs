@@ -178,12 +178,7 @@ fn matching(state: &State, deletion: &Deletion) -> RoaringBitmap {
 
 /// Leaves only series that may have samples in the window, and lists them.
 fn matching_in_window(state: &State, series: &mut RoaringBitmap, start_ms: i64, end_ms: i64) -> Vec<u64> {
-    let table = &state.table;
-    let inside = |id: &u32| {
-        let (oldest_ms, newest_ms) = table.life_ms(u64::from(*id));
-        oldest_ms <= end_ms && newest_ms >= start_ms
-    };
-    *series = series.iter().filter(inside).collect();
+    *series = state.table.living_in(std::mem::take(series), (start_ms, end_ms));
     series.iter().map(u64::from).collect()
 }
 

@@ -67,23 +67,27 @@ impl PartRun<'_> {
         Ok(sums.stored)
     }
 
-    /// The newest time of a series, and its sample there if a delta like this one can be added to it. A series without
-    /// samples goes on where the last one with its labels ended.
+    /// The newest time of a series, and its sample there if a delta like this one can be added to it. A series goes on
+    /// where one with its labels ended, if that is later.
     fn newest_sum(
         &mut self,
         table: &SeriesTable,
         id: u64,
         row: &DeltaRow<'_>,
     ) -> Result<(i64, Option<Stored>), StorageError> {
-        let Some(head) = table.head(id).filter(|head| head.newest_ms != i64::MIN) else {
-            return Ok(self
-                .newest_of_ended(table, id, row.timestamp_ms)?
-                .unwrap_or((i64::MIN, None)));
+        let Some(head) = table.head(id) else {
+            return Ok((i64::MIN, None));
         };
         let newest_ms = head.newest_ms;
+        if newest_ms < self.rules.ended_ms
+            && let Some(ended) = self.newest_of_ended(table, id, row.timestamp_ms.max(newest_ms))?
+            && ended.0 > newest_ms
+        {
+            return Ok(ended);
+        }
         let stored = match row.value {
             // Before the cut, one replica may still have what another has dropped.
-            _ if newest_ms < self.rules.cut_ms => None,
+            _ if newest_ms == i64::MIN || newest_ms < self.rules.cut_ms => None,
             Value::Float(_) if self.newest_is_known(id) => Some(Stored::Float(head.newest_bits)),
             Value::Float(_) => self
                 .lookup_float((head, table.blocks()), id, newest_ms)?

@@ -40,6 +40,10 @@ pub(super) fn apply_extras(
         extras.counts.count(verdict);
     }
     for row in &part.metadata {
+        // What is known is newer than history.
+        if part.backfill && extras.metadata.get(part.tenant, row.family).is_some() {
+            continue;
+        }
         match extras
             .metadata
             .set(part.tenant, row, limits.max_metadata_per_shard)

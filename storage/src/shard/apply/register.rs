@@ -14,7 +14,6 @@ use crate::shard::State;
 pub(super) struct Registration<'a> {
     pub(super) part: &'a PartView<'a>,
     limits: Limits,
-    quota: u64,
     /// Whether the shard's own limit is reached, and not only the tenant's.
     is_full: bool,
 }
@@ -54,7 +53,6 @@ impl<'a> Registration<'a> {
         Ok(Self {
             part,
             limits,
-            quota,
             is_full,
         })
     }
@@ -89,12 +87,9 @@ impl<'a> Registration<'a> {
                 format!("{}: the shard has its maximum of {max} {series}", labels())
             });
         } else {
-            let (tenant, quota) = (self.part.tenant, self.quota);
+            let tenant = self.part.tenant;
             outcome.reject(RejectReason::TenantSeriesLimit, || {
-                format!(
-                    "{}: tenant {tenant} has used up its quota of {quota} {series} on the shard",
-                    labels()
-                )
+                format!("{}: tenant {tenant} has reached its limit of {series}", labels())
             });
         }
     }
