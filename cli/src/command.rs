@@ -6,7 +6,6 @@ use crate::check::CheckData;
 
 /// A command with its arguments.
 #[derive(Debug, clap::Subcommand)]
-#[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub enum Command {
     /// Check a node's configuration file, or print an example of one.
     #[command(subcommand)]

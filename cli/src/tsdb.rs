@@ -95,7 +95,7 @@ fn as_json(answer: &CardinalityResponse) -> Value {
 
 fn describe(answer: &CardinalityResponse) -> String {
     let mut out = format!(
-        "Node {}, {} shards: {} active series (a sample in the last hour) of {} registered; {} label pairs.\n\n",
+        "Node {}, {} shards: {} active series of {} registered; {} label pairs.\n\n",
         answer.node, answer.shards, answer.active_series, answer.registered_series, answer.label_pairs
     );
     if let Some(memory) = &answer.memory {
@@ -268,7 +268,7 @@ mod tests {
             ..CardinalityResponse::default()
         });
         for part in [
-            "Node 3, 8 shards: 90 active series (a sample in the last hour) of 95 registered",
+            "Node 3, 8 shards: 90 active series of 95 registered",
             "64.0",
             "1.5",
             "node_load1",

@@ -34,7 +34,9 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("replica", &["fault", "raft-log", "storage"]),
     (
         "cluster",
-        &["fault", "proto", "ring", "raft-log", "storage", "api", "replica"],
+        &[
+            "fault", "series", "proto", "ring", "raft-log", "storage", "api", "replica",
+        ],
     ),
     ("config", &["yaml", "series", "ingest", "query", "api"]),
     ("metrics", &["api", "config"]),

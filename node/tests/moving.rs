@@ -100,7 +100,7 @@ fn the_past_is_filled_in_and_what_is_refused_fails_the_import() {
     for part in [
         "15 samples are stored",
         "5 were refused as too_old",
-        "retention=",
+        "raise `retention`",
         "--start",
     ] {
         has(&refused, part);
@@ -289,8 +289,8 @@ fn prometheus_gets_everything_in_spite_of_lost_answers_and_a_killed_export() {
             };
             requests += 1;
             refused += usize::from(status == 400);
-            // The first request is the metadata, and an hour takes three.
-            if [6, 9].contains(&requests) {
+            // The first request is the metadata, an hour takes three, and two probes follow each that is refused.
+            if [8, 13].contains(&requests) {
                 return export.kill().ok();
             }
             let status = if requests == 3 { 502 } else { status };
@@ -307,7 +307,7 @@ fn prometheus_gets_everything_in_spite_of_lost_answers_and_a_killed_export() {
     assert!(runs[2].status.success(), "{last}");
     has(&said(&runs[0]), "502 Bad Gateway");
     has(&last, "an interrupted export goes on");
-    assert_eq!(refused, 3, "three requests are sent twice");
+    assert_eq!(refused, 9, "three requests are sent twice, and probed");
     assert_eq!(
         number(&prometheus.address, "sum(count_over_time(litres[1d]))"),
         Some(96_000.0)

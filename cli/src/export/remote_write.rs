@@ -1,5 +1,7 @@
 //! Requests of remote write 1.0, with the exact bits of every value.
 
+use std::ops::Range;
+
 use prost::Message as _;
 use prost::encoding::{WireType, encode_key, encode_varint};
 use quorate_client::histogram::Count;
@@ -18,12 +20,19 @@ const RUN_HISTOGRAMS: usize = 50;
 pub(super) struct Body {
     pub(super) bytes: Vec<u8>,
     pub(super) samples: u64,
-    exemplar_bytes: usize,
+    /// Where the series with several samples lie in `bytes`. Prometheus takes a single sample a second time.
+    long_series: Vec<Range<usize>>,
 }
 
 impl Body {
     /// Adds a `prometheus.TimeSeries`.
     pub(super) fn push(&mut self, labels: &LabelSet, run: Option<&Run<'_>>, exemplars: &[Exemplar]) {
+        // Prometheus takes the exemplars of a `TimeSeries` before its histograms, and drops those of an unknown series.
+        if matches!(run, Some(Run::Histograms(_))) && !exemplars.is_empty() {
+            self.push(labels, run, &[]);
+            return self.push(labels, None, exemplars);
+        }
+        let (from, samples) = (self.bytes.len(), self.samples);
         let (mut series, mut field) = (Vec::with_capacity(256), Vec::new());
         for (name, value) in labels.iter() {
             field.clear();
@@ -51,27 +60,29 @@ impl Body {
             }
             None => {}
         }
-        let without_exemplars = self.bytes.len() + series.len();
         for exemplar in exemplars {
             push_bytes(&mut series, 3, &exemplar.encode_to_vec());
         }
         push_bytes(&mut self.bytes, 1, &series);
-        self.exemplar_bytes += self.bytes.len() - without_exemplars;
+        if self.samples > samples + 1 {
+            self.long_series.push(from..self.bytes.len());
+        }
+    }
+
+    /// Requests with its first and its last series alone, which a Prometheus refuses if it has taken the whole.
+    pub(super) fn probes(&self) -> impl Iterator<Item = &[u8]> {
+        let mut series = self.long_series.iter();
+        let ends = series.next().into_iter().chain(series.next_back());
+        ends.map(|series| &self.bytes[series.clone()])
     }
 
     pub(super) fn push_metadata(&mut self, metadata: &MetricMetadata) {
         push_bytes(&mut self.bytes, 3, &metadata.encode_to_vec());
     }
 
-    /// Whether it has enough samples. Exemplars don't count: a later run has to end the request at the same series,
-    /// and the cluster may have dropped some by then.
+    /// Whether it has enough samples or bytes.
     pub(super) fn is_full(&self) -> bool {
-        self.samples >= REQUEST_SAMPLES || self.bytes.len() - self.exemplar_bytes >= REQUEST_BYTES
-    }
-
-    /// Whether it has enough bytes of any kind.
-    pub(super) fn is_large(&self) -> bool {
-        self.bytes.len() >= REQUEST_BYTES
+        self.samples >= REQUEST_SAMPLES || self.bytes.len() >= REQUEST_BYTES
     }
 }
 

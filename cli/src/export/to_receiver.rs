@@ -1,12 +1,12 @@
 //! An export by remote write: hour by hour, since a Prometheus takes nothing that is further behind its newest sample.
 //!
-//! Prometheus refuses a request that it gets twice. So the position is saved before each request, and a later run
-//! makes the same request of it: the only one of which it is unknown whether it arrived.
+//! Prometheus refuses a request that it gets twice. So the position is saved before each request, with the series at
+//! which that ends. A later run ends a request there too, so that a refusal covers nothing that is new to the receiver.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use quorate_client::{Exemplar, LabelSet, MetricMetadata, SeriesData};
 use quorate_series::show_time_ms;
 use serde::{Deserialize, Serialize};
@@ -27,9 +27,25 @@ pub(super) struct Position {
     /// The piece that is being sent. All before it have arrived.
     piece: Option<Piece>,
     /// The last round and series of it that have arrived.
-    sent: Option<(usize, Vec<(String, String)>)>,
-    /// Whether the next request may have arrived too.
-    in_doubt: bool,
+    sent: Option<SavedPlace>,
+    /// The last that may have arrived, if that is a later one.
+    in_doubt: Option<SavedPlace>,
+}
+
+/// A round, and the labels of a series in it.
+type Place<'a> = (usize, &'a LabelSet);
+type SavedPlace = (usize, Vec<(String, String)>);
+
+fn saved((round, labels): Place<'_>) -> SavedPlace {
+    let labels = labels
+        .iter()
+        .map(|(name, value)| (name.to_owned(), value.to_owned()));
+    (round, labels.collect())
+}
+
+/// Whether a place is not behind a saved one.
+fn is_within((round, labels): Place<'_>, end: Option<&SavedPlace>) -> bool {
+    end.is_some_and(|(last_round, last)| (round, labels) <= (*last_round, &LabelSet::from_iter(last.clone())))
 }
 
 struct Export<'a> {
@@ -56,7 +72,7 @@ pub(super) async fn export(job: &mut Job<Position>, receiver: Receiver) -> anyho
     let job = &*export.job;
     match &job.state.position {
         _ if sent.is_ok() => {}
-        Position { in_doubt: false, .. } if job.state.samples == 0 => job.forget(),
+        Position { in_doubt: None, .. } if job.state.samples == 0 => job.forget(),
         // What is in memory is more exact than what was saved before the last request.
         _ => job.save()?,
     }
@@ -107,7 +123,6 @@ impl Export<'_> {
     async fn piece(&mut self, piece: &Piece, found: &[SeriesData]) -> anyhow::Result<()> {
         self.describe(&piece.metrics).await?;
         let sent = self.job.state.position.sent.clone();
-        let sent = sent.map(|(round, labels)| (round, LabelSet::from_iter(labels)));
         let mut left: Vec<_> = found
             .iter()
             .map(|series| (&series.labels, runs(series).peekable()))
@@ -118,11 +133,16 @@ impl Export<'_> {
             for (labels, runs) in &mut left {
                 let Some(run) = runs.next() else { continue };
                 let exemplars = due(&mut self.exemplars, labels, run.last_ms());
-                if sent
-                    .as_ref()
-                    .is_some_and(|sent| (round, *labels) <= (sent.0, &sent.1))
-                {
+                if is_within((round, labels), sent.as_ref()) {
                     continue;
+                }
+                let in_doubt = self.job.state.position.in_doubt.as_ref();
+                let ends_doubt = in_doubt.is_some() && !is_within((round, labels), in_doubt);
+                if let Some(last) = last.filter(|_| ends_doubt && body.samples > 0) {
+                    self.send(piece, std::mem::take(&mut body), (round, last)).await?;
+                }
+                if ends_doubt {
+                    self.job.state.position.in_doubt = None;
                 }
                 self.job.note_series(labels);
                 body.push(labels, Some(&run), &exemplars);
@@ -141,34 +161,51 @@ impl Export<'_> {
         Ok(())
     }
 
-    async fn send(
-        &mut self,
-        piece: &Piece,
-        body: Body,
-        (round, last): (usize, &LabelSet),
-    ) -> anyhow::Result<()> {
-        let mut in_doubt = std::mem::replace(&mut self.job.state.position.in_doubt, true);
+    async fn send(&mut self, piece: &Piece, body: Body, last: Place<'_>) -> anyhow::Result<()> {
+        let earlier = self.job.state.position.in_doubt.clone();
+        let mut in_doubt = earlier.is_some();
+        self.job
+            .state
+            .position
+            .in_doubt
+            .get_or_insert_with(|| saved(last));
         self.job.save()?;
         let taken = self.receiver.send(&body.bytes, &mut in_doubt).await;
-        self.job.state.position.in_doubt = in_doubt && taken.is_err();
+        if taken.is_ok() || !in_doubt {
+            self.job.state.position.in_doubt = earlier;
+        }
         let at = show_time_ms(piece.start_ms);
         if !taken.with_context(|| format!("can't send the samples from {at} on"))? {
+            self.check_arrival(&body)
+                .await
+                .with_context(|| format!("can't send the samples from {at} on"))?;
             warn(format_args!(
                 "a request with {} from {at} on was sent again and refused as out of order, as Prometheus \
                  does if the first try has arrived",
                 counted(body.samples, "sample")
             ));
         }
-        let labels = last
-            .iter()
-            .map(|(name, value)| (name.to_owned(), value.to_owned()));
-        self.job.state.position.sent = Some((round, labels.collect()));
+        self.job.state.position.sent = Some(saved(last));
         self.job.state.samples += body.samples;
         let (start_ms, end_ms) = self.job.times_ms().into_inner();
         self.job.show(
             (piece.start_ms - start_ms) as f64 / (end_ms - start_ms + 1) as f64,
             &at,
         );
+        Ok(())
+    }
+
+    /// Fails if a request that was refused as out of order can't have arrived before: the receiver takes a part of it.
+    async fn check_arrival(&mut self, body: &Body) -> anyhow::Result<()> {
+        for probe in body.probes() {
+            if self.receiver.send(probe, &mut true).await? {
+                self.job.state.position.in_doubt = None;
+                bail!(
+                    "the receiver refuses them as out of order, because it has newer samples of some of their series; \
+                     a Prometheus needs an out_of_order_time_window as long as the history"
+                );
+            }
+        }
         Ok(())
     }
 
@@ -194,7 +231,7 @@ impl Export<'_> {
             if !exemplars.is_empty() {
                 body.push(&labels, None, &exemplars);
             }
-            if body.is_large() {
+            if body.is_full() {
                 self.send_extras(std::mem::take(&mut body))
                     .await
                     .context("can't send exemplars")?;

@@ -1,5 +1,6 @@
 //! Blocks of a Prometheus data directory: index (version 2), chunk segments, tombstones.
 
+use std::collections::BTreeMap;
 use std::collections::HashMap;
 use std::fs::File;
 use std::io::{BufReader, Read as _, Seek as _, SeekFrom};
@@ -33,6 +34,33 @@ pub(super) struct BlockMeta {
     pub(super) max_time: i64,
     #[serde(default)]
     pub(super) stats: BlockStats,
+    #[serde(default)]
+    thanos: ThanosMeta,
+}
+
+/// What Thanos and Mimir add to it.
+#[derive(Debug, Clone, Default, Deserialize)]
+struct ThanosMeta {
+    /// The external labels of the server that wrote the block.
+    labels: Option<BTreeMap<String, String>>,
+}
+
+impl BlockMeta {
+    /// Gives a series the block's external labels that it lacks. Without them, the series of several servers would be one.
+    pub(super) fn add_external_labels(&self, labels: &mut Vec<(String, String)>) {
+        // Mimir keeps the tenant and the compactor's shard in labels of this kind.
+        for (name, value) in self
+            .thanos
+            .labels
+            .iter()
+            .flatten()
+            .filter(|(name, _)| !name.starts_with("__"))
+        {
+            if let Err(at) = labels.binary_search_by(|(own, _)| own.cmp(name)) {
+                labels.insert(at, (name.clone(), value.clone()));
+            }
+        }
+    }
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -431,5 +459,19 @@ mod tests {
         std::fs::write(directory.path().join("index"), [0; 100]).unwrap();
         let error = Block::open(directory.path()).err().unwrap();
         assert!(format!("{error:#}").contains("it is no index"), "{error:#}");
+    }
+
+    #[test]
+    fn series_get_the_external_labels_of_a_block_of_thanos() {
+        let meta = r#"{"ulid":"A","minTime":1,"maxTime":2,"thanos":{"labels":{"__org_id__":"t","cluster":"eu","job":"x"}}}"#;
+        let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
+        let mut labels = vec![pair("__name__", "up"), pair("job", "n")];
+        serde_json::from_str::<BlockMeta>(meta)
+            .unwrap()
+            .add_external_labels(&mut labels);
+        assert_eq!(
+            labels,
+            [pair("__name__", "up"), pair("cluster", "eu"), pair("job", "n")]
+        );
     }
 }

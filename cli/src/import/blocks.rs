@@ -89,6 +89,7 @@ impl Import {
             series.histograms.sort_by_key(|histogram| histogram.timestamp);
             series.histograms.dedup_by_key(|histogram| histogram.timestamp);
             self.leave_out_unwanted(&mut series);
+            meta.add_external_labels(&mut series.labels);
             self.add(&series).await?;
             self.progress.show(&self.sender.totals);
             if self.sender.totals.answered() >= self.saved + SAVE_SAMPLES {

@@ -49,11 +49,15 @@ impl Totals {
     pub(crate) fn advice(&self) -> impl Iterator<Item = &'static str> {
         self.refused.keys().filter_map(|reason| match reason.as_str() {
             "too_old" => Some(
-                "to keep older samples, raise the retention and run the command again: \
-                 quorate cluster limits set retention=400d\nto leave them out, give a later --start",
+                "to keep older samples, raise `retention` beyond their age and run the command again; `quorate cluster limits show` \
+                 has that of all tenants, and with --for a tenant's own\nto leave them out, give a later --start",
             ),
             "out_of_order" => Some(
                 "to fill in the past of series that have newer samples, upgrade all nodes and run `quorate cluster finalize`",
+            ),
+            "too_far_ahead" => Some("OpenMetrics has times in seconds; to leave samples out, give an earlier --end"),
+            "series_limit" | "tenant_series_limit" => Some(
+                "only series with a sample in the last 5 hours count for the limit: to store the older ones first, give --end now-5h",
             ),
             "duplicate_timestamp" => Some(
                 "a stored sample never changes: delete it first, or leave its time out with --start and --end",

@@ -66,6 +66,12 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
                 .iter()
                 .map(|change| parse(change))
                 .collect::<anyhow::Result<Vec<_>>>()?;
+            if of.is_none() && std::env::var_os("QUORATE_TENANT").is_some_and(|tenant| !tenant.is_empty()) {
+                print::warnings(&[
+                    "this changes the limits of all tenants in spite of QUORATE_TENANT; --for names one"
+                        .to_owned(),
+                ]);
+            }
             let client = nodes.client().await?;
             let change = changes.iter().rfind(|(name, _)| name == RETENTION.name);
             let retention_ms = change.and_then(|(_, ms)| *ms);

@@ -8,9 +8,8 @@ use quorate_api::{
 };
 use quorate_storage::{self as storage, Shard, Sizes, StorageError};
 
-/// A series counts as active for this long after its newest sample, by its shard's log time: about how
-/// long Prometheus keeps a series in its head.
-const ACTIVE_MS: i64 = 60 * 60 * 1000;
+/// Churn counts a series as ended this long after its newest sample, by its shard's log time.
+const ENDED_MS: i64 = 60 * 60 * 1000;
 /// How far back churn is looked for.
 const CHURN_MS: i64 = 24 * 60 * 60 * 1000;
 /// At most this many bytes of chunks are read over all shards, but always the newest generation of each.
@@ -37,7 +36,7 @@ pub(super) fn cardinality(
     let mut answer = Cardinality {
         head: head(&series, limit),
         registered_series: series.registered_series,
-        churn: churn(&storage::Churn::of(shards, tenant, CHURN_MS, ACTIVE_MS)?, limit),
+        churn: churn(&storage::Churn::of(shards, tenant, CHURN_MS, ENDED_MS)?, limit),
         memory: SeriesMemory {
             series: memory.series,
             labels: memory.labels,
@@ -63,7 +62,9 @@ pub(super) fn cardinality(
 fn counted(shards: &[Arc<Shard>], tenant: &str) -> storage::Cardinality {
     let mut sum = storage::Cardinality::default();
     for shard in shards {
-        let since_ms = shard.stats().now_ms.saturating_sub(ACTIVE_MS);
+        // The limits count from the beginning of the span before the current one.
+        let span = shard.now_ms().div_euclid(storage::ACTIVITY_SPAN_MS);
+        let since_ms = (span - 1).saturating_mul(storage::ACTIVITY_SPAN_MS);
         sum.add(shard, tenant, since_ms);
     }
     sum

@@ -1,5 +1,6 @@
 //! The way of a request through the node that received it: place, forward, resolve, reply.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
@@ -322,9 +323,14 @@ impl WritePath {
             return Ok(false);
         }
         let without_id = |s: &&Placed| matches!(s.name, Name::New(at) if !registered(&outcome.new_ids, at));
-        let wanted = series.iter().filter(without_id).count() as u64;
+        // A request may name a series many times.
+        let wanted: HashSet<u128> = series
+            .iter()
+            .filter(without_id)
+            .map(|series| series.key)
+            .collect();
         self.commands
-            .raise_quota(shard, placer.tenant, wanted, deadline)
+            .raise_quota(shard, placer.tenant, wanted.len() as u64, deadline)
             .await
     }
 

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use quorate_api::{INPUTS_SUFFIX, LIMITS};
 use quorate_fault::mutant;
 use quorate_raft_log::GroupId;
+use quorate_series::show_duration_ms;
 use quorate_storage::TenantRetentions;
 use serde::{Deserialize, Serialize};
 
@@ -270,10 +271,17 @@ fn check(tenant: Option<&str>, name: &str, value: Option<u64>) -> Result<(), Str
     }
     match value {
         None if tenant.is_none() => Err(format!("{name} of all tenants has no default to go back to")),
-        Some(value) if !(limit.least..=limit.most).contains(&value) => Err(format!(
-            "expected {name} from {} to {}, found {value}",
-            limit.least, limit.most
-        )),
+        Some(value) if !(limit.least..=limit.most).contains(&value) => {
+            let show = |value: u64| {
+                if limit.is_time {
+                    show_duration_ms(value)
+                } else {
+                    value.to_string()
+                }
+            };
+            let [least, most, value] = [limit.least, limit.most, value].map(show);
+            Err(format!("expected {name} from {least} to {most}, found {value}"))
+        }
         _ => Ok(()),
     }
 }
