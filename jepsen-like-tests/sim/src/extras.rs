@@ -103,10 +103,15 @@ impl Kept {
             .any(|exemplar| exemplar.id == id)
     }
 
+    /// Whether the tenant has metadata of this family.
+    pub fn has_family(&self, tenant: usize, family: u32) -> bool {
+        self.families.contains_key(&(tenant, family))
+    }
+
     /// Takes what is said of a family, if it is known or there is room.
     pub fn describe(&mut self, tenant: usize, family: u32, revision: u32, most: u64) {
         let known = self.families.keys().filter(|(of, _)| *of == tenant).count() as u64;
-        if known < most || self.families.contains_key(&(tenant, family)) {
+        if known < most || self.has_family(tenant, family) {
             self.families.insert((tenant, family), revision);
         }
     }

@@ -333,7 +333,10 @@ impl Model {
                 kept.push(part.tenant, exemplar, limits.max_exemplars_per_shard);
             }
             for (family, revision) in &part.families {
-                kept.describe(part.tenant, *family, *revision, limits.max_metadata_per_shard);
+                // History does not replace the metadata of a known family.
+                if !(part.backfill && kept.has_family(part.tenant, *family)) {
+                    kept.describe(part.tenant, *family, *revision, limits.max_metadata_per_shard);
+                }
             }
         });
     }

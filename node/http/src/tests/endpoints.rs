@@ -137,7 +137,8 @@ fn the_configuration_is_shown() {
     let flags = json(&server.get("/api/v1/status/flags"));
     assert_eq!(flags["data"]["read-max-concurrent"], "20");
     let info = json(&server.get("/api/v1/status/runtimeinfo"));
-    assert_eq!(info["data"]["storageRetention"], "15d");
+    // The retention in force is the cluster's, not the 15 days of the configuration.
+    assert_eq!(info["data"]["storageRetention"], "5ms");
     assert_eq!(info["data"]["startTime"], "2023-11-14T22:13:20.123Z");
 }
 
