@@ -65,18 +65,18 @@ sim: ## Simulate clusters under faults, seed by seed: make sim ARGS="--seed 482"
 	@$(CARGO) build $(LOCKED) --package quorate-sim --package quorate-proto --bin sim
 	@exec "$(dir $(QUORATE))sim" $(ARGS)
 
-# The tests of the watch group, which have its simulation, with planted bugs.
-.PHONY: watch-mutant
-watch-mutant:
-	@program=$$($(CARGO) test $(LOCKED) --package quorate-watch --package quorate-node --package quorate-proto --lib --no-run \
-		--config .cargo/mutants.toml --features quorate-watch/mutants --message-format json-render-diagnostics | \
-		sed -n 's/.*"executable":"\([^"]*quorate_watch-[^"]*\)".*/\1/p') && \
-		ln -f "$$program" "$(dir $(QUORATE))watch-mutant"
+# The tests of the rules group, which have its simulation, with planted bugs.
+.PHONY: ruler-mutant
+ruler-mutant:
+	@program=$$($(CARGO) test $(LOCKED) --package quorate-ruler --package quorate-node --package quorate-proto --lib --no-run \
+		--config .cargo/mutants.toml --features quorate-ruler/mutants --message-format json-render-diagnostics | \
+		sed -n 's/.*"executable":"\([^"]*quorate_ruler-[^"]*\)".*/\1/p') && \
+		ln -f "$$program" "$(dir $(QUORATE))ruler-mutant"
 
 .PHONY: mutants
 mutants: ## Run every planted bug, and print which checker caught it: make mutants ARGS="--repeat 3"
 	@scripts/setup.sh test
-	@$(MAKE) --no-print-directory quorate-mutant watch-mutant
+	@$(MAKE) --no-print-directory quorate-mutant ruler-mutant
 	@$(CARGO) build $(LOCKED) --package quorate-jepsen-like-tests --package quorate-proto --bin mutants
 	@exec "$(dir $(QUORATE))mutants" $(ARGS)
 
@@ -91,11 +91,11 @@ test: ## Run every test
 	@$(CARGO) test $(LOCKED) --workspace --doc --quiet
 	@if command -v cargo-nextest >/dev/null; then \
 		$(CARGO) nextest run $(LOCKED) --workspace --no-run && \
-		scripts/page.sh test && \
+		scripts/ui.sh test && \
 		$(CARGO) nextest run $(LOCKED) --workspace; \
 	else \
 		$(CARGO) test $(LOCKED) --workspace --lib --bins --tests --examples --no-run && \
-		scripts/page.sh test && \
+		scripts/ui.sh test && \
 		$(CARGO) test $(LOCKED) --workspace --lib --bins --tests --examples; \
 	fi
 
@@ -133,15 +133,15 @@ check: ## Check format, lints, documentation, import direction and licences; cha
 	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(LOCKED) --workspace --no-deps
 	@$(CARGO) test $(LOCKED) --workspace --test architecture --test documentation
 	@if command -v cargo-deny >/dev/null; then $(CARGO) deny --offline check bans licenses sources; fi
-	@scripts/page.sh check
+	@scripts/ui.sh check
 
-.PHONY: page
-page: ## Build the page that nodes serve, after a change in page/
-	@scripts/page.sh build
+.PHONY: ui
+ui: ## Build the web UI that nodes serve, after a change in ui/
+	@scripts/ui.sh build
 
 .PHONY: pictures
 pictures: build ## Take the README's picture of the page anew, from a cluster that gets samples
-	@scripts/page.sh pictures
+	@scripts/ui.sh pictures
 
 .PHONY: fix
 fix: ## Format, and let clippy repair what it can

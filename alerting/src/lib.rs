@@ -1,6 +1,6 @@
 //! Rules, alerts and notifications as pure functions: what fires, who is told, and in which words.
 //!
-//! Time is an argument, and nothing here reads or sends anything. `node/watch` evaluates rules by this crate, keeps the
+//! Time is an argument, and nothing here reads or sends anything. `node/ruler` evaluates rules by this crate, keeps the
 //! state in a Raft group, and sends what it says.
 
 mod go;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use quorate_collect::{Agent, AgentOptions, Receivers};
+use quorate_agent::{Agent, AgentOptions, Receivers};
 use quorate_config::Config;
 use quorate_outgoing::{Client, HttpConfig, Secret};
 use tokio::signal::unix::{SignalKind, signal};

@@ -1,14 +1,14 @@
 //! The rules and receivers that a new cluster begins with.
 
 use quorate_alerting::rules::Reading;
-use quorate_api::WatchRequest;
+use quorate_api::RulerRequest;
 use quorate_config::Config;
 
 use crate::files::read_notify_file;
 use crate::rules::sources::{Naming, RuleSet};
 
 /// Rules and receivers that a new cluster begins with. Warnings go to the log.
-pub fn seed(config: &Config) -> anyhow::Result<Vec<WatchRequest>> {
+pub fn seed(config: &Config) -> anyhow::Result<Vec<RulerRequest>> {
     let (seed, warnings) = read_seed(config)?;
     for warning in warnings {
         tracing::warn!(
@@ -20,11 +20,11 @@ pub fn seed(config: &Config) -> anyhow::Result<Vec<WatchRequest>> {
 }
 
 /// What [`seed`] gives, and the warnings.
-pub(crate) fn read_seed(config: &Config) -> anyhow::Result<(Vec<WatchRequest>, Vec<String>)> {
+pub(crate) fn read_seed(config: &Config) -> anyhow::Result<(Vec<RulerRequest>, Vec<String>)> {
     let (mut seed, mut warnings) = (Vec::new(), Vec::new());
     if let Some(file) = &config.alerting.notify_file {
         let file = read_notify_file(file)?;
-        seed.push(WatchRequest::PutConfig(file.source));
+        seed.push(RulerRequest::PutConfig(file.source));
         warnings.extend(file.warnings);
     }
     if let Some(path) = &config.alerting.rule_files {
@@ -35,7 +35,7 @@ pub(crate) fn read_seed(config: &Config) -> anyhow::Result<(Vec<WatchRequest>, V
         let rules = RuleSet::read(std::slice::from_ref(path), &Naming::default(), reading).checked()?;
         if !rules.namespaces.is_empty() {
             let namespaces = rules.namespaces.into_iter();
-            seed.push(WatchRequest::ApplyRules {
+            seed.push(RulerRequest::ApplyRules {
                 namespaces: namespaces
                     .map(|(name, namespace)| (name, namespace.groups))
                     .collect(),
@@ -62,7 +62,7 @@ mod tests {
         let mut config = Config::default();
         config.alerting.rule_files = Some(tmp.path().join("*/alerts.yml"));
         let seed = seed(&config).unwrap();
-        let [WatchRequest::ApplyRules { namespaces, .. }] = seed.as_slice() else {
+        let [RulerRequest::ApplyRules { namespaces, .. }] = seed.as_slice() else {
             panic!("{seed:?}")
         };
         assert_eq!(

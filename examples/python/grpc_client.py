@@ -1,4 +1,4 @@
-"""Writes a minute of samples by gRPC and reads them back. docs/GRPC.md says how to make the stubs.
+"""Writes a minute of samples by gRPC and reads them back. docs/guides/grpc.md says how to make the stubs.
 
 python3 grpc_client.py 10.0.0.1:7401,10.0.0.2:7401
 """

@@ -106,7 +106,7 @@ impl Secured {
     }
 }
 
-/// As `docs/SECURITY.md` says: trust both authorities, then new certificates, then trust the new one alone.
+/// As `docs/operate/security.md` says: trust both authorities, then new certificates, then trust the new one alone.
 #[tokio::test(flavor = "multi_thread")]
 async fn certificates_and_authority_are_replaced_under_load() -> Result<()> {
     let _turn = turn::take()?;

@@ -13,8 +13,8 @@ use quorate_query::source::CURSOR_BYTES;
 use quorate_raft_log::{GroupConfig, LogOptions};
 use quorate_read::{QueryLimits, QueryMemory, ReaderOptions, ReplicaPolicy};
 use quorate_ring::balance::Policy;
+use quorate_ruler::RulerOptions;
 use quorate_storage::SelectLimits;
-use quorate_watch::WatchOptions;
 use quorate_write::{BatchLimits, WriteOptions};
 
 /// Entries in flight for each shard: one being synced, one being gathered by the followers, and room
@@ -55,13 +55,13 @@ pub(crate) fn nodes(config: &Config) -> Vec<NodeInfo> {
 }
 
 /// Rules, alerts and notifications.
-pub(crate) fn watch_options(config: &Config, http_scheme: &str) -> WatchOptions {
+pub(crate) fn ruler_options(config: &Config, http_scheme: &str) -> RulerOptions {
     let alerting = &config.alerting;
     let external_url = match alerting.external_url.as_str() {
         "" => format!("{http_scheme}://{}", config.advertised_http()),
         given => given.trim_end_matches('/').to_owned(),
     };
-    WatchOptions {
+    RulerOptions {
         external_url: external_url.into(),
         evaluation_interval_ms: signed_millis(alerting.evaluation_interval),
         query_offset_ms: signed_millis(alerting.query_offset),

@@ -1,4 +1,4 @@
-//! The shape of the workspace, as `docs/ARCHITECTURE.md` promises it: which crate may depend on which, who
+//! The shape of the workspace, as `docs/internals/architecture.md` promises it: which crate may depend on which, who
 //! may know of consensus, the disk, the runtime and the wire, and what licences everything linked has.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
@@ -61,12 +61,12 @@ const IMPORTS: &[(&str, &[&str])] = &[
         "alertmanagers",
         &["series", "relabel", "alerting", "api", "scrape"],
     ),
-    ("collect", &["series", "ingest", "client", "outgoing", "scrape"]),
+    ("agent", &["series", "ingest", "client", "outgoing", "scrape"]),
     (
         "cli",
         &[
             "series", "proto", "ingest", "query", "alerting", "client", "outgoing", "api", "config",
-            "access", "scrape", "clean", "collect",
+            "access", "scrape", "clean", "agent",
         ],
     ),
     (
@@ -83,7 +83,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "watch",
+        "ruler",
         &[
             "fault", "series", "proto", "ring", "raft-log", "ingest", "query", "alerting", "notifier", "api",
             "replica", "cluster",
@@ -115,13 +115,13 @@ const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "port",
+        "transport",
         &["proto", "raft-log", "replica", "cluster", "access", "grpc"],
     ),
     (
         "node",
         &[
-            "port",
+            "transport",
             "fault",
             "series",
             "proto",
@@ -142,7 +142,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "http",
             "grpc",
             "sockets",
-            "watch",
+            "ruler",
             "write",
             "read",
             "pushgateway",
@@ -164,23 +164,29 @@ const IMPORTS: &[(&str, &[&str])] = &[
 
 /// Crates that live in the folder of another, by name.
 const NESTED: &[(&str, &str)] = &[
+    ("yaml", "lib/yaml"),
+    ("fault", "lib/fault"),
+    ("outgoing", "lib/outgoing"),
+    ("relabel", "lib/relabel"),
+    ("aws", "lib/aws"),
+    ("http-config", "lib/http-config"),
     ("api", "node/api"),
     ("replica", "node/replica"),
     ("cluster", "node/cluster"),
     ("config", "node/config"),
     ("metrics", "node/metrics"),
     ("access", "node/access"),
-    ("scrape", "node/scrape"),
+    ("scrape", "node/sources/scrape"),
     ("alertmanagers", "node/alertmanagers"),
     ("clean", "node/clean"),
-    ("collect", "node/collect"),
+    ("agent", "cli/agent"),
     ("http", "node/http"),
     ("grpc", "node/grpc"),
-    ("port", "node/port"),
-    ("sockets", "node/sockets"),
-    ("pushgateway", "node/pushgateway"),
-    ("kafka", "node/kafka"),
-    ("watch", "node/watch"),
+    ("transport", "node/transport"),
+    ("sockets", "node/sources/sockets"),
+    ("pushgateway", "node/sources/pushgateway"),
+    ("kafka", "node/sources/kafka"),
+    ("ruler", "node/ruler"),
     ("notifier", "node/notifier"),
     ("write", "node/write"),
     ("read", "node/read"),
@@ -196,7 +202,7 @@ const ONLY: &[(&str, &[&str])] = &[
     (
         "rocksdb",
         &[
-            "raft-log", "storage", "cluster", "watch", "read", "node", "sim", "bench",
+            "raft-log", "storage", "cluster", "ruler", "read", "node", "sim", "bench",
         ],
     ),
     (
@@ -209,19 +215,19 @@ const ONLY: &[(&str, &[&str])] = &[
             "api",
             "replica",
             "cluster",
-            "port",
+            "transport",
             "access",
             "scrape",
             "alertmanagers",
             "clean",
-            "collect",
+            "agent",
             "cli",
             "http",
             "grpc",
             "sockets",
             "pushgateway",
             "kafka",
-            "watch",
+            "ruler",
             "write",
             "read",
             "node",
@@ -236,9 +242,9 @@ const ONLY: &[(&str, &[&str])] = &[
             "client",
             "api",
             "cluster",
-            "port",
+            "transport",
             "grpc",
-            "watch",
+            "ruler",
             "write",
             "read",
             "node",
@@ -246,7 +252,7 @@ const ONLY: &[(&str, &[&str])] = &[
         ],
     ),
     ("axum", &["http"]),
-    ("hyper*", &["outgoing", "access", "http", "port"]),
+    ("hyper*", &["outgoing", "access", "http", "transport"]),
     (
         "clap",
         &["config", "cli", "node", "jepsen-like-tests", "sim", "bench"],

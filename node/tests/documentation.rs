@@ -120,7 +120,7 @@ fn every_dependency_is_explained() {
         .map(|(name, _)| name)
         .filter(|name| !name.starts_with("quorate-"))
         .collect();
-    let text = std::fs::read_to_string(root().join("docs/DEPENDENCIES.md")).unwrap();
+    let text = std::fs::read_to_string(root().join("docs/internals/dependencies.md")).unwrap();
     assert!(named.contains("openraft"));
     assert_eq!(first_columns(&text), named);
 }
@@ -132,7 +132,7 @@ fn code() -> String {
         .unwrap()
         .map(|entry| entry.unwrap().path());
     let mut todo: Vec<PathBuf> = manifests
-        .filter(|path| path.join("Cargo.toml").exists())
+        .filter(|path| path.join("Cargo.toml").exists() || path.ends_with("lib"))
         .collect();
     while let Some(path) = todo.pop() {
         if path.is_dir() {
@@ -166,12 +166,12 @@ fn invariant_ids(text: &str) -> BTreeSet<&str> {
 #[test]
 fn invariants_that_code_names_are_listed() {
     let code = code();
-    let text = std::fs::read_to_string(root().join("docs/INVARIANTS.md")).unwrap();
+    let text = std::fs::read_to_string(root().join("docs/internals/invariants.md")).unwrap();
     let (named, listed) = (invariant_ids(&code), invariant_ids(&text));
     let unlisted: Vec<_> = named.difference(&listed).collect();
     assert!(
         !named.is_empty() && unlisted.is_empty(),
-        "not in docs/INVARIANTS.md: {unlisted:?}"
+        "not in docs/internals/invariants.md: {unlisted:?}"
     );
 }
 

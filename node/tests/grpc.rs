@@ -233,7 +233,7 @@ async fn the_rust_example_works_beside_an_address_that_is_closed() {
 #[test]
 #[ignore = "needs programs from conda-forge: make test-conda"]
 fn conda_the_lines_of_the_guide_work_with_grpcurl() {
-    let (_, section) = include_str!("../../docs/GRPC.md")
+    let (_, section) = include_str!("../../docs/guides/grpc.md")
         .split_once("\n## grpcurl\n")
         .unwrap();
     let lines = section.split("```").nth(1).unwrap().strip_prefix("sh\n").unwrap();

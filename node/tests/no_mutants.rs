@@ -7,7 +7,7 @@ use std::path::Path;
 
 /// The names of all planted bugs and crash points.
 fn names() -> Vec<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fault/src/switched.rs");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../lib/fault/src/switched.rs");
     let text = std::fs::read_to_string(path).unwrap();
     let lists = ["MUTANTS: &[&str] = &[", "CRASH_POINTS: &[&str] = &["].map(|list| {
         let (_, rest) = text.split_once(list).unwrap();

@@ -4,7 +4,7 @@
 //! replica, each with its [`StateMachine`]. Commands go in by [`Group::propose`]; what is committed is
 //! applied on every replica. openraft does the consensus and is named nowhere else.
 //!
-//! `docs/FORMATS.md` describes the bytes, `docs/INVARIANTS.md` what always holds (RFT-n).
+//! `docs/reference/formats.md` describes the bytes, `docs/internals/invariants.md` what always holds (RFT-n).
 
 mod config;
 mod contact;

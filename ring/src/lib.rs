@@ -15,7 +15,7 @@
 //! because nodes compute these tables independently and must agree. What is hashed is therefore always a
 //! specified string of bytes (modules `hash` and `key`), never `std::hash::Hash` of our types.
 //!
-//! The durable form of both tables is described in `docs/FORMATS.md`, section "Ring table".
+//! The durable form of both tables is described in `docs/reference/formats.md`, section "Ring table".
 
 pub mod balance;
 mod error;

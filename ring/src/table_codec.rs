@@ -1,4 +1,4 @@
-//! The durable form of a ring; see `docs/FORMATS.md`, section "Ring table".
+//! The durable form of a ring; see `docs/reference/formats.md`, section "Ring table".
 
 use crate::frame::{Format, Reader};
 use crate::table::{Members, empty_table};

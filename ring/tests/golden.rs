@@ -1,7 +1,7 @@
 //! Bytes that must never change: nodes of all versions have to agree on keys, tables and their encoding.
 //!
 //! The ring files and the shard keys were made by an independent program from the specification alone
-//! (module docs and `docs/FORMATS.md`). A failing test here means that a running cluster would be torn apart:
+//! (module docs and `docs/reference/formats.md`). A failing test here means that a running cluster would be torn apart:
 //! a new format gets a new version and a new file, these stay.
 
 use quorate_ring::{NodeSpec, Placement, Ring, ShardWeight, place, shard_key, slot_of};

@@ -1,7 +1,7 @@
 //! Go's text templates, for the labels and annotations of alerts and for notifications.
 //!
 //! The language is that of Go's `text/template` with the values that alerts have. Users write templates and the node
-//! runs them, so each run has a [`Budget`]. `docs/TEMPLATES.md` is the manual.
+//! runs them, so each run has a [`Budget`]. `docs/reference/templates.md` is the manual.
 
 mod budget;
 mod builtin;

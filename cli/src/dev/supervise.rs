@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use quorate_access::NewSecret;
+use quorate_agent::{Collector, CollectorOptions, Target};
 use quorate_client::Client;
-use quorate_collect::{Collector, CollectorOptions, Target};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;

@@ -1,4 +1,4 @@
-//! The formats that agents push beside remote write. `docs/PROTOCOLS.md` says which series each one gives.
+//! The formats that agents push beside remote write. `docs/reference/protocols.md` says which series each one gives.
 //!
 //! A line or data point that can't be read never costs the others: it goes to [`Batch::refused`].
 

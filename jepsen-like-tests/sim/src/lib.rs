@@ -7,7 +7,7 @@
 //! In the end everything is healed, must serve again, and is read from end to end, twice. What fails is
 //! [shrunk](shrink).
 //!
-//! What it can't see stands in `docs/adr/0005-simulated-core.md`.
+//! What it can't see stands in `docs/internals/adr/0005-simulated-core.md`.
 
 pub mod batches;
 pub mod clients;

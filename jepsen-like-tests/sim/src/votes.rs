@@ -1,7 +1,7 @@
 //! Reading the messages in which replicas ask for votes and give them.
 
 /// Term, candidate, and the flag behind the vote of a vote's message: in an answer, whether it was granted.
-/// See `docs/FORMATS.md`: a version byte, then in postcard the term, the candidate, a flag.
+/// See `docs/reference/formats.md`: a version byte, then in postcard the term, the candidate, a flag.
 pub(crate) fn vote_message(bytes: &[u8]) -> Option<(u64, u64, bool)> {
     let (version, mut rest) = bytes.split_first()?;
     let mut varint = || -> Option<u64> {

@@ -6,8 +6,8 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use quorate_jepsen_like_tests::mutants::{
-    self, MUTANTS, Mutant, OPERATED, Operated, SCENARIOS, SIMULATED, Simulated, TESTED, Tested, Trial,
-    WATCHED,
+    self, MUTANTS, Mutant, OPERATED, Operated, RULER_BUGS, SCENARIOS, SIMULATED, Simulated, TESTED, Tested,
+    Trial,
 };
 
 const USAGE: &str = "mutants [--only NAME]... [--repeat N] [--clean N] [--seed N] [--list]
@@ -98,7 +98,7 @@ fn arguments() -> Result<Option<Arguments>> {
                 for mutant in &MUTANTS {
                     println!("{:28} {:22} {:?}", mutant.name, mutant.expected, mutant.scenario);
                 }
-                for bug in SIMULATED.iter().chain(&WATCHED) {
+                for bug in SIMULATED.iter().chain(&RULER_BUGS) {
                     println!("{:28} {:22} simulation", bug.name, bug.expected.join("|"));
                 }
                 for (name, scene, expected) in OPERATED {
@@ -125,7 +125,7 @@ fn arguments() -> Result<Option<Arguments>> {
         parsed.operated = OPERATED.iter().collect();
         parsed.tested = TESTED.iter().collect();
         parsed.only = MUTANTS.iter().collect();
-        parsed.simulated = SIMULATED.iter().chain(&WATCHED).collect();
+        parsed.simulated = SIMULATED.iter().chain(&RULER_BUGS).collect();
     }
     ensure!(
         parsed.clean == 0 || !parsed.only.is_empty(),

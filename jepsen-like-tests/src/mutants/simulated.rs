@@ -79,8 +79,8 @@ pub const SIMULATED: [Simulated; 25] = [
     bug("vote_not_fsynced", &["vote_lost", "voted_twice", "two_leaders"]),
 ];
 
-/// The planted bugs of the watch group, which has a simulation of its own among the tests of its crate.
-pub const WATCHED: [Simulated; 6] = [
+/// The planted bugs of the rules group, which has a simulation of its own among the tests of its crate.
+pub const RULER_BUGS: [Simulated; 6] = [
     // A new leader doesn't know which alerts fire, so it never says that they are over.
     bug("ends_forgotten_at_restart", &["untold"]),
     // A new leader sends what the old one is still sending.
@@ -92,12 +92,12 @@ pub const WATCHED: [Simulated; 6] = [
     // A notification is sent before it is in the log.
     bug("told_before_commit", &["told_twice", "untold"]),
     // A leader that was deposed meanwhile gets its change in.
-    bug("watch_takes_old_changes", &["told_twice", "untold"]),
+    bug("table_takes_old_changes", &["told_twice", "untold"]),
 ];
 
 /// The mutant of this name.
 pub fn find_simulated(name: &str) -> Option<&'static Simulated> {
-    SIMULATED.iter().chain(&WATCHED).find(|bug| bug.name == name)
+    SIMULATED.iter().chain(&RULER_BUGS).find(|bug| bug.name == name)
 }
 
 /// How many seeds may pass before a mutant is caught. Not a time: a seed runs alike on a slow machine and on a fast one.
@@ -105,8 +105,8 @@ const SEEDS: u64 = 200;
 
 /// Runs seeds from the first on until a rule is broken. `program` is `sim-mutant`.
 pub async fn simulate(bug: &Simulated, program: &Path) -> Result<Trial> {
-    if WATCHED.iter().any(|watched| watched.name == bug.name) {
-        return simulate_watch(bug).await;
+    if RULER_BUGS.iter().any(|watched| watched.name == bug.name) {
+        return simulate_ruler(bug).await;
     }
     let began = Instant::now();
     let output = Command::new(program)
@@ -132,10 +132,10 @@ pub async fn simulate(bug: &Simulated, program: &Path) -> Result<Trial> {
     })
 }
 
-/// `watch-mutant` is the test program of `node/watch`, with planted bugs.
-async fn simulate_watch(bug: &Simulated) -> Result<Trial> {
+/// `ruler-mutant` is the test program of `node/ruler`, with planted bugs.
+async fn simulate_ruler(bug: &Simulated) -> Result<Trial> {
     let began = Instant::now();
-    let output = Command::new(super::program("watch-mutant")?)
+    let output = Command::new(super::program("ruler-mutant")?)
         .arg("everybody_is_told_once")
         .envs([("QUORATE_MUTANT", bug.name), ("QUORATE_TEST_ROUNDS", "1000000")])
         .stdin(Stdio::null())

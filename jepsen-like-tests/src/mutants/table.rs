@@ -1,4 +1,4 @@
-//! Planted bugs, in which scenario each shows and which checker has to catch it. `docs/MUTANTS.md` says how to run
+//! Planted bugs, in which scenario each shows and which checker has to catch it. `docs/internals/planted-bugs.md` says how to run
 //! them.
 
 use std::time::Duration;
@@ -273,12 +273,12 @@ pub const TESTED: &[Tested] = &[
     ),
     (
         "stale_markers_at_handover",
-        "node/scrape/src/tests/slots.rs",
+        "node/sources/scrape/src/tests/slots.rs",
         "only_a_target_that_is_gone_gets_markers_also_from_a_new_owner",
     ),
     (
         "two_scrapers_of_one_slot",
-        "node/scrape/src/tests/slots.rs",
+        "node/sources/scrape/src/tests/slots.rs",
         "two_owners_store_each_slot_once",
     ),
     (
@@ -328,7 +328,7 @@ mod tests {
         let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
         let read = |path: &str| std::fs::read_to_string(format!("{root}/{path}")).unwrap();
         let mut planted = 0;
-        let source = read("fault/src/switched.rs");
+        let source = read("lib/fault/src/switched.rs");
         let (_, list) = source.split_once("const MUTANTS: &[&str] = &[").unwrap();
         for name in list.split(']').next().unwrap().split('"').skip(1).step_by(2) {
             let simulated = find_simulated(name).is_some();

@@ -77,7 +77,10 @@ mod tests {
     #[test]
     fn a_file_names_its_test_program() {
         for (file, arguments) in [
-            ("node/scrape/src/tests/slots.rs", "--package=quorate-scrape --lib"),
+            (
+                "node/sources/scrape/src/tests/slots.rs",
+                "--package=quorate-scrape --lib",
+            ),
             ("node/tests/push/main.rs", "--package=quorate-node --test=push"),
             (
                 "storage/tests/deltas.rs",

@@ -1,5 +1,5 @@
 //! Processes that die at a named place of the code: between a write and its sync, a flush and its meta row, and
-//! so on. Only a binary with such places has them, see `docs/MUTANTS.md`.
+//! so on. Only a binary with such places has them, see `docs/internals/planted-bugs.md`.
 
 use std::path::PathBuf;
 use std::time::Duration;

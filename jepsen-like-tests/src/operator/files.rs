@@ -104,7 +104,7 @@ fn listed(folder: &Path, wanted: impl Fn(&Path) -> bool) -> Result<Vec<PathBuf>>
     Ok(paths)
 }
 
-/// The offsets at which the records of a segment end: docs/FORMATS.md, "Journal".
+/// The offsets at which the records of a segment end: docs/reference/formats.md, "Journal".
 fn record_ends(segment: &[u8]) -> Vec<usize> {
     const WHOLE: u8 = 1;
     const LAST: u8 = 4;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::{
-    AccessApi, AdminApi, CleaningApi, ClusterApi, PushgatewayApi, QueryApi, ScrapeApi, WatchApi, WriteApi,
+    AccessApi, AdminApi, CleaningApi, ClusterApi, PushgatewayApi, QueryApi, RulerApi, ScrapeApi, WriteApi,
 };
 
 /// What the node offers to frontends.
@@ -24,7 +24,7 @@ pub struct Apis {
     /// Administration of credentials.
     pub access: Arc<dyn AccessApi>,
     /// Rules, alerts and notifications.
-    pub watch: Arc<dyn WatchApi>,
+    pub watch: Arc<dyn RulerApi>,
     /// What is scraped.
     pub scrape: Arc<dyn ScrapeApi>,
     /// What the node still waits for before it is ready, a reason each; empty when ready.

@@ -24,9 +24,9 @@ mod query;
 mod readiness;
 mod rounds;
 mod rule_queries;
+mod ruler;
 mod scraping;
 mod unpack;
-mod watching;
 mod worker;
 mod write;
 
@@ -60,10 +60,10 @@ pub use query::{
 pub use readiness::Readiness;
 pub use rounds::{next_round, until_multiple};
 pub use rule_queries::{ParsedQuery, RuleAnswer, RuleQueries, RuleQuery};
+pub use ruler::{
+    LoadedGroup, LoadedRule, NotifySource, RulerApi, RulerRequest, RulerResponse, Tested, ToldAlert,
+};
 pub use scraping::{AlertmanagerList, NoScraping, ScrapeApi};
 pub use unpack::Encoding;
-pub use watching::{
-    NotifySource, Tested, ToldAlert, WatchAnswer, WatchApi, WatchRequest, WatchedGroup, WatchedRule,
-};
 pub use worker::off_worker;
 pub use write::{Receipt, Refused, WriteApi, WriteObserver, WriteOutcome, WriteReport, hold, limit_behind};

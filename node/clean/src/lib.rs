@@ -1,4 +1,4 @@
-//! Cleans pushed samples as each tenant's file says (`docs/CLEANING.md`).
+//! Cleans pushed samples as each tenant's file says (`docs/guides/cleaning.md`).
 //!
 //! The [`Cleaner`] stands in front of the write path. It takes the samples of one server of each pair, relabels them,
 //! and sets the inputs of aggregation aside. All that nodes must agree on is kept by its [`Ground`].

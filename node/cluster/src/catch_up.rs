@@ -10,7 +10,7 @@ use quorate_raft_log::{GroupId, LogKey};
 use quorate_replica::RaftLog;
 
 use super::MetaReplica;
-use super::meta::{META_GROUP, WATCH_GROUP};
+use super::meta::{META_GROUP, RULES_GROUP};
 
 const SUBJECT: &str = "replicas";
 const POLL: Duration = Duration::from_millis(50);
@@ -96,7 +96,7 @@ fn reason(lack: Lack, groups: &[GroupId]) -> String {
     let named = named.join(", ");
     match groups {
         [META_GROUP] => format!("{lack} in the meta group"),
-        [WATCH_GROUP] => format!("{lack} in the group of rules and alerts"),
+        [RULES_GROUP] => format!("{lack} in the group of rules and alerts"),
         [_] => format!("{lack} in group {named}"),
         _ if groups.len() <= NAMED_GROUPS => format!("{lack} in groups {named}"),
         _ => format!(

@@ -9,10 +9,10 @@
 //! |---|---|
 //! | 1 | the formats of 0.1.0 |
 //! | 2 | version 3 of the meta state, which holds the level |
-//! | 3 | the watch group, which holds rules and alerts |
+//! | 3 | the rules group, which holds rules and alerts |
 //! | 4 | parts with deltas; meta commands with their audit record; version 4 of the meta state, which holds what is scraped |
 //! | 5 | version 5 of the meta state, which holds documents; the journal |
-//! | 6 | changes of the watch group that take several entries; its intents without texts; the meta command `AddReplicas`; an origin for a cluster that is founded at it; returns of quota, and version 6 of the meta state, which holds them |
+//! | 6 | changes of the rules group that take several entries; its intents without texts; the meta command `AddReplicas`; an origin for a cluster that is founded at it; returns of quota, and version 6 of the meta state, which holds them |
 
 /// The formats of the first release.
 pub const FIRST: u32 = 1;
@@ -22,8 +22,8 @@ pub const RECORDED: u32 = 4;
 pub const LOWEST: u32 = FIRST;
 /// The newest formats that this version knows.
 pub const HIGHEST: u32 = 6;
-/// From here on, every node can hold a replica of [`WATCH_GROUP`](crate::meta::WATCH_GROUP).
-pub const WATCHES: u32 = 3;
+/// From here on, every node can hold a replica of [`RULES_GROUP`](crate::meta::RULES_GROUP).
+pub const RULES: u32 = 3;
 /// From here on, parts may hold deltas.
 pub const DELTAS: u32 = 4;
 /// From here on, the meta state holds what is scraped.
@@ -32,7 +32,7 @@ pub const SCRAPES: u32 = 4;
 pub const DOCUMENTS: u32 = 5;
 /// From here on, nodes write their logs to a journal.
 pub const JOURNAL: u32 = 5;
-/// From here on, a change of the watch group may take several entries.
+/// From here on, a change of the rules group may take several entries.
 pub const STAGED_CHANGES: u32 = 6;
 /// A cluster gets an origin if all its founders know this level.
 pub const ORIGIN: u32 = 6;

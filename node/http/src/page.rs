@@ -1,4 +1,4 @@
-//! The page for people: files that `page/` builds, in the program itself.
+//! The page for people: files that `ui/` builds, in the program itself.
 
 use std::io::Write as _;
 use std::sync::{Arc, OnceLock};
@@ -47,15 +47,15 @@ pub(super) const MOVED: [(&str, &str); 4] = [
 ];
 
 const HTML: &str = "text/html; charset=utf-8";
-const INDEX: &[u8] = include_bytes!("../../../page/dist/index.html");
+const INDEX: &[u8] = include_bytes!("../../../ui/dist/index.html");
 
-/// Path, type and content of a file that `page/` builds.
+/// Path, type and content of a file that `ui/` builds.
 macro_rules! file {
     ($name:literal, $media:literal) => {
         (
             concat!("/", $name),
             $media,
-            include_bytes!(concat!("../../../page/dist/", $name)),
+            include_bytes!(concat!("../../../ui/dist/", $name)),
         )
     };
 }

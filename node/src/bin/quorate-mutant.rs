@@ -1,4 +1,4 @@
-//! `quorate` with planted bugs and crash points, for tests that have to notice them (`docs/MUTANTS.md`).
+//! `quorate` with planted bugs and crash points, for tests that have to notice them (`docs/internals/planted-bugs.md`).
 
 fn main() -> std::process::ExitCode {
     quorate_fault::check();

@@ -16,7 +16,7 @@ use quorate_api::{
     ApiError, Cardinality, Change, ClusterApi, ClusterStatus, GroupChecksum, GroupStatus, HeadStats,
     LimitChanges, LimitsInForce, NodeStatus, Overview, ReplicaStatus,
 };
-use quorate_cluster::meta::WATCH_GROUP;
+use quorate_cluster::meta::RULES_GROUP;
 use quorate_cluster::{CurrentView, Leaders, LevelKeeper, Peers, Reconciler, View, level};
 use quorate_proto::ErrorCode;
 use quorate_replica::{Group, Shards};
@@ -146,7 +146,7 @@ impl ClusterApi for Administration {
             weight: info.weight,
         });
         // Programs take every group but the first for a shard.
-        let groups = view.groups.keys().filter(|group| **group != WATCH_GROUP);
+        let groups = view.groups.keys().filter(|group| **group != RULES_GROUP);
         let groups = groups.map(|group| self.group_status(&view, *group));
         Ok(ClusterStatus {
             cluster_id: view.cluster_id.clone(),

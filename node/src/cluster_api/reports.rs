@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use quorate_api::{NodeReport, ReplicaReport};
 use quorate_cluster::memory::MemoryBudget;
-use quorate_cluster::meta::WATCH_GROUP;
+use quorate_cluster::meta::RULES_GROUP;
 use quorate_cluster::{CurrentView, Gate, Peers, Purpose, Reconciler};
 use quorate_proto::internal::{self, ReportRequest, ReportResponse};
 use quorate_replica::{Group, Shards};
@@ -53,7 +53,7 @@ impl Reports {
         };
         let cpu = clock_gettime(ClockId::ProcessCPUTime);
         let replicas = self.reconciler.groups();
-        let replicas = replicas.iter().filter(|group| group.group() != WATCH_GROUP);
+        let replicas = replicas.iter().filter(|group| group.group() != RULES_GROUP);
         NodeReport {
             waits_for: (self.pending)(),
             cpu_seconds: cpu.tv_sec as f64 + cpu.tv_nsec as f64 / 1e9,

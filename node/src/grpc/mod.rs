@@ -13,17 +13,17 @@ use quorate_access::{AccessControl, GrpcPort};
 use quorate_api::Clock;
 use quorate_cluster::{Binding, Gate, MAX_MESSAGE_BYTES, Peers};
 use quorate_grpc::Frontend;
-use quorate_port::RaftService;
 use quorate_proto::internal::peer_server::PeerServer;
 use quorate_proto::{ErrorCode, FILE_DESCRIPTOR_SET, status};
 use quorate_replica::RaftLog;
+use quorate_transport::RaftService;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic::codec::CompressionEncoding::Gzip;
 use tonic::service::Routes;
 
 pub use peer::ForPeers;
-pub(crate) use quorate_port::connect;
+pub(crate) use quorate_transport::connect;
 
 /// What the services share; the cells fill while the node starts.
 #[derive(Clone)]
@@ -90,7 +90,7 @@ pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> any
         .add_service(public.alerts())
         .add_service(public.scrape())
         .add_service(public.cleaning());
-    let server = quorate_port::serve(port, raft, routes, cells.access, stop);
+    let server = quorate_transport::serve(port, raft, routes, cells.access, stop);
     tokio::select! {
         served = server => served.context("gRPC server"),
         () = public.report_health(reporter) => Ok(()),

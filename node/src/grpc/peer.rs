@@ -19,7 +19,7 @@ use quorate_proto::internal::{
 };
 use quorate_proto::{ErrorCode, status};
 use quorate_read::{Reader, serve_changes, serve_extras, serve_part, serve_shard};
-use quorate_watch::Watch;
+use quorate_ruler::Ruler;
 use quorate_write::{Batchers, ShardCommands, serve_forwards};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -41,7 +41,7 @@ pub struct ForPeers {
     pub(crate) batchers: Arc<Batchers>,
     pub(crate) commands: Arc<ShardCommands>,
     pub(crate) reader: Arc<Reader>,
-    pub(crate) watch: Arc<Watch>,
+    pub(crate) watch: Arc<Ruler>,
     pub(crate) scraping: Arc<Scraping>,
     pub(crate) reports: Arc<Reports>,
 }

@@ -13,7 +13,7 @@ use quorate_api::{Apis, Clock, Readiness, SystemClock};
 use quorate_clean::Cleaner;
 use quorate_cluster as cluster;
 use quorate_cluster::memory::watch_memory;
-use quorate_cluster::meta::WATCH_GROUP;
+use quorate_cluster::meta::RULES_GROUP;
 use quorate_cluster::{
     Binding, CurrentView, DataDir, Gate, GroupKind, Identity, Leaders, LevelKeeper, MetaReplica, OtherGroups,
     Peers, Reconciler, Supervisor, SupervisorParts,
@@ -25,7 +25,7 @@ use quorate_pushgateway::Pushgateway;
 use quorate_raft_log::GroupConfig;
 use quorate_read::{Freshness, Queries, ReadIndexes, Reader};
 use quorate_replica::{CompactionStats, FlushPolicy, Shards, flush_and_purge, run_flushes};
-use quorate_watch::Watch;
+use quorate_ruler::Ruler;
 use quorate_write::{Admin, Batchers, Forwarder, Quotas, ShardCommands, WriteFrontend, WritePath};
 
 use crate::bootstrap::bootstrap;
@@ -52,7 +52,7 @@ struct Node {
     admin: Arc<Admin>,
     reconciler: Arc<Reconciler>,
     others: Arc<OtherGroups>,
-    watch: Arc<Watch>,
+    watch: Arc<Ruler>,
     scraping: Arc<Scraping>,
     level: Arc<LevelKeeper>,
     compaction: Arc<CompactionStats>,
@@ -270,7 +270,7 @@ impl Node {
             rand::random(),
         );
         let watch = watch(config, &groups, cells);
-        let others = OtherGroups::new([(WATCH_GROUP, watch.clone() as Arc<dyn GroupKind>)]);
+        let others = OtherGroups::new([(RULES_GROUP, watch.clone() as Arc<dyn GroupKind>)]);
         let others = Arc::new(others);
         let reconciler = Arc::new(Reconciler::new(
             view.clone(),
@@ -574,14 +574,14 @@ fn shard_commands(groups: &Groups) -> Arc<ShardCommands> {
     Arc::new(ShardCommands::new(shards, leaders, peers, gate, quotas))
 }
 
-fn watch(config: &Config, groups: &Groups, cells: &grpc::Cells) -> Arc<Watch> {
+fn watch(config: &Config, groups: &Groups, cells: &grpc::Cells) -> Arc<Ruler> {
     let (db, peers, view) = (groups.db.clone(), groups.peers.clone(), groups.view.clone());
-    Arc::new(Watch::new(
+    Arc::new(Ruler::new(
         db,
         peers,
         view,
         cells.clock.clone(),
-        settings::watch_options(config, cells.http_scheme),
+        settings::ruler_options(config, cells.http_scheme),
     ))
 }
 

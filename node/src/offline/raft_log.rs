@@ -6,11 +6,11 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use quorate_cli::print::printed;
-use quorate_cluster::meta::{META_GROUP, WATCH_GROUP};
+use quorate_cluster::meta::{META_GROUP, RULES_GROUP};
 use quorate_raft_log::{EntryKind, LogKey, LogPosition, LogReport, describe_membership, inspect_logs};
+use quorate_ruler::Table;
 use quorate_series::show_time_ms;
 use quorate_storage::inspect::describe_entry;
-use quorate_watch::Table;
 
 use super::database;
 
@@ -136,7 +136,7 @@ fn dump(args: &DumpArgs) -> anyhow::Result<()> {
 fn check_command(log: LogKey, payload: &[u8]) -> Result<(), String> {
     match log.group {
         META_GROUP => Ok(()),
-        WATCH_GROUP => Table::check_entry(payload),
+        RULES_GROUP => Table::check_entry(payload),
         _ => describe_entry(payload)
             .map(drop)
             .map_err(|error| error.to_string()),
@@ -150,7 +150,7 @@ fn describe(log: LogKey, kind: EntryKind, payload: &[u8]) -> String {
             Ok((voters, learners)) => format!("membership: voters {voters:?}, learners {learners:?}"),
             Err(error) => format!("membership, unreadable: {error}"),
         },
-        EntryKind::Command if log.group == WATCH_GROUP => {
+        EntryKind::Command if log.group == RULES_GROUP => {
             format!("change of rules and alerts, {} bytes", payload.len())
         }
         EntryKind::Command if log.group == META_GROUP => format!("meta command, {} bytes", payload.len()),

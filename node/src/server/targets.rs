@@ -6,7 +6,7 @@ const PARTS: [(&str, &str); 14] = [
     ("quorate_api", "api"),
     ("quorate_cli", "cli"),
     ("quorate_cluster", "cluster"),
-    ("quorate_collect", "collector"),
+    ("quorate_agent", "collector"),
     ("quorate_config", "config"),
     ("quorate_grpc", "grpc"),
     ("quorate_http", "http"),
@@ -14,7 +14,7 @@ const PARTS: [(&str, &str); 14] = [
     ("quorate_replica", "shards"),
     ("quorate_scrape", "scrape"),
     ("quorate_sockets", "sockets"),
-    ("quorate_watch", "watch"),
+    ("quorate_ruler", "watch"),
     ("quorate_write", "write"),
 ];
 

@@ -1,4 +1,4 @@
-//! The durable form of a placement; see `docs/FORMATS.md`, section "Ring table".
+//! The durable form of a placement; see `docs/reference/formats.md`, section "Ring table".
 
 use std::collections::BTreeMap;
 

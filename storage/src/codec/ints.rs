@@ -3,7 +3,7 @@
 //! in blocks, with the few that are too wide for their block patched in.
 //!
 //! Layout: `flags`, the first values that differences start from, the first residual, the unit if it is
-//! not 1, then blocks; `docs/FORMATS.md` has the details.
+//! not 1, then blocks; `docs/reference/formats.md` has the details.
 
 use quorate_series::varint::{Reader, put_i64, put_u64, zigzag};
 

@@ -33,7 +33,7 @@ pub(super) struct Fake {
     /// Queries and writes wait for it when it is set.
     pub(super) hold: Mutex<Option<CancellationToken>>,
     /// Answers to questions about alerts, in place of empty ones.
-    pub(super) watch_answers: Mutex<Vec<WatchAnswer>>,
+    pub(super) watch_answers: Mutex<Vec<RulerResponse>>,
     pub(super) pending: Mutex<Vec<String>>,
     /// What all questions fail with, if it is set.
     pub(super) failure: Mutex<Option<ApiError>>,
@@ -384,20 +384,20 @@ impl PushgatewayApi for Fake {
     }
 }
 
-impl WatchApi for Fake {
-    fn ask(&self, tenant: Arc<str>, request: WatchRequest) -> BoxFuture<'_, Result<WatchAnswer, ApiError>> {
-        use WatchRequest::{Alerts, Config, Events, RuleGroups, Rules, Silences};
+impl RulerApi for Fake {
+    fn ask(&self, tenant: Arc<str>, request: RulerRequest) -> BoxFuture<'_, Result<RulerResponse, ApiError>> {
+        use RulerRequest::{Alerts, Config, Events, RuleGroups, Rules, Silences};
         let answer = match &request {
-            Rules | RuleGroups => WatchAnswer::Rules(Vec::new()),
-            Alerts => WatchAnswer::Alerts(Vec::new()),
-            Silences => WatchAnswer::Silences(BTreeMap::new()),
-            Events => WatchAnswer::Events(Vec::new()),
-            Config => WatchAnswer::Config(None),
-            _ => WatchAnswer::Done,
+            Rules | RuleGroups => RulerResponse::Rules(Vec::new()),
+            Alerts => RulerResponse::Alerts(Vec::new()),
+            Silences => RulerResponse::Silences(BTreeMap::new()),
+            Events => RulerResponse::Events(Vec::new()),
+            Config => RulerResponse::Config(None),
+            _ => RulerResponse::Done,
         };
         let given = self.watch_answers.lock();
         let same_kind =
-            |given: &&WatchAnswer| std::mem::discriminant(*given) == std::mem::discriminant(&answer);
+            |given: &&RulerResponse| std::mem::discriminant(*given) == std::mem::discriminant(&answer);
         let answer = given.iter().find(same_kind).cloned().unwrap_or(answer);
         self.asked.lock().push(format!("{tenant}: {request:?}"));
         Box::pin(std::future::ready(Ok(answer)))

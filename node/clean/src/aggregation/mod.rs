@@ -1,5 +1,5 @@
 //! Stream aggregation: inputs are stored aside, and each window is computed from what is stored
-//! (`docs/adr/0018-aggregation-from-stored-inputs.md`).
+//! (`docs/internals/adr/0018-aggregation-from-stored-inputs.md`).
 
 mod aggregator;
 mod group;

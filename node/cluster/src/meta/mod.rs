@@ -21,5 +21,5 @@ pub(crate) use state::UNFINISHED;
 pub(crate) use state::tests::cluster as test_cluster;
 pub use state::{
     Cluster, ClusterLimits, Command, FIRST_ALLOTTED_REPLICA, GroupInfo, META_GROUP, MetaState, NodeInfo,
-    ReplicaInfo, Reply, WATCH_GROUP, is_shard,
+    RULES_GROUP, ReplicaInfo, Reply, is_shard,
 };

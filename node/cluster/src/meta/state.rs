@@ -19,7 +19,7 @@ pub const META_GROUP: GroupId = 0;
 const LAST_SHARD: GroupId = 0xffff;
 
 /// The group that holds rules, alerts and notifications.
-pub const WATCH_GROUP: GroupId = 0x1_0000;
+pub const RULES_GROUP: GroupId = 0x1_0000;
 
 /// Whether a group is a shard of series.
 pub fn is_shard(group: GroupId) -> bool {

@@ -12,7 +12,7 @@ use quorate_alerting::notify::{
 };
 use quorate_alerting::rules::MAX_RULE_BYTES;
 use quorate_api::{
-    ApiError, Clock as _, NotifySource, SystemClock, ToldAlert, WatchAnswer, WatchRequest, alert_preview,
+    ApiError, Clock as _, NotifySource, RulerRequest, RulerResponse, SystemClock, ToldAlert, alert_preview,
     off_worker,
 };
 use quorate_proto::ErrorCode;
@@ -45,7 +45,7 @@ type Stream<T> = BoxStream<'static, Result<T, Status>>;
 pub(super) struct AlertsService(pub(super) Frontend);
 
 impl AlertsService {
-    async fn ask<T>(&self, request: &Request<T>, question: WatchRequest) -> Result<WatchAnswer, ApiError> {
+    async fn ask<T>(&self, request: &Request<T>, question: RulerRequest) -> Result<RulerResponse, ApiError> {
         let tenant = caller(request, TIMEOUT)?.tenant;
         self.0.apis()?.watch.ask(tenant, question).await
     }
@@ -55,8 +55,8 @@ impl AlertsService {
         &self,
         request: &Request<T>,
         what: String,
-        change: WatchRequest,
-    ) -> Result<WatchAnswer, ApiError> {
+        change: RulerRequest,
+    ) -> Result<RulerResponse, ApiError> {
         let grant = grant(request)?;
         let what = format!("{what} of tenant {}", grant.tenant);
         self.0.apis()?.access.record(grant, what).await?;
@@ -64,8 +64,8 @@ impl AlertsService {
     }
 
     async fn alerts<T>(&self, request: &Request<T>) -> Result<Vec<ToldAlert>, ApiError> {
-        match self.ask(request, WatchRequest::Alerts).await? {
-            WatchAnswer::Alerts(alerts) => Ok(alerts),
+        match self.ask(request, RulerRequest::Alerts).await? {
+            RulerResponse::Alerts(alerts) => Ok(alerts),
             _ => Err(unexpected()),
         }
     }
@@ -73,13 +73,13 @@ impl AlertsService {
     async fn put_config<T>(&self, request: &Request<T>, source: NotifySource) -> Result<(), ApiError> {
         grant(request)?.check_file_key(file_key(&source.text))?;
         let what = "change the notification configuration".to_owned();
-        let answer = self.change(request, what, WatchRequest::PutConfig(source)).await;
+        let answer = self.change(request, what, RulerRequest::PutConfig(source)).await;
         answer.map(drop).map_err(shortened)
     }
 
     /// The configuration in force.
     async fn config<T>(&self, request: &Request<T>) -> Result<NotifyConfig, ApiError> {
-        let WatchAnswer::Config(source) = self.ask(request, WatchRequest::Config).await? else {
+        let RulerResponse::Config(source) = self.ask(request, RulerRequest::Config).await? else {
             return Err(unexpected());
         };
         let none = "there is no notification configuration; `quorate alerts config apply FILE` adds one";
@@ -103,7 +103,7 @@ impl AlertsService {
         wanted: &v1::Silence,
     ) -> Result<Vec<SilenceMatcher>, ApiError> {
         if !wanted.id.is_empty()
-            && let WatchAnswer::Silences(mut silences) = self.ask(request, WatchRequest::Silences).await?
+            && let RulerResponse::Silences(mut silences) = self.ask(request, RulerRequest::Silences).await?
             && let Some(known) = silences.remove(&wanted.id)
             && show_matchers(&known) == wanted.matchers
         {
@@ -174,7 +174,7 @@ impl Alerts for AlertsService {
         &self,
         request: Request<ListRulesRequest>,
     ) -> Result<Response<ListRulesResponse>, Status> {
-        let groups = self.groups(&request, WatchRequest::Rules).await?.into_iter();
+        let groups = self.groups(&request, RulerRequest::Rules).await?.into_iter();
         Ok(Response::new(ListRulesResponse {
             groups: groups.map(|group| rules::group_status(group, true)).collect(),
         }))
@@ -184,7 +184,7 @@ impl Alerts for AlertsService {
         &self,
         request: Request<v1::SearchRulesRequest>,
     ) -> Result<Response<Self::SearchRulesStream>, Status> {
-        let groups = self.groups(&request, WatchRequest::Rules).await?;
+        let groups = self.groups(&request, RulerRequest::Rules).await?;
         let groups = off_worker(true, || rules::search(groups, request.get_ref()));
         Ok(Response::new(batches(groups.into_iter(), |groups| {
             v1::SearchRulesResponse { groups }
@@ -212,7 +212,7 @@ impl Alerts for AlertsService {
             "replace the rules of namespace {namespace:?} by {} groups",
             answer.groups
         );
-        let change = WatchRequest::ReplaceRules { namespace, groups };
+        let change = RulerRequest::ReplaceRules { namespace, groups };
         self.change(&request, what, change).await?;
         Ok(Response::new(answer))
     }
@@ -247,7 +247,7 @@ impl Alerts for AlertsService {
         &self,
         request: Request<ListSilencesRequest>,
     ) -> Result<Response<ListSilencesResponse>, Status> {
-        let WatchAnswer::Silences(silences) = self.ask(&request, WatchRequest::Silences).await? else {
+        let RulerResponse::Silences(silences) = self.ask(&request, RulerRequest::Silences).await? else {
             return Err(unexpected().into());
         };
         let now_ms = SystemClock.now_ms();
@@ -280,9 +280,9 @@ impl Alerts for AlertsService {
         };
         let what = format!("silence {}", wanted.matchers.join(","));
         let id = Some(wanted.id).filter(|id| !id.is_empty());
-        let change = WatchRequest::PutSilence { id, silence };
+        let change = RulerRequest::PutSilence { id, silence };
         match self.change(&request, what, change).await? {
-            WatchAnswer::Silence(id) => Ok(Response::new(PutSilenceResponse { id })),
+            RulerResponse::Silence(id) => Ok(Response::new(PutSilenceResponse { id })),
             _ => Err(unexpected().into()),
         }
     }
@@ -293,7 +293,7 @@ impl Alerts for AlertsService {
     ) -> Result<Response<ExpireSilenceResponse>, Status> {
         let id = request.get_ref().id.clone();
         let what = format!("end silence {id}");
-        self.change(&request, what, WatchRequest::ExpireSilence(id))
+        self.change(&request, what, RulerRequest::ExpireSilence(id))
             .await?;
         Ok(Response::new(ExpireSilenceResponse {}))
     }
@@ -302,7 +302,7 @@ impl Alerts for AlertsService {
         &self,
         request: Request<GetConfigRequest>,
     ) -> Result<Response<GetConfigResponse>, Status> {
-        let WatchAnswer::Config(source) = self.ask(&request, WatchRequest::Config).await? else {
+        let RulerResponse::Config(source) = self.ask(&request, RulerRequest::Config).await? else {
             return Err(unexpected().into());
         };
         let source = source.unwrap_or_default();
@@ -371,7 +371,7 @@ impl Alerts for AlertsService {
         &self,
         request: Request<ListAlertEventsRequest>,
     ) -> Result<Response<ListAlertEventsResponse>, Status> {
-        let WatchAnswer::Events(events) = self.ask(&request, WatchRequest::Events).await? else {
+        let RulerResponse::Events(events) = self.ask(&request, RulerRequest::Events).await? else {
             return Err(unexpected().into());
         };
         let events = events.into_iter().map(|event| AlertEvent {
@@ -393,10 +393,10 @@ impl Alerts for AlertsService {
         let receiver = request.get_ref().receiver.clone();
         let what = format!("send a test to receiver {receiver:?}");
         match self
-            .change(&request, what, WatchRequest::Test { receiver })
+            .change(&request, what, RulerRequest::Test { receiver })
             .await?
         {
-            WatchAnswer::Tested(tested) => {
+            RulerResponse::Tested(tested) => {
                 let tested = tested.into_iter().map(|tested| IntegrationTest {
                     kind: tested.integration,
                     error: tested.error.unwrap_or_default(),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_alerting::rules::{
     AlertState, MAX_RULE_BYTES, Reading, RuleGroup, RuleKind, difference, read_rules, write_rule_group,
 };
-use quorate_api::{ApiError, WatchAnswer, WatchRequest, WatchedGroup, off_worker};
+use quorate_api::{ApiError, LoadedGroup, RulerRequest, RulerResponse, off_worker};
 use quorate_proto::v1::rule_group_change::Kind;
 use quorate_proto::v1::{
     ApplyRuleFilesRequest, ApplyRuleFilesResponse, RuleGroupChange, RuleGroupStatus, RuleStatus,
@@ -25,10 +25,10 @@ impl AlertsService {
     pub(super) async fn groups<T>(
         &self,
         request: &Request<T>,
-        question: WatchRequest,
-    ) -> Result<Vec<WatchedGroup>, ApiError> {
+        question: RulerRequest,
+    ) -> Result<Vec<LoadedGroup>, ApiError> {
         match self.ask(request, question).await? {
-            WatchAnswer::Rules(groups) => Ok(groups),
+            RulerResponse::Rules(groups) => Ok(groups),
             _ => Err(unexpected()),
         }
     }
@@ -72,10 +72,10 @@ impl AlertsService {
             }
         }
         let in_force = if *dry_run {
-            Some(self.groups(request, WatchRequest::RuleGroups).await?)
+            Some(self.groups(request, RulerRequest::RuleGroups).await?)
         } else {
             let listed =
-                tokio::time::timeout(COMPARE_TIMEOUT, self.groups(request, WatchRequest::RuleGroups)).await;
+                tokio::time::timeout(COMPARE_TIMEOUT, self.groups(request, RulerRequest::RuleGroups)).await;
             listed.ok().and_then(Result::ok)
         };
         let compare =
@@ -111,20 +111,20 @@ fn describe(namespaces: &Namespaces, prune: bool) -> String {
     )
 }
 
-fn change(mut namespaces: Namespaces, prune: bool) -> WatchRequest {
+fn change(mut namespaces: Namespaces, prune: bool) -> RulerRequest {
     // During an upgrade, a leader of the last release can still take one namespace.
     if !prune
         && namespaces.len() == 1
         && let Some((namespace, groups)) = namespaces.pop_first()
     {
-        return WatchRequest::ReplaceRules { namespace, groups };
+        return RulerRequest::ReplaceRules { namespace, groups };
     }
-    WatchRequest::ApplyRules { namespaces, prune }
+    RulerRequest::ApplyRules { namespaces, prune }
 }
 
 /// The groups that differ, by namespace and name.
 fn changes(
-    in_force: &[WatchedGroup],
+    in_force: &[LoadedGroup],
     wanted: &Namespaces,
     prune: bool,
     with_lines: bool,
@@ -168,8 +168,8 @@ fn changes(
 }
 
 /// The groups that a search asks for.
-pub(super) fn search(groups: Vec<WatchedGroup>, wanted: &SearchRulesRequest) -> Vec<RuleGroupStatus> {
-    let has_failed = |group: &WatchedGroup| group.rules.iter().any(|rule| !rule.last_error.is_empty());
+pub(super) fn search(groups: Vec<LoadedGroup>, wanted: &SearchRulesRequest) -> Vec<RuleGroupStatus> {
+    let has_failed = |group: &LoadedGroup| group.rules.iter().any(|rule| !rule.last_error.is_empty());
     groups
         .into_iter()
         .filter(|group| wanted.namespace.is_empty() || group.namespace == wanted.namespace)
@@ -178,7 +178,7 @@ pub(super) fn search(groups: Vec<WatchedGroup>, wanted: &SearchRulesRequest) -> 
         .collect()
 }
 
-pub(super) fn group_status(group: WatchedGroup, with_yaml: bool) -> RuleGroupStatus {
+pub(super) fn group_status(group: LoadedGroup, with_yaml: bool) -> RuleGroupStatus {
     let rules = group.group.rules.iter().zip(&group.rules).map(|(rule, state)| {
         let in_state = |wanted| state.alerts.iter().filter(|alert| alert.state == wanted).count();
         RuleStatus {

@@ -3,7 +3,7 @@
 use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::{Event, EventKind};
-use quorate_api::{ApiError, WatchAnswer, WatchRequest, off_worker};
+use quorate_api::{ApiError, RulerRequest, RulerResponse, off_worker};
 use serde::Serialize;
 
 use super::filters::{ReceiverPattern, Search};
@@ -34,8 +34,8 @@ pub(super) async fn events(State(app): State<App>, request: Request) -> Response
     let events = async {
         let asked = Asked::read(&app, request).await?;
         let params = asked.params()?;
-        match asked.ask(&app, WatchRequest::Events).await? {
-            WatchAnswer::Events(events) => off_worker(true, move || show(&params, &events)),
+        match asked.ask(&app, RulerRequest::Events).await? {
+            RulerResponse::Events(events) => off_worker(true, move || show(&params, &events)),
             other => Err(unexpected(&other)),
         }
     };

@@ -15,7 +15,7 @@ use axum::response::Response;
 use axum::routing::{get, post};
 use bytes::Bytes;
 use quorate_api::{
-    ApiError, Grant, Need, NotifySource, Role, ToldAlert, WatchAnswer, WatchRequest, WatchedGroup,
+    ApiError, Grant, LoadedGroup, Need, NotifySource, Role, RulerRequest, RulerResponse, ToldAlert,
 };
 use quorate_proto::ErrorCode;
 
@@ -50,7 +50,7 @@ impl Asked {
         std::str::from_utf8(&self.body).map_err(wrong)
     }
 
-    async fn ask(&self, app: &App, request: WatchRequest) -> Result<WatchAnswer, ApiError> {
+    async fn ask(&self, app: &App, request: RulerRequest) -> Result<RulerResponse, ApiError> {
         let tenant: Arc<str> = self.grant.tenant.clone();
         app.backend.apis()?.watch.ask(tenant, request).await
     }
@@ -59,29 +59,34 @@ impl Asked {
         Params::new(&[], heads::query(&self.head))
     }
 
-    async fn rules(&self, app: &App) -> Result<Vec<WatchedGroup>, ApiError> {
-        match self.ask(app, WatchRequest::Rules).await? {
-            WatchAnswer::Rules(groups) => Ok(groups),
+    async fn rules(&self, app: &App) -> Result<Vec<LoadedGroup>, ApiError> {
+        match self.ask(app, RulerRequest::Rules).await? {
+            RulerResponse::Rules(groups) => Ok(groups),
             other => Err(unexpected(&other)),
         }
     }
 
     async fn alerts(&self, app: &App) -> Result<Vec<ToldAlert>, ApiError> {
-        match self.ask(app, WatchRequest::Alerts).await? {
-            WatchAnswer::Alerts(alerts) => Ok(alerts),
+        match self.ask(app, RulerRequest::Alerts).await? {
+            RulerResponse::Alerts(alerts) => Ok(alerts),
             other => Err(unexpected(&other)),
         }
     }
 
     async fn config(&self, app: &App) -> Result<Option<NotifySource>, ApiError> {
-        match self.ask(app, WatchRequest::Config).await? {
-            WatchAnswer::Config(source) => Ok(source),
+        match self.ask(app, RulerRequest::Config).await? {
+            RulerResponse::Config(source) => Ok(source),
             other => Err(unexpected(&other)),
         }
     }
 
     /// A change is noted before it is made.
-    async fn change(&self, app: &App, what: String, request: WatchRequest) -> Result<WatchAnswer, ApiError> {
+    async fn change(
+        &self,
+        app: &App,
+        what: String,
+        request: RulerRequest,
+    ) -> Result<RulerResponse, ApiError> {
         let what = format!("{what} of tenant {}", self.grant.tenant);
         app.backend.apis()?.access.record(&self.grant, what).await?;
         self.ask(app, request).await
@@ -89,7 +94,7 @@ impl Asked {
 }
 
 /// An answer that doesn't fit the question is a defect.
-fn unexpected(answer: &WatchAnswer) -> ApiError {
+fn unexpected(answer: &RulerResponse) -> ApiError {
     let what = format!("an unexpected answer about alerts: {answer:?}");
     ApiError::new(ErrorCode::Internal, what.chars().take(200).collect::<String>())
 }

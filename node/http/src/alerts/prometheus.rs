@@ -8,7 +8,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::all_match;
 use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleKind};
-use quorate_api::{ApiError, WatchedGroup, WatchedRule, off_worker};
+use quorate_api::{ApiError, LoadedGroup, LoadedRule, off_worker};
 use quorate_query::{parse, parse_selectors};
 use quorate_series::Labels;
 use serde::{Serialize, Serializer};
@@ -29,7 +29,7 @@ pub(super) async fn alerts(State(app): State<App>, request: Request) -> Response
 async fn watched(
     app: &App,
     request: Request,
-    show: fn(&Params, &[WatchedGroup]) -> Result<String, ApiError>,
+    show: fn(&Params, &[LoadedGroup]) -> Result<String, ApiError>,
 ) -> Result<String, ApiError> {
     let asked = Asked::read(app, request).await?;
     let params = asked.params()?;
@@ -142,13 +142,13 @@ impl<'a> AlertsJson<'a> {
     }
 }
 
-fn show_alerts(params: &Params, groups: &[WatchedGroup]) -> Result<String, ApiError> {
+fn show_alerts(params: &Params, groups: &[LoadedGroup]) -> Result<String, ApiError> {
     let rules = groups.iter().flat_map(|group| &group.rules);
     let alerts = rules.flat_map(|rule| &rule.alerts);
     json::text(&AlertsJson::of(alerts, params.count("limit_alerts")?))
 }
 
-fn show_rules(params: &Params, groups: &[WatchedGroup]) -> Result<String, ApiError> {
+fn show_rules(params: &Params, groups: &[LoadedGroup]) -> Result<String, ApiError> {
     let kind = match params.get("type") {
         None => None,
         Some("alert") => Some(RuleKind::Alerting),
@@ -219,9 +219,9 @@ fn seconds(millis: i64) -> f64 {
 }
 
 fn show_rule<'a>(
-    group: &'a WatchedGroup,
+    group: &'a LoadedGroup,
     rule: &'a Rule,
-    state: &'a WatchedRule,
+    state: &'a LoadedRule,
     alerts: AlertsJson<'a>,
 ) -> RuleJson<'a> {
     let has = |wanted: &AlertState| state.alerts.iter().any(|alert| alert.state == *wanted);

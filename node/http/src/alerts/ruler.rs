@@ -5,7 +5,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use quorate_alerting::rules::{Reading, read_rule_group, read_rules, write_rule_group};
-use quorate_api::{ApiError, WatchAnswer, WatchRequest, WatchedGroup};
+use quorate_api::{ApiError, LoadedGroup, RulerRequest, RulerResponse};
 use quorate_proto::ErrorCode;
 use quorate_query::parse::quote;
 
@@ -20,15 +20,15 @@ fn yaml(text: String) -> Response {
     ([(CONTENT_TYPE, "application/yaml")], text).into_response()
 }
 
-async fn groups(app: &App, asked: &Asked) -> Result<Vec<WatchedGroup>, ApiError> {
-    match asked.ask(app, WatchRequest::RuleGroups).await? {
-        WatchAnswer::Rules(groups) => Ok(groups),
+async fn groups(app: &App, asked: &Asked) -> Result<Vec<LoadedGroup>, ApiError> {
+    match asked.ask(app, RulerRequest::RuleGroups).await? {
+        RulerResponse::Rules(groups) => Ok(groups),
         other => Err(unexpected(&other)),
     }
 }
 
 /// Namespaces with their groups, as YAML.
-fn show(groups: &[WatchedGroup]) -> String {
+fn show(groups: &[LoadedGroup]) -> String {
     let mut out = String::new();
     let mut namespace = None;
     for group in groups {
@@ -111,11 +111,11 @@ pub(in crate::alerts) async fn put(
                 "replace the rules of namespace {namespace:?} by {} groups",
                 groups.len()
             );
-            (what, WatchRequest::ReplaceRules { namespace, groups })
+            (what, RulerRequest::ReplaceRules { namespace, groups })
         } else {
             let group = read_rule_group(text, reading).map_err(wrong)?;
             let what = format!("put rule group {:?} into namespace {namespace:?}", group.name);
-            (what, WatchRequest::PutRules { namespace, group })
+            (what, RulerRequest::PutRules { namespace, group })
         };
         asked.change(&app, what, change).await?;
         Ok((StatusCode::ACCEPTED, query::constant("null")).into_response())
@@ -153,7 +153,7 @@ async fn keep(app: &App, namespace: String, request: Request, stays: impl Fn(&st
         "delete rule groups {} from namespace {namespace:?}",
         gone.join(", ")
     );
-    let change = WatchRequest::ReplaceRules {
+    let change = RulerRequest::ReplaceRules {
         namespace,
         groups: kept,
     };

@@ -8,7 +8,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::{DeliveryState, all_match};
 use quorate_alerting::rules::{ActiveAlert, AlertState, Rule};
-use quorate_api::{ApiError, ToldAlert, WatchedGroup, off_worker};
+use quorate_api::{ApiError, LoadedGroup, ToldAlert, off_worker};
 use quorate_series::Labels;
 use serde::Serialize;
 
@@ -102,7 +102,7 @@ fn name_of(labels: &Labels) -> &str {
 }
 
 /// Each alert once. A routed alert has the external labels besides those of its rule's alert.
-fn entries<'a>(groups: &'a [WatchedGroup], routed: &'a [ToldAlert]) -> Vec<Entry<'a>> {
+fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [ToldAlert]) -> Vec<Entry<'a>> {
     let mut entries = Vec::new();
     let mut firing: HashMap<&Labels, usize> = HashMap::new();
     let mut label_names: HashMap<&str, BTreeSet<&str>> = HashMap::new();
@@ -249,7 +249,7 @@ fn show_alert<'a>(entry: &'a Entry<'_>) -> AlertJson<'a> {
     }
 }
 
-fn failing_rules(groups: &[WatchedGroup]) -> impl Iterator<Item = FailingRuleJson<'_>> {
+fn failing_rules(groups: &[LoadedGroup]) -> impl Iterator<Item = FailingRuleJson<'_>> {
     groups.iter().flat_map(|group| {
         let rules = group.group.rules.iter().zip(&group.rules);
         let failing = rules.filter(|(_, state)| !state.last_error.is_empty());
@@ -262,7 +262,7 @@ fn failing_rules(groups: &[WatchedGroup]) -> impl Iterator<Item = FailingRuleJso
     })
 }
 
-fn show(params: &Params, groups: &[WatchedGroup], routed: &[ToldAlert]) -> Result<String, ApiError> {
+fn show(params: &Params, groups: &[LoadedGroup], routed: &[ToldAlert]) -> Result<String, ApiError> {
     let limit = params.count("limit_alerts")?.unwrap_or(DEFAULT_LISTED);
     if limit > MAX_LISTED {
         let what = format!("expected at most {MAX_LISTED}; /alertmanager/api/v2/alerts lists all");

@@ -1,4 +1,4 @@
-//! The routes that agents push to, beside remote write. `docs/PROTOCOLS.md` is their manual.
+//! The routes that agents push to, beside remote write. `docs/reference/protocols.md` is their manual.
 
 mod datadog;
 mod groups;

@@ -11,7 +11,7 @@ use super::*;
 
 const V2: &str = "/alertmanager/api/v2";
 
-fn answering(answers: impl IntoIterator<Item = WatchAnswer>) -> Server {
+fn answering(answers: impl IntoIterator<Item = RulerResponse>) -> Server {
     let server = server();
     server.fake.watch_answers.lock().extend(answers);
     server
@@ -74,14 +74,14 @@ fn two_teams() -> Server {
     let text = "route: {receiver: team-a}\nreceivers:\n- {name: team-b, labels: {owner: b}}\n\
                 - {name: team-a, webhook_configs: [{url: 'http://127.0.0.1/key'}]}\n";
     answering([
-        WatchAnswer::Alerts(vec![
+        RulerResponse::Alerts(vec![
             routed(
                 &[("alertname", "Both")],
                 &[("team-a", Retrying), ("team-b", Muted)],
             ),
             routed(&[("alertname", "Other")], &[("my-team-a", Delivered)]),
         ]),
-        WatchAnswer::Config(Some(NotifySource {
+        RulerResponse::Config(Some(NotifySource {
             text: text.into(),
             templates: Vec::new(),
         })),
@@ -185,7 +185,7 @@ fn silences_are_filtered_by_their_very_matchers_and_by_state() {
         };
         (id.to_owned(), silence)
     };
-    let server = answering([WatchAnswer::Silences(BTreeMap::from([
+    let server = answering([RulerResponse::Silences(BTreeMap::from([
         silence("long over", true, -9, -8),
         silence("over", true, -9, -1),
         silence("later", true, 1, 2),
@@ -243,7 +243,7 @@ fn events_are_filtered() {
         receiver: receiver.into(),
         detail: String::new(),
     };
-    let server = answering([WatchAnswer::Events(vec![
+    let server = answering([RulerResponse::Events(vec![
         event(1_000, EventKind::Fired, "DiskFull{host=\"a\"}", ""),
         event(2_000, EventKind::Failed, "{}:{}", "ops"),
         event(3_000, EventKind::Notified, "{}:{}", "ops"),
@@ -302,7 +302,7 @@ fn storm() -> Server {
         expr: "up".into(),
         ..Rule::default()
     };
-    let group = WatchedGroup {
+    let group = LoadedGroup {
         namespace: "file".into(),
         group: RuleGroup {
             rules: vec![rule("Storm"), rule("Broken")],
@@ -311,17 +311,17 @@ fn storm() -> Server {
         interval_ms: 1_000,
         last_tick_ms: 0,
         rules: vec![
-            WatchedRule {
+            LoadedRule {
                 alerts: active,
-                ..WatchedRule::default()
+                ..LoadedRule::default()
             },
-            WatchedRule {
+            LoadedRule {
                 last_error: "suspended".into(),
-                ..WatchedRule::default()
+                ..LoadedRule::default()
             },
         ],
     };
-    answering([WatchAnswer::Rules(vec![group]), WatchAnswer::Alerts(all)])
+    answering([RulerResponse::Rules(vec![group]), RulerResponse::Alerts(all)])
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! How requests may differ from those of Alertmanager 0.25. docs/RECEIVERS.md has the same list.
+//! How requests may differ from those of Alertmanager 0.25. docs/reference/receivers.md has the same list.
 
 use serde_json::{Value as Json, json};
 

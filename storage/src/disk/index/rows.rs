@@ -1,4 +1,4 @@
-//! The rows of an index block. Each is `version fields crc32c`; `docs/FORMATS.md` has the fields.
+//! The rows of an index block. Each is `version fields crc32c`; `docs/reference/formats.md` has the fields.
 
 use std::ops::Range;
 

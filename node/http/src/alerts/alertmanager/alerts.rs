@@ -6,7 +6,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::all_match;
 use quorate_alerting::notify::posted::read_alerts;
-use quorate_api::{ApiError, ToldAlert, WatchRequest, off_worker};
+use quorate_api::{ApiError, RulerRequest, ToldAlert, off_worker};
 use quorate_series::Matcher;
 use serde::Serialize;
 
@@ -201,7 +201,7 @@ pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> 
         let posted = off_worker(is_large, || read_alerts(&asked.body, app.clock.now_ms()));
         let posted = posted.map_err(|error| bad(error.to_string()))?;
         if !posted.alerts.is_empty() {
-            asked.ask(&app, WatchRequest::PutAlerts(posted.alerts)).await?;
+            asked.ask(&app, RulerRequest::PutAlerts(posted.alerts)).await?;
         }
         posted.refusal.map_or(Ok(()), |refusal| Err(bad(refusal)))
     };

@@ -7,7 +7,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use quorate_alerting::notify::{NotifyConfig, TemplateFile, file_key, mask_secrets};
-use quorate_api::{NotifySource, WatchAnswer, WatchRequest, off_worker};
+use quorate_api::{NotifySource, RulerRequest, RulerResponse, off_worker};
 use quorate_yaml::{Fields, Mistakes};
 use serde_json::{Value, json};
 
@@ -72,7 +72,7 @@ pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> 
         asked.grant.check_file_key(file_key(&source.text))?;
         let what = "change the notification configuration".to_owned();
         asked
-            .change(&app, what, WatchRequest::PutConfig(source.clone()))
+            .change(&app, what, RulerRequest::PutConfig(source.clone()))
             .await?;
         let warnings = off_worker(true, || warnings(&source));
         Ok((
@@ -102,7 +102,7 @@ pub(in crate::alerts) async fn delete(State(app): State<App>, request: Request) 
     let deleted = async {
         let asked = Asked::read(&app, request).await?;
         let what = "delete the notification configuration".to_owned();
-        let change = WatchRequest::PutConfig(NotifySource::default());
+        let change = RulerRequest::PutConfig(NotifySource::default());
         asked.change(&app, what, change).await?;
         Ok(query::constant("null"))
     };
@@ -117,8 +117,8 @@ pub(in crate::alerts) async fn test(
     let tested = async {
         let asked = Asked::read(&app, request).await?;
         let what = format!("send a test to receiver {receiver:?}");
-        match asked.change(&app, what, WatchRequest::Test { receiver }).await? {
-            WatchAnswer::Tested(tested) => {
+        match asked.change(&app, what, RulerRequest::Test { receiver }).await? {
+            RulerResponse::Tested(tested) => {
                 let tested = tested.iter().map(|tested| {
                     json!({"integration": tested.integration, "delivered": tested.error.is_none(), "error": tested.error})
                 });

@@ -6,7 +6,7 @@ use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::posted::{PostedSilence, read_silence};
 use quorate_alerting::notify::{Silence, SilenceMatcher, SilenceState, show_time};
-use quorate_api::{ApiError, Grant, WatchAnswer, WatchRequest, off_worker};
+use quorate_api::{ApiError, Grant, RulerRequest, RulerResponse, off_worker};
 use serde::Serialize;
 use serde_json::json;
 
@@ -55,8 +55,8 @@ fn show_silence<'a>(id: &'a str, silence: &'a Silence, now_ms: i64) -> SilenceJs
 }
 
 async fn stored(app: &App, asked: &Asked) -> Result<BTreeMap<String, Silence>, ApiError> {
-    match asked.ask(app, WatchRequest::Silences).await? {
-        WatchAnswer::Silences(silences) => Ok(silences),
+    match asked.ask(app, RulerRequest::Silences).await? {
+        RulerResponse::Silences(silences) => Ok(silences),
         other => Err(unexpected(&other)),
     }
 }
@@ -129,10 +129,10 @@ pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> 
             None => format!("silence {}", words(&silence)),
         };
         match asked
-            .change(&app, what, WatchRequest::PutSilence { id, silence })
+            .change(&app, what, RulerRequest::PutSilence { id, silence })
             .await?
         {
-            WatchAnswer::Silence(id) => json::text(&json!({"silenceID": id})),
+            RulerResponse::Silence(id) => json::text(&json!({"silenceID": id})),
             other => Err(unexpected(&other)),
         }
     };
@@ -163,7 +163,7 @@ pub(in crate::alerts) async fn expire(
         let asked = Asked::read(&app, request).await?;
         let what = format!("end silence {id}");
         asked
-            .change(&app, what, WatchRequest::ExpireSilence(id))
+            .change(&app, what, RulerRequest::ExpireSilence(id))
             .await
             .map(drop)
     };

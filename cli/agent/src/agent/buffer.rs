@@ -1,0 +1,178 @@
+//! Requests that wait to be sent, each in a file of its own (`docs/reference/formats.md`).
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+/// Magic and version. The CRC-32C of the request follows.
+const HEAD: &[u8] = b"QAGB\x01";
+const SUFFIX: &str = ".request";
+/// A file takes whole blocks.
+const BLOCK_BYTES: u64 = 4_096;
+/// Memory for requests that the disk doesn't take. A full disk is something to tell of.
+const MAX_UNWRITTEN_BYTES: usize = 64 << 20;
+
+/// A queue. When it is full, the oldest requests make room.
+pub(super) struct Buffer {
+    folder: PathBuf,
+    max_bytes: u64,
+    /// Sizes by number.
+    waiting: BTreeMap<u64, u64>,
+    unwritten: BTreeMap<u64, Vec<u8>>,
+    next: u64,
+    pub bytes: u64,
+    /// Requests that had no room or were damaged.
+    pub lost: u64,
+    _lock: File,
+}
+
+impl Buffer {
+    pub(super) fn open(folder: &Path, max_bytes: u64) -> io::Result<Buffer> {
+        fs::create_dir_all(folder)?;
+        let lock = File::create(folder.join("LOCK"))?;
+        lock.try_lock()
+            .map_err(|_| io::Error::other("another agent uses it"))?;
+        let mut waiting = BTreeMap::new();
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            if let Some(number) = entry
+                .file_name()
+                .to_str()
+                .and_then(|name| name.strip_suffix(SUFFIX)?.parse::<u64>().ok())
+            {
+                waiting.insert(number, entry.metadata()?.len().next_multiple_of(BLOCK_BYTES));
+            }
+        }
+        Ok(Buffer {
+            folder: folder.to_owned(),
+            max_bytes,
+            next: waiting.keys().last().map_or(0, |last| last + 1),
+            bytes: waiting.values().sum(),
+            waiting,
+            unwritten: BTreeMap::new(),
+            lost: 0,
+            _lock: lock,
+        })
+    }
+
+    pub(super) fn push(&mut self, request: Vec<u8>) {
+        let content = [HEAD, &crc32c::crc32c(&request).to_le_bytes(), &request].concat();
+        let (number, bytes) = (self.next, (content.len() as u64).next_multiple_of(BLOCK_BYTES));
+        while self.bytes + bytes > self.max_bytes
+            && let Some(&oldest) = self.waiting.keys().next()
+        {
+            self.lose(oldest, "the buffer is full");
+        }
+        self.next += 1;
+        self.bytes += bytes;
+        self.waiting.insert(number, bytes);
+        if let Err(error) = self.write(number, &content) {
+            tracing::warn!(%error, "the buffer can't be written; samples wait in memory");
+            self.unwritten.insert(number, request);
+            while self.unwritten.values().map(Vec::len).sum::<usize>() > MAX_UNWRITTEN_BYTES
+                && let Some(&oldest) = self.unwritten.keys().next()
+            {
+                self.lose(oldest, "disk and memory are full");
+            }
+        }
+    }
+
+    /// The oldest request with its number. It stays until it is removed.
+    pub(super) fn oldest(&mut self) -> Option<(u64, Vec<u8>)> {
+        loop {
+            let number = *self.waiting.keys().next()?;
+            if let Some(request) = self.unwritten.get(&number) {
+                return Some((number, request.clone()));
+            }
+            match fs::read(self.path(number)).as_deref().map(request_in) {
+                Ok(Some(request)) => return Some((number, request.to_vec())),
+                Ok(None) => self.lose(number, "the file is damaged, or of another version"),
+                // The file is well.
+                Err(error) if rustix::io::Errno::from_io_error(error) == Some(rustix::io::Errno::MFILE) => {
+                    return None;
+                }
+                Err(error) => self.lose(number, &error.to_string()),
+            }
+        }
+    }
+
+    pub(super) fn remove(&mut self, number: u64) {
+        self.bytes -= self.waiting.remove(&number).unwrap_or(0);
+        self.unwritten.remove(&number);
+        // A file that stays is sent again after a restart, which changes nothing.
+        let _removed = fs::remove_file(self.path(number));
+    }
+
+    fn lose(&mut self, number: u64, why: &str) {
+        tracing::warn!(file = %self.path(number).display(), why, "samples are lost");
+        self.lost += 1;
+        self.remove(number);
+    }
+
+    fn write(&self, number: u64, content: &[u8]) -> io::Result<()> {
+        let mut file = File::create(self.path(number))?;
+        file.write_all(content)?;
+        file.sync_all()?;
+        File::open(&self.folder)?.sync_all()
+    }
+
+    fn path(&self, number: u64) -> PathBuf {
+        self.folder.join(format!("{number:020}{SUFFIX}"))
+    }
+}
+
+fn request_in(content: &[u8]) -> Option<&[u8]> {
+    let (checksum, request) = content.strip_prefix(HEAD)?.split_first_chunk()?;
+    (crc32c::crc32c(request).to_le_bytes() == *checksum).then_some(request)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn drain(buffer: &mut Buffer) -> Vec<u8> {
+        let requests = std::iter::from_fn(|| buffer.oldest().inspect(|(number, _)| buffer.remove(*number)));
+        requests.flat_map(|(_, request)| request).collect()
+    }
+
+    #[test]
+    fn files_keep_their_bytes_and_all_damage_is_seen() {
+        let golden = b"QAGB\x01\x83\x92\x06\xe3123456789";
+        let folder = tempfile::tempdir().unwrap();
+        Buffer::open(folder.path(), u64::MAX)
+            .unwrap()
+            .push(b"123456789".into());
+        assert_eq!(
+            fs::read(folder.path().join("00000000000000000000.request")).unwrap(),
+            golden
+        );
+        for bit in 0..golden.len() * 8 {
+            let mut damaged = *golden;
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            assert_eq!(
+                (request_in(&damaged), request_in(&golden[..bit / 8])),
+                (None, None)
+            );
+        }
+    }
+
+    #[test]
+    fn the_newest_requests_outlive_the_agent_in_order() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut buffer = Buffer::open(folder.path(), 3 * BLOCK_BYTES).unwrap();
+        (0..5).for_each(|number| buffer.push(vec![number]));
+        assert_eq!(buffer.lost, 2);
+        assert!(Buffer::open(folder.path(), 0).is_err());
+        fs::write(buffer.path(3), "QAG").unwrap();
+        // Closing isn't enough while another test forks.
+        buffer._lock.unlock().unwrap();
+
+        let mut buffer = Buffer::open(folder.path(), u64::MAX).unwrap();
+        // This one can't be written.
+        fs::create_dir(buffer.path(5)).unwrap();
+        (5..7).for_each(|number| buffer.push(vec![number]));
+        assert_eq!(drain(&mut buffer), [2, 4, 5, 6]);
+        assert_eq!((buffer.lost, buffer.bytes), (1, 0));
+    }
+}

@@ -1,0 +1,54 @@
+//! Planted bugs and crash points, for tests that have to notice them (`docs/internals/planted-bugs.md`). Without the
+//! feature `mutants` both macros are nothing: no bug, no crash, and no name of one is in the program.
+
+#[cfg(feature = "mutants")]
+mod switched;
+#[cfg(feature = "mutants")]
+pub use switched::{CRASH_POINTS, MUTANTS, check, crash, is_due, is_on, lists};
+
+/// Whether the planted bug of this name is switched on.
+#[cfg(not(feature = "mutants"))]
+#[macro_export]
+macro_rules! mutant {
+    ($name:literal) => {
+        false
+    };
+}
+
+/// Ends the process here if this crash point is armed, after `$last` if there is one.
+#[cfg(not(feature = "mutants"))]
+#[macro_export]
+macro_rules! crash_point {
+    ($name:literal $(, $last:expr)?) => {};
+}
+
+/// Whether the planted bug of this name is switched on.
+#[cfg(feature = "mutants")]
+#[macro_export]
+macro_rules! mutant {
+    ($name:literal) => {{
+        const { assert!($crate::lists($crate::MUTANTS, $name)) };
+        static REACHED: std::sync::Once = std::sync::Once::new();
+        $crate::is_on($name, &REACHED)
+    }};
+}
+
+/// Ends the process here if this crash point is armed, after `$last` if there is one.
+#[cfg(feature = "mutants")]
+#[macro_export]
+macro_rules! crash_point {
+    ($name:literal $(, $last:expr)?) => {{
+        const { assert!($crate::lists($crate::CRASH_POINTS, $name)) };
+        static PASSED: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(0);
+        if $crate::is_due($name, &PASSED) {
+            $(let _ = $last;)?
+            $crate::crash($name);
+        }
+    }};
+}
+
+/// The time of this machine, for bugs that take it instead of the log's.
+pub fn local_now_ms() -> i64 {
+    let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
+    since_epoch.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+}

@@ -1,0 +1,181 @@
+//! The lists, and what the macros call.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Once, OnceLock};
+
+/// All planted bugs.
+pub const MUTANTS: &[&str] = &[
+    "ack_before_fsync",
+    "ack_before_quorum",
+    "any_caller",
+    "any_node_certificate",
+    "any_role",
+    "apply_local_clock",
+    "canonical_nan",
+    "contradiction_ignored",
+    "deletion_not_durable",
+    "deletion_skips_ended_series",
+    "delta_added_twice",
+    "drop_400_for_retryable",
+    "eio_ignored",
+    "ended_samples_not_compared",
+    "ended_series_not_flushed",
+    "ends_forgotten_at_restart",
+    "founds_over_data",
+    "grant_undoes_return",
+    "histogram_sum_rounded",
+    "ids_from_hash_order",
+    "index_misses_two_matchers",
+    "last_sample_of_chunk",
+    "late_sample_unmarked",
+    "left_before_commit",
+    "merge_drops_inputs_early",
+    "merged_before_deletion_durable",
+    "meta_before_slab",
+    "no_vote_guard",
+    "no_wait_for_old_leader",
+    "offset_before_samples",
+    "old_answer_confirms",
+    "origin_ignored",
+    "oversized_change_retried",
+    "pair_overlap_unchecked",
+    "pair_standby_not_held",
+    "pair_takeover_unfenced",
+    "partial_acked_whole",
+    "purge_beyond_snapshot",
+    "push_overwrites_push",
+    "quota_given_twice",
+    "quota_ignored",
+    "read_index_of_applied",
+    "read_without_read_index",
+    "ready_without_vote",
+    "reply_before_apply",
+    "retention_by_local_clock",
+    "returning_series_not_counted",
+    "rollback_unnoticed",
+    "sample_dropped_at_merge",
+    "segment_removed_with_entries",
+    "shortened_log_unnoticed",
+    "shorter_retention_drops_at_once",
+    "slab_lost",
+    "snapshot_drops_range",
+    "snapshot_not_atomic",
+    "stale_markers_at_handover",
+    "term_ahead_not_stored",
+    "tick_waits_for_alerts",
+    "told_before_commit",
+    "tombstone_dropped_unread",
+    "tombstone_forgotten_at_merge",
+    "truncate_committed",
+    "two_scrapers_of_one_slot",
+    "vote_not_fsynced",
+    "wal_checksum_skipped",
+    "table_takes_old_changes",
+    "window_closed_before_stored",
+    "window_missed_but_acked",
+    "wiped_keeps_id",
+];
+
+/// All places where a process can be told to crash.
+pub const CRASH_POINTS: &[&str] = &[
+    "apply_after",
+    "apply_before",
+    "erase_after_meta",
+    "erase_before_log",
+    "erase_before_rows",
+    "flush_after_ingest",
+    "flush_after_meta",
+    "flush_before_ingest",
+    "flush_before_slab",
+    "flush_between_ingests",
+    "install_after_switch",
+    "install_before_switch",
+    "log_after_sync",
+    "log_before_purge",
+    "log_before_sync",
+    "log_before_write",
+    "merge_after_ingest",
+    "merge_before_ingest",
+    "merge_before_meta",
+    "purge_before",
+    "snapshot_half_read",
+];
+
+/// Whether `name` is in `names`, at compile time.
+pub const fn lists(names: &[&str], name: &str) -> bool {
+    let mut at = 0;
+    while at < names.len() {
+        if same(names[at].as_bytes(), name.as_bytes()) {
+            return true;
+        }
+        at += 1;
+    }
+    false
+}
+
+const fn same(left: &[u8], right: &[u8]) -> bool {
+    if left.len() != right.len() {
+        return false;
+    }
+    let mut at = 0;
+    while at < left.len() {
+        if left[at] != right[at] {
+            return false;
+        }
+        at += 1;
+    }
+    true
+}
+
+/// Whether `QUORATE_MUTANT` is `name`. Says so once for each place, which shows that it was reached.
+pub fn is_on(name: &str, reached: &Once) -> bool {
+    static ON: OnceLock<String> = OnceLock::new();
+    let on = ON.get_or_init(|| std::env::var("QUORATE_MUTANT").unwrap_or_default()) == name;
+    if on {
+        reached.call_once(|| eprintln!("mutant {name} reached"));
+    }
+    on
+}
+
+/// Whether the process is to crash at the point `name`, which it has `passed` so often: because
+/// `QUORATE_CRASH_AT` is `name` or `name:nth`, or because the file that `QUORATE_CRASH_FILE` names holds
+/// `name`. Whoever takes the file away crashes, so of several processes one does, and only once.
+pub fn is_due(name: &str, passed: &AtomicU64) -> bool {
+    static AT: OnceLock<(String, u64)> = OnceLock::new();
+    static FILE: OnceLock<Option<String>> = OnceLock::new();
+    let (at, nth) = AT.get_or_init(|| {
+        let text = std::env::var("QUORATE_CRASH_AT").unwrap_or_default();
+        match text.split_once(':') {
+            Some((name, nth)) => (name.to_owned(), nth.parse().unwrap_or(1)),
+            None => (text, 1),
+        }
+    });
+    if at == name && passed.fetch_add(1, Ordering::Relaxed) + 1 == *nth {
+        return true;
+    }
+    let file = FILE.get_or_init(|| std::env::var("QUORATE_CRASH_FILE").ok());
+    let Some(file) = file.as_ref().map(Path::new) else {
+        return false;
+    };
+    let armed = std::fs::read_to_string(file).is_ok_and(|text| text.trim() == name);
+    armed && std::fs::remove_file(file).is_ok()
+}
+
+/// Ends the process as a crash would: nothing is written, closed or told to anyone.
+pub fn crash(name: &str) -> ! {
+    eprintln!("crash point {name} reached");
+    std::process::abort()
+}
+
+/// Ends the process when it was asked for a planted bug or a crash point that doesn't exist.
+pub fn check() {
+    for (variable, known) in [("QUORATE_MUTANT", MUTANTS), ("QUORATE_CRASH_AT", CRASH_POINTS)] {
+        let asked = std::env::var(variable).unwrap_or_default();
+        let name = asked.split(':').next().unwrap_or_default();
+        if !name.is_empty() && !known.contains(&name) {
+            eprintln!("{variable}={asked}: there are only {}", known.join(", "));
+            std::process::exit(2);
+        }
+    }
+}

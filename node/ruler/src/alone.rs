@@ -1,0 +1,111 @@
+//! What may still be said without a majority: that there is none. Nothing is evaluated, recorded or resolved.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_alerting::notify::{Alert, Integration, Notification, Notifications, NotifyConfig, Verdict};
+use quorate_series::{Labels, LabelsBuilder};
+use tokio::time::{Instant, sleep};
+
+use crate::send::{new_id, once};
+use crate::tenant::Tenant;
+use crate::{Replica, Ruler, rows};
+
+/// How often the majority is asked for, and how long it may take to answer.
+const ROUND: Duration = Duration::from_secs(2);
+/// How long an attempt to deliver may take, and the pause before the next one.
+const RETRY: Duration = Duration::from_secs(30);
+/// Most names of alerts in the text.
+const MAX_NAMES: usize = 20;
+
+struct Notice {
+    integration: Integration,
+    config: Arc<NotifyConfig>,
+    notification: Notification,
+}
+
+/// Sends `QuorateNoMajority` once whenever this node has reached no majority for `after`.
+pub(crate) async fn tell_of_lost_majorities(watch: &Ruler, (table, log): &Replica, after: Duration) {
+    loop {
+        sleep(ROUND).await;
+        let mut due = Instant::now() + after;
+        let mut unsent: Option<Vec<Notice>> = None;
+        while log.catch_up(ROUND).await.is_err() {
+            if Instant::now() >= due {
+                let unsent = unsent.get_or_insert_with(|| {
+                    quorate_api::off_worker(true, || {
+                        let tenants = rows::by_tenant(table.state().rows).0.into_iter();
+                        let tenants =
+                            tenants.filter_map(|(name, rows)| Some((name, rows::load(rows, i64::MAX).ok()?)));
+                        tenants
+                            .flat_map(|(name, tenant)| notices(watch, &name, &tenant))
+                            .collect()
+                    })
+                });
+                let left = join_all(unsent.drain(..).map(|notice| attempt(watch, notice))).await;
+                unsent.extend(left.into_iter().flatten());
+                due = Instant::now() + RETRY;
+            }
+            sleep(ROUND).await;
+        }
+    }
+}
+
+/// Gives the notice back if another attempt is worth it.
+async fn attempt(watch: &Ruler, notice: Notice) -> Option<Notice> {
+    let verdict = once(
+        watch,
+        &notice.config,
+        &notice.integration,
+        &notice.notification,
+        RETRY,
+    )
+    .await
+    .verdict;
+    let kind = notice.integration.kind();
+    tracing::warn!(kind, ?verdict, "tried to tell people that there is no majority");
+    (!matches!(verdict, Verdict::Delivered | Verdict::Never(_))).then_some(notice)
+}
+
+fn notices(watch: &Ruler, name: &str, tenant: &Tenant) -> Vec<Notice> {
+    let url = watch.url_of(name);
+    let (now_ms, node) = (watch.clock.now_ms(), watch.neighbours.own());
+    let firing = tenant
+        .notifications
+        .alerts
+        .iter()
+        .filter(|(_, alert)| !alert.is_resolved(now_ms));
+    let names: BTreeSet<&str> = firing.filter_map(|(labels, _)| labels.get("alertname")).collect();
+    let names = match names.is_empty() {
+        true => "none".to_owned(),
+        false => Vec::from_iter(names.into_iter().take(MAX_NAMES)).join(", "),
+    };
+    let mut labels = LabelsBuilder::from(&Labels::empty());
+    labels.set("alertname", "QuorateNoMajority");
+    labels.set("severity", "critical");
+    labels.set("node", &node.to_string());
+    let summary = format!("Quorate's node {node} reaches no majority");
+    let description =
+        format!("Unless other nodes have one, no rule is evaluated. Alerts that fired last: {names}.");
+    let alert = Alert {
+        labels: labels.build(),
+        annotations: Arc::new([("summary".into(), summary), ("description".into(), description)].into()),
+        starts_at_ms: now_ms,
+        ends_at_ms: 0,
+        updated_at_ms: now_ms,
+        generator_url: url.clone(),
+    };
+    let context = watch.context(&tenant.config, &url);
+    let mut notices = Vec::new();
+    for (receiver, _) in Notifications::receivers_of(&alert.labels, context) {
+        let integrations = tenant.config.receivers.get(&receiver).into_iter().flatten();
+        notices.extend(integrations.map(|integration| Notice {
+            integration: integration.clone(),
+            config: tenant.config.clone(),
+            notification: Notifications::single(new_id(), &receiver, alert.clone(), context),
+        }));
+    }
+    notices
+}

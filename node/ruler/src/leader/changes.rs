@@ -1,0 +1,298 @@
+//! What users change: rules, alerts from elsewhere, and the configuration. A change counts once it is committed.
+
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+
+use quorate_alerting::notify::{Alert, NotifyConfig, Remarks, newer_feature};
+use quorate_alerting::rules::RuleGroup;
+use quorate_api::{ApiError, NotifySource, RulerRequest, RulerResponse, off_worker};
+use quorate_proto::ErrorCode;
+
+use super::worker::Worker;
+use crate::ask::Ask;
+use crate::rows::Formats;
+use crate::tenant::{GroupName, Progress, read_config};
+
+/// What the rules of a tenant may take when they are stored.
+const MAX_RULES_BYTES: usize = 64 << 20;
+/// Alerts and groups whose change needs no thread of its own.
+const FEW: usize = 100;
+
+pub(super) fn refuse<T: Into<String>>(what: T) -> ApiError {
+    ApiError::new(ErrorCode::BadData, what)
+}
+
+pub(super) fn too_large<T: Into<String>>(what: T) -> ApiError {
+    ApiError::new(ErrorCode::TooLarge, what)
+}
+
+fn stored_bytes(value: &impl serde::Serialize) -> usize {
+    postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default()).unwrap_or(usize::MAX)
+}
+
+impl Worker {
+    pub(super) fn answer(&mut self, ask: Ask) -> Result<RulerResponse, ApiError> {
+        match ask {
+            Ask::Request { request, .. } => return self.change(request),
+            Ask::Outcome {
+                intent,
+                attempts,
+                failure: None,
+                ..
+            } => self.with_notifications(|notifications, context| {
+                notifications.delivered(&intent, attempts, Remarks::default(), context);
+            }),
+            // An earlier release reports its failures too. The intent is still open here, and is sent.
+            Ask::Outcome { .. } => {}
+            Ask::Survived { groups, .. } => groups.iter().for_each(|name| self.survived(name)),
+            Ask::IsQuiet | Ask::Packed { .. } => return Err(not_a_change()),
+        }
+        Ok(RulerResponse::Done)
+    }
+
+    pub(super) fn change(&mut self, request: RulerRequest) -> Result<RulerResponse, ApiError> {
+        match request {
+            RulerRequest::PutRules { namespace, group } => {
+                let name = GroupName {
+                    namespace,
+                    group: group.name.clone(),
+                };
+                off_worker(true, || self.put_rules([(name, Some(group))].into()))
+            }
+            RulerRequest::ReplaceRules { namespace, groups } => {
+                self.apply_rules([(namespace, groups)].into(), false)
+            }
+            RulerRequest::ApplyRules { namespaces, prune } => self.apply_rules(namespaces, prune),
+            RulerRequest::PutAlerts(alerts) => off_worker(alerts.len() > FEW, || self.put_alerts(alerts)),
+            RulerRequest::PutSilence { id, silence } => self.put_silence(id, silence),
+            RulerRequest::ExpireSilence(id) => self.expire_silence(id),
+            RulerRequest::PutConfig(source) => off_worker(true, || self.put_config(source)),
+            _ => Err(not_a_change()),
+        }
+    }
+
+    /// `Err` for what a user gives that can't be stored yet.
+    pub(super) fn check_storable(&self, what: &str, value: &impl serde::Serialize) -> Result<(), ApiError> {
+        /// The key of the row, which has the tenant and a name.
+        const KEY_BYTES: usize = 512;
+        let most = self.lead.committer.max_row_bytes() - KEY_BYTES;
+        if stored_bytes(value) > most {
+            return Err(too_large(format!(
+                "{what} may have at most {most} bytes until `quorate cluster finalize` has ended the upgrade"
+            )));
+        }
+        Ok(())
+    }
+
+    fn apply_rules(
+        &mut self,
+        namespaces: BTreeMap<String, Vec<RuleGroup>>,
+        prune: bool,
+    ) -> Result<RulerResponse, ApiError> {
+        let known = self.tenant.rules.iter().map(|(name, _)| name);
+        let gone = known.filter(|name| prune || namespaces.contains_key(&name.namespace));
+        let mut groups: BTreeMap<GroupName, Option<RuleGroup>> =
+            gone.map(|name| (name.clone(), None)).collect();
+        for (namespace, new) in namespaces {
+            for group in new {
+                let name = GroupName {
+                    namespace: namespace.clone(),
+                    group: group.name.clone(),
+                };
+                groups.insert(name, Some(group));
+            }
+        }
+        off_worker(true, || self.put_rules(groups))
+    }
+
+    fn put_rules(
+        &mut self,
+        mut groups: BTreeMap<GroupName, Option<RuleGroup>>,
+    ) -> Result<RulerResponse, ApiError> {
+        // The same again must not begin anew.
+        groups.retain(|name, group| group.as_ref() != self.tenant.rules.get(name));
+        self.check_rules(&groups)?;
+        self.uncommitted.is_large = true;
+        for (name, group) in groups {
+            let old = self.tenant.rules.remove(&name);
+            if let Some(group) = group {
+                if self.tenant.progress.get(&name).is_none() {
+                    let begins = Progress {
+                        last_tick_ms: self.now_ms(),
+                        rules: Vec::new(),
+                    };
+                    self.tenant.progress.put(name.clone(), begins);
+                }
+                self.tenant.rules.put(name.clone(), group);
+            }
+            self.replaced(&name, &old.unwrap_or_default());
+        }
+        Ok(RulerResponse::Done)
+    }
+
+    /// A change that makes nothing larger is always taken, also by a tenant that is over a limit.
+    fn check_rules(&self, groups: &BTreeMap<GroupName, Option<RuleGroup>>) -> Result<(), ApiError> {
+        let new = || {
+            groups
+                .iter()
+                .filter_map(|(name, group)| Some((name, group.as_ref()?)))
+        };
+        for (name, group) in new() {
+            self.check_storable(&format!("the rule group {:?}", name.group), &(name, group))?;
+        }
+        let exceeds = |measure: fn((&GroupName, &RuleGroup)) -> usize, limit: usize| {
+            let before: usize = self.tenant.rules.iter().map(measure).sum();
+            let replaced = groups
+                .keys()
+                .filter_map(|name| Some((name, self.tenant.rules.get(name)?)));
+            let after = before + new().map(measure).sum::<usize>() - replaced.map(measure).sum::<usize>();
+            (after > limit.max(before)).then_some(after)
+        };
+        let max_rules = self.lead.watch.options.max_rules;
+        // A group without rules has a tick all the same.
+        if let Some(rules) = exceeds(|(_, group)| group.rules.len().max(1), max_rules) {
+            return Err(refuse(format!(
+                "there would be {rules} rules, more than {max_rules} (alerting.max_rules)"
+            )));
+        }
+        if let Some(bytes) = exceeds(|named| stored_bytes(&named), MAX_RULES_BYTES) {
+            return Err(too_large(format!(
+                "the rules would take {bytes} bytes, and those of a tenant may take {} MiB",
+                MAX_RULES_BYTES >> 20
+            )));
+        }
+        Ok(())
+    }
+
+    /// Past a limit, the known alerts of a request are taken all the same: else they would time out, and resolve.
+    fn put_alerts(&mut self, mut alerts: Vec<Alert>) -> Result<RulerResponse, ApiError> {
+        let checked = self.check_alerts(&alerts);
+        if checked.is_err() {
+            alerts.retain_mut(|alert| {
+                let known = self.tenant.notifications.alerts.get(&alert.labels);
+                if let Some(known) = known.filter(|known| known.bytes() < alert.bytes()) {
+                    (alert.annotations, alert.generator_url) =
+                        (known.annotations.clone(), known.generator_url.clone());
+                }
+                known.is_some()
+            });
+        }
+        self.uncommitted.is_large |= alerts.len() > FEW;
+        self.with_notifications(|notifications, context| {
+            for mut alert in alerts {
+                // While a rule has the same alert, the rule says when it ends.
+                if notifications
+                    .alerts
+                    .get(&alert.labels)
+                    .is_some_and(|known| known.ends_at_ms == 0)
+                {
+                    continue;
+                }
+                alert.updated_at_ms = context.now_ms;
+                if alert.starts_at_ms == 0 {
+                    alert.starts_at_ms = if alert.is_resolved(context.now_ms) {
+                        alert.ends_at_ms
+                    } else {
+                        context.now_ms
+                    };
+                }
+                if alert.ends_at_ms == 0 {
+                    alert.ends_at_ms = context.now_ms.saturating_add(context.config.resolve_timeout_ms);
+                }
+                notifications.put(alert, context);
+            }
+        });
+        checked.map(|()| RulerResponse::Done)
+    }
+
+    /// Only what is new counts, so that a sender at the limit can repeat and resolve its alerts.
+    fn check_alerts(&self, alerts: &[Alert]) -> Result<(), ApiError> {
+        let (options, notifications, now_ms) = (
+            &self.lead.watch.options,
+            &self.tenant.notifications,
+            self.now_ms(),
+        );
+        let (mut new, mut more_bytes) = (HashSet::new(), 0);
+        for alert in alerts {
+            match notifications.alerts.get(&alert.labels) {
+                Some(known) => more_bytes += alert.bytes().saturating_sub(known.bytes()),
+                None if !alert.is_resolved(now_ms) && new.insert(&alert.labels) => {
+                    more_bytes += alert.bytes()
+                }
+                None => {}
+            }
+        }
+        let limits = [
+            (
+                new.len(),
+                notifications.ending_alerts(),
+                options.max_alerts,
+                "alerts (alerting.max_alerts)",
+            ),
+            (
+                more_bytes,
+                notifications.bytes(),
+                options.max_alerts_bytes,
+                "bytes of alerts (alerting.max_alerts_bytes)",
+            ),
+        ];
+        for (more, used, limit, unit) in limits {
+            if more > 0 && used + more > limit {
+                // What can never fit must not be sent again.
+                let code = if more > limit {
+                    ErrorCode::TooLarge
+                } else {
+                    ErrorCode::Overloaded
+                };
+                return Err(ApiError::new(
+                    code,
+                    format!(
+                        "there would be more than {limit} {unit}; only those that were known are updated"
+                    ),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn put_config(&mut self, source: NotifySource) -> Result<RulerResponse, ApiError> {
+        let source = Some(source).filter(|source| !source.text.trim().is_empty());
+        let config = match &source {
+            Some(source) => {
+                self.check_storable("the configuration", source)?;
+                Arc::new(
+                    NotifyConfig::read(&source.text, &source.templates).map_err(|mistakes| {
+                        let shown: Vec<String> = mistakes.iter().take(20).map(ToString::to_string).collect();
+                        refuse(shown.join("\n"))
+                    })?,
+                )
+            }
+            None => read_config(None),
+        };
+        if source.as_ref() == self.tenant.source.get(&()) {
+            return Ok(RulerResponse::Done);
+        }
+        // A node of the previous release may still lead, and would notify nobody if it couldn't read this.
+        if self.lead.log.formats() == Formats::Level3
+            && let Some(source) = &source
+            && let Some(feature) = newer_feature(&source.text, &source.templates)
+        {
+            return Err(refuse(format!(
+                "{feature} needs the newest formats; run `quorate cluster finalize` first"
+            )));
+        }
+        match source {
+            Some(source) => self.tenant.source.put((), source),
+            None => drop(self.tenant.source.remove(&())),
+        }
+        let old = std::mem::replace(&mut self.tenant.config, config);
+        self.with_notifications(|notifications, context| notifications.reconfigure(&old, context));
+        self.requeue_all();
+        self.uncommitted.is_large = true;
+        Ok(RulerResponse::Done)
+    }
+}
+
+fn not_a_change() -> ApiError {
+    ApiError::new(ErrorCode::Internal, "a question came as a change")
+}

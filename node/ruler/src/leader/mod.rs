@@ -1,0 +1,168 @@
+//! What the leader of the rules group does: it evaluates rules, decides on notifications, and sends them.
+//!
+//! All state is in the group's table. Each tenant has a [`Worker`], a task that holds the tenant's state in memory,
+//! changes it there, and commits the changes before anybody hears of them: before an answer, and before a notification
+//! is sent. Workers share only the log. If a commit fails, the leader begins anew from the table.
+
+mod attempt;
+mod backlog;
+mod changes;
+mod commit;
+mod notify;
+mod outbox;
+mod rules;
+mod silences;
+mod worker;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use attempt::LEASE;
+use commit::Committer;
+use quorate_api::{ApiError, off_worker};
+use quorate_fault::mutant;
+use quorate_proto::{DEFAULT_TENANT, ErrorCode};
+use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::task::JoinSet;
+use worker::Worker;
+
+use crate::ask::Call;
+use crate::evaluate::Evaluator;
+use crate::ground::Log;
+use crate::table::{Row, Table};
+use crate::{Ruler, rows};
+
+/// How long an election may take to be confirmed.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
+/// Most changes of one tenant that wait for its worker.
+const MAX_CALLS: usize = 256;
+
+/// What the workers of one term share.
+struct Lead {
+    watch: Arc<Ruler>,
+    log: Arc<dyn Log>,
+    term: u64,
+    evaluator: Evaluator,
+    committer: Committer,
+    /// Evaluations beyond the one that each tenant can always run.
+    turns: Arc<Semaphore>,
+    /// Groups that may have ended a process are evaluated one at a time, so that the others are cleared.
+    suspects: Arc<Semaphore>,
+    /// True once the leader before can't be sending any more.
+    handed_over: watch::Sender<bool>,
+}
+
+/// The workers of all tenants. They end with the lead.
+struct Workers {
+    lead: Arc<Lead>,
+    tasks: JoinSet<Result<(), ApiError>>,
+    inboxes: HashMap<String, mpsc::Sender<Call>>,
+}
+
+/// Leads until this replica doesn't any more, or something fails.
+pub(crate) async fn lead(
+    watch: &Arc<Ruler>,
+    evaluator: Evaluator,
+    table: &Table,
+    (log, term): (&Arc<dyn Log>, u64),
+    calls: &mut mpsc::Receiver<Call>,
+) -> Result<(), ApiError> {
+    log.catch_up(CONFIRM_TIMEOUT).await?;
+    let (number, (tenants, staged)) = off_worker(true, || {
+        let state = table.state();
+        (state.number, rows::by_tenant(state.rows))
+    });
+    let (committer, commits) = Committer::new(log.clone(), number);
+    let lead = Arc::new(Lead {
+        watch: watch.clone(),
+        log: log.clone(),
+        term,
+        evaluator,
+        committer,
+        turns: Arc::new(Semaphore::new(watch.options.max_concurrent)),
+        suspects: Arc::new(Semaphore::new(1)),
+        handed_over: watch::channel(mutant!("no_wait_for_old_leader")).0,
+    });
+    let mut workers = Workers {
+        lead: lead.clone(),
+        tasks: JoinSet::new(),
+        inboxes: HashMap::new(),
+    };
+    workers.tasks.spawn(commits);
+    let serving = async {
+        lead.committer
+            .commit(staged.into_iter().map(|key| Row::new(key, None)).collect())
+            .await?;
+        watch.metrics.leading.set(watch.options.evaluates_rules.into());
+        tracing::info!(
+            tenants = tenants.len(),
+            "this node evaluates rules and sends notifications now"
+        );
+        if number == 0 {
+            workers.start(DEFAULT_TENANT, Vec::new(), true);
+        }
+        for (name, rows) in tenants {
+            workers.start(&name, rows, false);
+        }
+        workers.serve(calls).await
+    };
+    let handover = async {
+        let _ = tokio::time::timeout(LEASE, watch.others_are_quiet()).await;
+        lead.handed_over.send_replace(true);
+        std::future::pending().await
+    };
+    let ended = tokio::select! {
+        biased;
+        _ = log.changed(Some(term)) => Ok(()),
+        failed = serving => failed,
+        never = handover => never,
+    };
+    workers.tasks.shutdown().await;
+    lead.evaluator.external.lead_ended();
+    watch.metrics.lead_ended();
+    ended
+}
+
+impl Workers {
+    fn start(&mut self, name: &str, rows: rows::Stored, is_seeded: bool) -> &mpsc::Sender<Call> {
+        let (inbox, calls) = mpsc::channel(MAX_CALLS);
+        self.tasks.spawn(Worker::run(
+            self.lead.clone(),
+            name.into(),
+            rows,
+            is_seeded,
+            calls,
+        ));
+        self.inboxes.entry(name.to_owned()).insert_entry(inbox).into_mut()
+    }
+
+    /// Hands each call to its tenant's worker, until one of them fails.
+    async fn serve(&mut self, calls: &mut mpsc::Receiver<Call>) -> Result<(), ApiError> {
+        loop {
+            let call = tokio::select! {
+                Some(call) = calls.recv() => call,
+                Some(ended) = self.tasks.join_next() => {
+                    ended.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))??;
+                    if self.inboxes.len() > 2 * self.tasks.len() {
+                        self.inboxes.retain(|_, inbox| !inbox.is_closed());
+                    }
+                    continue;
+                }
+            };
+            let inbox = match self
+                .inboxes
+                .get(call.ask.tenant())
+                .filter(|inbox| !inbox.is_closed())
+            {
+                Some(inbox) => inbox,
+                None => self.start(call.ask.tenant(), Vec::new(), false),
+            };
+            if let Err(mpsc::error::TrySendError::Full(call)) = inbox.try_send(call) {
+                let what =
+                    format!("{MAX_CALLS} changes of this tenant's rules and alerts wait already; retry");
+                let _ = call.reply.send(Err(ApiError::new(ErrorCode::Overloaded, what)));
+            }
+        }
+    }
+}

@@ -1,0 +1,290 @@
+//! The loop of one tenant: take what has come, do a slice of the work that waits, commit, and only then act (ALR-1).
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use quorate_alerting::notify::{Context, Notifications};
+use quorate_api::{AlertLabeling, ApiError, RuleAlerts, RulerResponse, off_worker};
+use quorate_fault::mutant;
+use quorate_proto::ErrorCode;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinError;
+
+use super::Lead;
+use super::attempt::Attempted;
+use super::backlog::Backlog;
+use super::outbox::Outbox;
+use super::rules::{Evaluated, Evaluations};
+use crate::ask::Call;
+use crate::rows;
+use crate::send::new_id;
+use crate::tenant::Tenant;
+
+/// Most alerts that are taken in, and flushed, between two commits. Silences and other changes come in between.
+const SLICE: usize = 2_000;
+/// A slice that takes longer is followed by a smaller one: routes and silences can make an alert costly.
+const SLICE_TIME: Duration = Duration::from_millis(200);
+/// Work on fewer alerts isn't worth a thread of its own.
+const FEW: usize = 100;
+/// Shortest and longest sleep.
+const PAUSE: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(1));
+
+type Answer = Result<RulerResponse, ApiError>;
+
+/// The state of one tenant, at the leader.
+pub(super) struct Worker {
+    pub(super) lead: Arc<Lead>,
+    pub(super) name: Arc<str>,
+    /// Where people reach this tenant's page.
+    pub(super) url: Arc<str>,
+    pub(super) tenant: Tenant,
+    pub(super) labeling: Option<Arc<dyn AlertLabeling>>,
+    pub(super) evaluations: Evaluations,
+    pub(super) backlog: Backlog,
+    pub(super) outbox: Outbox,
+    pub(super) uncommitted: Uncommitted,
+    pub(super) silences_swept_ms: i64,
+    /// How many alerts the next slice has.
+    slice: usize,
+}
+
+/// What waits for the next commit.
+#[derive(Default)]
+pub(super) struct Uncommitted {
+    answers: Vec<(oneshot::Sender<Answer>, Answer)>,
+    /// Attempts that wait until their outcome is noted.
+    pub(super) noted: Vec<oneshot::Sender<()>>,
+    /// For the tenant's own Alertmanagers.
+    pub(super) rule_alerts: Vec<RuleAlerts>,
+    /// Whether many or large rows have changed.
+    pub(super) is_large: bool,
+}
+
+enum Input {
+    Call(Call),
+    Evaluated(Result<Evaluated, JoinError>),
+    Attempted(Attempted),
+}
+
+impl Worker {
+    /// Works for a tenant until a commit fails, or the tenant has nothing left.
+    pub(super) async fn run(
+        lead: Arc<Lead>,
+        name: Arc<str>,
+        rows: rows::Stored,
+        is_seeded: bool,
+        mut calls: mpsc::Receiver<Call>,
+    ) -> Result<(), ApiError> {
+        let mut worker = match off_worker(!rows.is_empty(), || Worker::take_over(lead, name.clone(), rows)) {
+            Ok(worker) => worker,
+            Err(what) => return refuse_all(&name, &what, calls).await,
+        };
+        if is_seeded {
+            worker.plant();
+        }
+        loop {
+            worker.step().await?;
+            let mut input = worker.wait(&mut calls).await;
+            if input.is_none() && worker.is_unused() {
+                // Whoever has called just now asks again, and gets a new worker.
+                return Ok(());
+            }
+            while let Some(next) = input {
+                worker.take(next)?;
+                let is_full = worker.uncommitted.answers.len() >= super::MAX_CALLS;
+                input = if is_full { None } else { worker.waiting(&mut calls) };
+            }
+        }
+    }
+
+    fn take_over(lead: Arc<Lead>, name: Arc<str>, rows: rows::Stored) -> Result<Worker, String> {
+        let mut tenant = rows::load(rows, lead.watch.clock.now_ms())?;
+        tenant.notifications.limits = lead.watch.notification_limits();
+        let mut worker = Worker {
+            url: lead.watch.url_of(&name),
+            labeling: labeling(&lead, &name),
+            evaluations: Evaluations::new(&lead, &name),
+            backlog: Backlog::default(),
+            outbox: Outbox::new(tenant.notifications.hold_open_intents()),
+            uncommitted: Uncommitted::default(),
+            silences_swept_ms: 0,
+            slice: FEW,
+            lead,
+            name,
+            tenant,
+        };
+        worker.with_notifications(Notifications::regroup);
+        worker.schedule_all();
+        worker.reconcile();
+        Ok(worker)
+    }
+
+    /// Gives a new cluster what it is to begin with.
+    fn plant(&mut self) {
+        for request in self.lead.watch.options.seed.clone() {
+            if let Err(error) = self.change(request) {
+                tracing::error!(%error, "a file of rules or notifications isn't used");
+            }
+        }
+    }
+
+    /// Whether the tenant has nothing stored, and nothing under way.
+    fn is_unused(&self) -> bool {
+        let (tenant, notifications) = (&self.tenant, &self.tenant.notifications);
+        tenant.rules.is_empty()
+            && tenant.source.is_empty()
+            && notifications.alerts.is_empty()
+            && notifications.silences.rows().is_empty()
+            && notifications.events.is_empty()
+            && self.backlog.len() == 0
+    }
+
+    pub(super) fn now_ms(&self) -> i64 {
+        self.lead.watch.clock.now_ms()
+    }
+
+    /// Changes the tenant's notifications.
+    pub(super) fn with_notifications<T>(
+        &mut self,
+        change: impl FnOnce(&mut Notifications, Context<'_>) -> T,
+    ) -> T {
+        change(
+            &mut self.tenant.notifications,
+            self.lead.watch.context(&self.tenant.config, &self.url),
+        )
+    }
+
+    async fn step(&mut self) -> Result<(), ApiError> {
+        self.follow_labeling();
+        let notifications = &self.tenant.notifications;
+        let is_flush_due = notifications
+            .next_flush_ms()
+            .is_some_and(|at_ms| at_ms <= self.now_ms());
+        let is_large = std::mem::take(&mut self.uncommitted.is_large)
+            || self.backlog.len() > FEW
+            || (is_flush_due && notifications.alerts.len() > FEW);
+        let formats = self.lead.log.formats();
+        let (bundles, mut attempts, rows) = off_worker(is_large, || {
+            let (slice, began) = (self.slice, Instant::now());
+            self.take_in(slice);
+            // The alerts of one evaluation go out together.
+            if !self.backlog.is_amid_batch() {
+                self.with_notifications(|notifications, context| {
+                    notifications.flush_some(slice, context, &mut new_id)
+                });
+            }
+            self.slice = match began.elapsed() {
+                _ if !is_large => FEW,
+                took if took > SLICE_TIME => slice.div_ceil(2),
+                _ => SLICE.min(2 * slice),
+            };
+            let (bundles, attempts) = (self.take_due(), self.claim_attempts());
+            self.update_metrics();
+            (
+                bundles,
+                attempts,
+                rows::take_changes(&mut self.tenant, &self.name, formats),
+            )
+        });
+        if mutant!("told_before_commit") {
+            self.send(std::mem::take(&mut attempts));
+        }
+        self.lead.committer.commit(rows).await?;
+        let uncommitted = std::mem::take(&mut self.uncommitted);
+        // Whoever waited may have gone.
+        for (reply, answer) in uncommitted.answers {
+            let _ = reply.send(answer);
+        }
+        for noted in uncommitted.noted {
+            let _ = noted.send(());
+        }
+        self.send(attempts);
+        self.evaluate(bundles);
+        for alerts in uncommitted.rule_alerts {
+            self.lead.evaluator.external.evaluated(alerts);
+        }
+        Ok(())
+    }
+
+    /// Waits until something comes or is due.
+    async fn wait(&mut self, calls: &mut mpsc::Receiver<Call>) -> Option<Input> {
+        let now_ms = self.now_ms();
+        let flush_ms = self.tenant.notifications.next_flush_ms();
+        if self.backlog.len() > 0 || flush_ms.is_some_and(|at_ms| at_ms <= now_ms) {
+            tokio::task::yield_now().await;
+            return self.waiting(calls);
+        }
+        let next_ms = [
+            flush_ms,
+            self.evaluations.schedule.next_ms(),
+            self.outbox.next_ms(),
+        ];
+        let next_ms = next_ms.into_iter().flatten().min().unwrap_or(i64::MAX);
+        let until = u64::try_from(next_ms.saturating_sub(now_ms)).unwrap_or_default();
+        let mut handed_over = self.lead.handed_over.subscribe();
+        tokio::select! {
+            Some(call) = calls.recv() => Some(Input::Call(call)),
+            Some(attempted) = self.outbox.results.recv() => Some(Input::Attempted(attempted)),
+            Some(evaluated) = self.evaluations.running.join_next() => Some(Input::Evaluated(evaluated)),
+            _ = handed_over.wait_for(|is_over| *is_over), if !self.outbox.held.is_empty() => None,
+            () = tokio::time::sleep(Duration::from_millis(until).clamp(PAUSE.0, PAUSE.1)) => None,
+        }
+    }
+
+    /// What has come already.
+    fn waiting(&mut self, calls: &mut mpsc::Receiver<Call>) -> Option<Input> {
+        let attempted = self.outbox.results.try_recv().ok().map(Input::Attempted);
+        attempted
+            .or_else(|| self.evaluations.running.try_join_next().map(Input::Evaluated))
+            .or_else(|| calls.try_recv().ok().map(Input::Call))
+    }
+
+    fn take(&mut self, input: Input) -> Result<(), ApiError> {
+        match input {
+            Input::Call(Call { ask, reply }) => {
+                let answer = self.answer(ask);
+                self.uncommitted.answers.push((reply, answer));
+            }
+            Input::Evaluated(evaluated) => {
+                self.evaluated(
+                    evaluated.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?,
+                );
+            }
+            Input::Attempted(attempted) => self.attempted(attempted),
+        }
+        Ok(())
+    }
+
+    /// With other external labels, all alerts of rules are other alerts.
+    fn follow_labeling(&mut self) {
+        let labeling = labeling(&self.lead, &self.name);
+        let address =
+            |labeling: &Option<Arc<dyn AlertLabeling>>| labeling.as_ref().map(|one| Arc::as_ptr(one).addr());
+        if address(&labeling) != address(&self.labeling) {
+            self.labeling = labeling;
+            self.reconcile();
+        }
+    }
+}
+
+/// How the alerts of rules are labelled for the tenant's routes. A leader of an earlier release would never resolve an
+/// alert whose labels aren't its rule's.
+fn labeling(lead: &Lead, tenant: &str) -> Option<Arc<dyn AlertLabeling>> {
+    lead.evaluator
+        .external
+        .labeling(tenant)
+        .filter(|_| lead.log.formats() == rows::Formats::Level6)
+}
+
+/// A tenant whose rows can't be read keeps them, and costs no other tenant anything.
+async fn refuse_all(tenant: &str, what: &str, mut calls: mpsc::Receiver<Call>) -> Result<(), ApiError> {
+    let what =
+        format!("the stored rules and alerts of tenant {tenant} can't be read by this version ({what})");
+    tracing::error!("{what}");
+    while let Some(call) = calls.recv().await {
+        let _ = call
+            .reply
+            .send(Err(ApiError::new(ErrorCode::Internal, what.clone())));
+    }
+    Ok(())
+}

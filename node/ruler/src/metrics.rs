@@ -1,0 +1,163 @@
+//! What `/metrics` shows of rules and notifications.
+
+use std::sync::atomic::AtomicU64;
+
+use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+
+use crate::evaluate::Job;
+
+/// One way to tell people, and whether it worked.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct Attempt {
+    integration: String,
+    outcome: &'static str,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct OfTenant {
+    tenant: String,
+}
+
+/// Counters of this node.
+#[derive(Debug, Default)]
+pub struct RulerMetrics {
+    pub(crate) leading: Gauge,
+    ticks: Counter,
+    pub(crate) failed_ticks: Counter,
+    pub(crate) missed_ticks: Counter,
+    rules: Counter,
+    failed_rules: Counter,
+    delay_seconds: Counter<f64, AtomicU64>,
+    pub(crate) sending: Gauge,
+    attempts: Family<Attempt, Counter>,
+    pub(crate) not_stored: Counter,
+    pub(crate) not_routed: Counter,
+    pub(crate) broken_templates: Counter,
+    failing_rules: Family<OfTenant, Gauge>,
+    suspended_groups: Family<OfTenant, Gauge>,
+}
+
+impl RulerMetrics {
+    pub(crate) fn tick(&self, job: &Job, now_ms: i64) {
+        let failed = job.rules.iter().filter(|rule| !rule.error.is_empty());
+        self.ticks.inc();
+        self.rules.inc_by(job.rules.len() as u64);
+        self.failed_rules.inc_by(failed.count() as u64);
+        self.delay_seconds
+            .inc_by((now_ms - job.tick_ms).max(0) as f64 / 1e3);
+    }
+
+    /// Sets how many rules of a tenant fail, and how many of its groups are suspended. `None`: it has no rules.
+    pub(crate) fn set_rules(&self, tenant: &str, counts: Option<(usize, usize)>) {
+        let labels = OfTenant {
+            tenant: tenant.to_owned(),
+        };
+        let (failing, suspended) = counts.unzip();
+        for (family, count) in [
+            (&self.failing_rules, failing),
+            (&self.suspended_groups, suspended),
+        ] {
+            match count {
+                Some(count) => drop(
+                    family
+                        .get_or_create(&labels)
+                        .set(count.try_into().unwrap_or(i64::MAX)),
+                ),
+                None => drop(family.remove(&labels)),
+            }
+        }
+    }
+
+    /// What only a leader knows is shown by the next one.
+    pub(crate) fn lead_ended(&self) {
+        self.leading.set(0);
+        self.failing_rules.clear();
+        self.suspended_groups.clear();
+    }
+
+    pub(crate) fn attempt(&self, integration: &str, is_delivered: bool) {
+        let attempt = Attempt {
+            integration: integration.to_owned(),
+            outcome: if is_delivered { "delivered" } else { "failed" },
+        };
+        self.attempts.get_or_create(&attempt).inc();
+    }
+
+    /// Adds them to the metrics of the process.
+    pub fn register(&self, registry: &mut Registry) {
+        registry.register(
+            "quorate_rules_evaluating",
+            "1 while this node evaluates the rules of the cluster",
+            self.leading.clone(),
+        );
+        registry.register(
+            "quorate_rule_group_evaluations",
+            "Evaluations of rule groups that count",
+            self.ticks.clone(),
+        );
+        registry.register(
+            "quorate_rule_group_evaluations_postponed",
+            "Evaluations that the cluster couldn't answer and that are tried again",
+            self.failed_ticks.clone(),
+        );
+        registry.register(
+            "quorate_rule_group_evaluations_missed",
+            "Ticks that were left out: their group takes longer than its interval, or they were too long ago",
+            self.missed_ticks.clone(),
+        );
+        registry.register(
+            "quorate_rule_group_delay_seconds",
+            "Time from the tick of a group to its result, summed over all evaluations",
+            self.delay_seconds.clone(),
+        );
+        registry.register(
+            "quorate_rule_evaluations",
+            "Evaluations of single rules",
+            self.rules.clone(),
+        );
+        registry.register(
+            "quorate_notifications_sending",
+            "Notifications that are on their way from this node",
+            self.sending.clone(),
+        );
+        registry.register(
+            "quorate_rules_failing",
+            "Rules whose last evaluation failed, at the node that evaluates",
+            self.failing_rules.clone(),
+        );
+        registry.register(
+            "quorate_rule_groups_suspended",
+            "Rule groups that are not evaluated because nodes died while evaluating them",
+            self.suspended_groups.clone(),
+        );
+        registry.register(
+            "quorate_rule_samples_not_stored",
+            "Samples of recording rules and of ALERTS that storage did not take",
+            self.not_stored.clone(),
+        );
+        registry.register(
+            "quorate_rule_template_failures",
+            "Alerts that began to fire with the error of a template in a label or an annotation",
+            self.broken_templates.clone(),
+        );
+        registry.register(
+            "quorate_alerts_not_routed",
+            "Alerts that had to wait for a group because of alerting.max_routed",
+            self.not_routed.clone(),
+        );
+        registry.register(
+            "quorate_rule_evaluation_failures",
+            "Evaluations of single rules that failed because of the rule",
+            self.failed_rules.clone(),
+        );
+        registry.register(
+            "quorate_notification_attempts",
+            "Attempts to deliver notifications, by kind of receiver and outcome",
+            self.attempts.clone(),
+        );
+    }
+}

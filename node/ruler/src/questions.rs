@@ -1,0 +1,194 @@
+//! What users ask about rules and alerts. Any replica answers from its rows.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use quorate_alerting::notify::{Alert, Notifications, NotifyConfig, Verdict};
+use quorate_api::{
+    ApiError, LoadedGroup, LoadedRule, RulerRequest, RulerResponse, Tested, ToldAlert, off_worker,
+};
+use quorate_proto::ErrorCode;
+use quorate_series::Labels;
+
+use crate::rows::{self, Kind};
+use crate::table::Table;
+use crate::tenant::Tenant;
+use crate::{Ruler, send};
+
+/// How long a receiver may take to answer a test.
+pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// An answer from more bytes of rows waits for its turn, since it takes several times as many in memory.
+const LARGE_BYTES: usize = 4 << 20;
+
+/// Answers a question from what this replica has.
+pub(crate) async fn look(
+    watch: &Ruler,
+    table: &Table,
+    tenant_name: &str,
+    request: &RulerRequest,
+) -> Result<RulerResponse, ApiError> {
+    let kinds: &[Kind] = match request {
+        RulerRequest::Rules => &[Kind::Rules, Kind::Progress, Kind::Active],
+        RulerRequest::RuleGroups => &[Kind::Rules, Kind::Progress],
+        RulerRequest::Alerts => &[
+            Kind::Source,
+            Kind::Alert,
+            Kind::Group,
+            Kind::Silence,
+            Kind::Intent,
+        ],
+        RulerRequest::Silences => &[Kind::Silence],
+        RulerRequest::Events => &[Kind::Event],
+        _ => &[Kind::Source],
+    };
+    let mut rows = rows::of_kinds(table, tenant_name, kinds);
+    let mut _turn = None;
+    if rows.iter().map(|(_, value)| value.len()).sum::<usize>() > LARGE_BYTES {
+        drop(rows);
+        _turn = Some(watch.large_answers.acquire().await);
+        rows = rows::of_kinds(table, tenant_name, kinds);
+    }
+    // Silences are compiled only if they are matched.
+    let now_ms = if *request == RulerRequest::Alerts {
+        watch.clock.now_ms()
+    } else {
+        i64::MAX
+    };
+    let is_long = !rows.is_empty();
+    let tenant = off_worker(is_long, || rows::load(rows, now_ms));
+    let tenant = tenant.map_err(|what| ApiError::new(ErrorCode::Internal, what))?;
+    let url = watch.url_of(tenant_name);
+    if let RulerRequest::Test { receiver } = request {
+        return Ok(RulerResponse::Tested(
+            test(watch, &tenant.config, &url, receiver).await?,
+        ));
+    }
+    off_worker(is_long, || answer(watch, tenant, &url, request))
+}
+
+fn answer(
+    watch: &Ruler,
+    mut tenant: Tenant,
+    url: &str,
+    request: &RulerRequest,
+) -> Result<RulerResponse, ApiError> {
+    tenant.notifications.limits = watch.notification_limits();
+    let notifications = &tenant.notifications;
+    Ok(match request {
+        RulerRequest::Rules | RulerRequest::RuleGroups => RulerResponse::Rules(watched(watch, &tenant)),
+        RulerRequest::Alerts => {
+            let alerts = notifications
+                .statuses(watch.context(&tenant.config, url))
+                .map(|status| ToldAlert {
+                    alert: Arc::unwrap_or_clone(status.alert),
+                    receivers: status.receivers,
+                    silenced_by: status.silenced_by,
+                    inhibited_by: status.inhibited_by,
+                    deliveries: status.deliveries,
+                });
+            RulerResponse::Alerts(alerts.collect())
+        }
+        RulerRequest::Silences => {
+            let silences = notifications.silences.rows().iter();
+            RulerResponse::Silences(
+                silences
+                    .map(|(id, silence)| (id.clone(), silence.clone()))
+                    .collect(),
+            )
+        }
+        RulerRequest::Config => RulerResponse::Config(tenant.source.get(&()).cloned()),
+        RulerRequest::Events => RulerResponse::Events(
+            notifications
+                .events
+                .iter()
+                .map(|(_, event)| event.clone())
+                .collect(),
+        ),
+        _ => return Err(ApiError::new(ErrorCode::NotLeader, "a change is for the leader")),
+    })
+}
+
+fn watched(watch: &Ruler, tenant: &Tenant) -> Vec<LoadedGroup> {
+    let groups = tenant.rules.iter();
+    groups
+        .map(|(name, group)| {
+            let progress = tenant.progress.get(name).cloned().unwrap_or_default();
+            let rules = (0..).zip(&group.rules).map(|(at, _)| {
+                let (last_error, evaluation_us) =
+                    progress.rules.get(at as usize).cloned().unwrap_or_default();
+                let alerts = tenant
+                    .active
+                    .get(&(name.clone(), at))
+                    .map(|alerts| alerts.to_vec())
+                    .unwrap_or_default();
+                LoadedRule {
+                    last_error,
+                    evaluation_us,
+                    alerts,
+                }
+            });
+            LoadedGroup {
+                namespace: name.namespace.clone(),
+                interval_ms: watch.interval_ms(group),
+                // Before its first evaluation, a group knows only when it was made.
+                last_tick_ms: if progress.rules.is_empty() {
+                    0
+                } else {
+                    progress.last_tick_ms
+                },
+                rules: rules.collect(),
+                group: group.clone(),
+            }
+        })
+        .collect()
+}
+
+/// Sends a harmless notification to each integration of a receiver.
+async fn test(
+    watch: &Ruler,
+    config: &NotifyConfig,
+    url: &Arc<str>,
+    receiver: &str,
+) -> Result<Vec<Tested>, ApiError> {
+    let Some(integrations) = config.receivers.get(receiver) else {
+        let known: Vec<&str> = config.receivers.keys().map(String::as_str).collect();
+        let what = format!(
+            "there is no receiver {receiver:?}; there are {}",
+            known.join(", ")
+        );
+        return Err(ApiError::new(ErrorCode::NotFound, what));
+    };
+    let context = watch.context(config, url);
+    let labels = Labels::from_pairs([("alertname", "QuorateTest"), ("severity", "none")]);
+    let alert = Alert {
+        labels: labels.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?,
+        annotations: Arc::new(
+            [(
+                "summary".to_owned(),
+                "This is a test. Nothing is wrong.".to_owned(),
+            )]
+            .into(),
+        ),
+        starts_at_ms: context.now_ms,
+        ends_at_ms: 0,
+        updated_at_ms: context.now_ms,
+        generator_url: url.clone(),
+    };
+    let tests = integrations.iter().map(async |integration| {
+        let notification = Notifications::single(send::new_id(), receiver, alert.clone(), context);
+        let outcome = send::once(watch, config, integration, &notification, TEST_TIMEOUT).await;
+        let error = match outcome.verdict {
+            Verdict::Delivered => outcome.warning.map(|warning| format!("delivered, but {warning}")),
+            Verdict::Later(why)
+            | Verdict::RetryAfter(why, _)
+            | Verdict::Unknown(why)
+            | Verdict::Never(why) => Some(why),
+        };
+        Tested {
+            integration: integration.kind().to_owned(),
+            error,
+        }
+    });
+    Ok(join_all(tests.collect::<Vec<_>>()).await)
+}

@@ -1,0 +1,329 @@
+//! What the rows of the rules group mean, and their bytes.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_alerting::notify::{Alert, Fate, Group, GroupId, Intent, Notifications, Reason, Silences};
+use quorate_alerting::rules::ActiveAlert;
+use quorate_alerting::{Annotations, Rows};
+use quorate_fault::mutant;
+use quorate_series::Labels;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::table::{self, Blob, Row, STAGED, Table};
+use crate::tenant::{GroupName, Tenant, read_config};
+
+/// The version of a value.
+const FIRST: u8 = 1;
+/// From format level 6 on: groups with their remarks, and intents without texts.
+const SECOND: u8 = 2;
+/// In place of the texts of a [`FirstIntent`]: the intent is open.
+const OPEN: &str = "open";
+
+/// Keys with their values.
+pub(crate) type Stored = Vec<(Bytes, Bytes)>;
+
+/// Which formats may be written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Formats {
+    /// Those of format level 3: a node of an earlier release may be the next leader.
+    Level3,
+    /// Those of format level 6.
+    Level6,
+}
+
+/// What a row is about. Numbers are the order of this list: append only.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+enum About {
+    Rules(GroupName),
+    Progress(GroupName),
+    Active(GroupName, u32),
+    Source,
+    Alert(Blob),
+    Group(GroupId),
+    Silence(String),
+    Intent(String),
+    Event(u64),
+    /// From format level 6 on.
+    Unfinished(GroupName),
+}
+
+/// The number of each kind of [`About`], which follows the tenant in a key.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Kind {
+    Rules = 0,
+    Progress = 1,
+    Active = 2,
+    Source = 3,
+    Alert = 4,
+    Group = 5,
+    Silence = 6,
+    Intent = 7,
+    Event = 8,
+}
+
+/// An intent as format level 3 has it. An earlier release would send its texts, which this one doesn't store. So an open
+/// one is written as [`Fate::Unknown`], which that release decides anew at the next flush.
+#[derive(Debug, Serialize, Deserialize)]
+struct FirstIntent {
+    group: GroupId,
+    integration: u32,
+    texts: String,
+    firing: BTreeSet<u64>,
+    resolved: BTreeSet<u64>,
+    created_at_ms: i64,
+    expires_at_ms: i64,
+    fate: Fate,
+}
+
+impl From<&Intent> for FirstIntent {
+    fn from(intent: &Intent) -> FirstIntent {
+        let is_open = intent.fate == Fate::Open;
+        FirstIntent {
+            group: intent.group.clone(),
+            integration: intent.integration,
+            texts: if is_open { OPEN } else { "" }.to_owned(),
+            firing: intent.firing.clone(),
+            resolved: intent.resolved.clone(),
+            created_at_ms: intent.created_at_ms,
+            expires_at_ms: intent.created_at_ms,
+            fate: if is_open || intent.is_in_doubt {
+                Fate::Unknown
+            } else {
+                Fate::Failed
+            },
+        }
+    }
+}
+
+impl From<FirstIntent> for Intent {
+    fn from(first: FirstIntent) -> Intent {
+        let fate = if first.texts == OPEN {
+            Fate::Open
+        } else {
+            first.fate
+        };
+        Intent {
+            reason: if first.firing.is_empty() {
+                Reason::AllResolved
+            } else {
+                Reason::First
+            },
+            group: first.group,
+            integration: first.integration,
+            firing: first.firing,
+            resolved: first.resolved,
+            created_at_ms: first.created_at_ms,
+            is_in_doubt: fate == Fate::Unknown,
+            fate,
+            error: if fate == Fate::Open {
+                ""
+            } else {
+                "the last attempt failed"
+            }
+            .to_owned(),
+            is_claimed: false,
+            was_tried: false,
+            alerts: None,
+        }
+    }
+}
+
+/// What the keys of a tenant begin with, and those of no other.
+fn prefix(tenant: &str) -> Vec<u8> {
+    postcard::to_allocvec(tenant).unwrap_or_default()
+}
+
+/// The rows of each tenant, and the keys of parts that a leader has staged without completing them.
+pub(crate) fn by_tenant(rows: table::Rows) -> (BTreeMap<String, Stored>, Vec<Bytes>) {
+    let (mut tenants, mut staged) = (BTreeMap::<String, Vec<_>>::new(), Vec::new());
+    for (key, value) in rows {
+        if key.starts_with(STAGED) {
+            staged.push(key);
+        } else if let Ok(name) = postcard::from_bytes::<&str>(&key) {
+            match tenants.get_mut(name) {
+                Some(rows) => rows.push((key, value)),
+                None => drop(tenants.insert(name.to_owned(), vec![(key.clone(), value)])),
+            }
+        }
+    }
+    (tenants, staged)
+}
+
+/// Some kinds of a tenant's rows, all of one state.
+pub(crate) fn of_kinds(table: &Table, tenant: &str, kinds: &[Kind]) -> Stored {
+    let prefixes = kinds
+        .iter()
+        .map(|kind| [prefix(tenant), vec![*kind as u8]].concat());
+    table.rows_with(&prefixes.collect::<Vec<_>>())
+}
+
+/// A rule, its alert and that alert's group store the same texts. Their rows come in this order, and share them in memory
+/// as they did at the leader that wrote them.
+#[derive(Default)]
+struct Shared {
+    of_rules: HashMap<Labels, Annotations>,
+    last_url: Arc<str>,
+}
+
+impl Shared {
+    fn active(&mut self, alerts: Arc<[ActiveAlert]>) -> Arc<[ActiveAlert]> {
+        self.of_rules.extend(
+            alerts
+                .iter()
+                .map(|alert| (alert.labels.clone(), alert.annotations.clone())),
+        );
+        alerts
+    }
+
+    fn alert(&mut self, mut alert: Alert) -> Alert {
+        let known = self.of_rules.get_key_value(&alert.labels);
+        if let Some((labels, annotations)) =
+            known.filter(|(_, annotations)| **annotations == alert.annotations)
+        {
+            (alert.labels, alert.annotations) = (labels.clone(), annotations.clone());
+        }
+        if self.last_url != alert.generator_url {
+            self.last_url = alert.generator_url;
+        }
+        alert.generator_url = self.last_url.clone();
+        alert
+    }
+
+    fn group(&self, mut group: Group) -> Group {
+        if let Some((labels, _)) = self.of_rules.get_key_value(&group.labels) {
+            group.labels = labels.clone();
+        }
+        group
+    }
+}
+
+/// A tenant as its rows have it.
+pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, String> {
+    let (mut rules, mut progress, mut active, mut source) = (vec![], vec![], vec![], vec![]);
+    let (mut alerts, mut groups, mut silences) = (vec![], vec![], vec![]);
+    let (mut intents, mut events, mut unfinished) = (vec![], vec![], vec![]);
+    let mut shared = Shared::default();
+    for (key, value) in &rows {
+        let (_, about): (&str, About) =
+            postcard::from_bytes(key).map_err(|error| format!("a key: {error}"))?;
+        match about {
+            About::Rules(name) => rules.push((name, decode(FIRST, value)?)),
+            About::Progress(name) => progress.push((name, decode(FIRST, value)?)),
+            About::Active(..) | About::Alert(_) if mutant!("ends_forgotten_at_restart") => {}
+            About::Active(name, rule) => active.push(((name, rule), shared.active(decode(FIRST, value)?))),
+            About::Source => source.push(((), decode(FIRST, value)?)),
+            About::Alert(_) => {
+                let alert = shared.alert(decode(FIRST, value)?);
+                alerts.push((alert.labels.clone(), Arc::new(alert)));
+            }
+            About::Group(id) if value.starts_with(&[FIRST]) => {
+                groups.push((id, shared.group(decode(FIRST, value)?)))
+            }
+            About::Group(id) => {
+                let (group, remarks) = decode(SECOND, value)?;
+                groups.push((id, shared.group(Group { remarks, ..group })));
+            }
+            About::Silence(id) => silences.push((id, decode(FIRST, value)?)),
+            About::Intent(id) if value.starts_with(&[FIRST]) => {
+                intents.push((id, decode::<FirstIntent>(FIRST, value)?.into()));
+            }
+            About::Intent(id) => intents.push((id, decode(SECOND, value)?)),
+            About::Event(number) => events.push((number, decode(FIRST, value)?)),
+            About::Unfinished(name) => unfinished.push((name, decode(FIRST, value)?)),
+        }
+    }
+    let (source, silences) = (Rows::stored(source), Silences::stored(silences, now_ms));
+    Ok(Tenant {
+        config: read_config(source.get(&())),
+        rules: Rows::stored(rules),
+        progress: Rows::stored(progress),
+        active: Rows::stored(active),
+        unfinished: Rows::stored(unfinished),
+        source,
+        notifications: Notifications::stored(alerts, groups, silences, intents, events),
+    })
+}
+
+/// The rows of a tenant that changed since the last call.
+pub(crate) fn take_changes(tenant: &mut Tenant, name: &str, formats: Formats) -> Vec<Row> {
+    let mut out = Changes {
+        tenant: name,
+        rows: Vec::new(),
+    };
+    let is_level_6 = formats == Formats::Level6;
+    out.add(tenant.rules.take_changes(), About::Rules, first);
+    out.add(tenant.progress.take_changes(), About::Progress, first);
+    out.add(
+        tenant.active.take_changes(),
+        |(name, rule)| About::Active(name, rule),
+        first,
+    );
+    out.add(tenant.source.take_changes(), |()| About::Source, first);
+    let unfinished = tenant.unfinished.take_changes();
+    if is_level_6 {
+        out.add(unfinished, About::Unfinished, first);
+    }
+    let notifications = &mut tenant.notifications;
+    let alert = |labels: Labels| About::Alert(Blob(Bytes::copy_from_slice(labels.as_bytes())));
+    out.add(notifications.alerts.take_changes(), alert, first);
+    out.add(notifications.groups.take_changes(), About::Group, |group| {
+        if is_level_6 && !group.remarks.is_empty() {
+            encode(SECOND, &(group, &group.remarks))
+        } else {
+            first(group)
+        }
+    });
+    out.add(notifications.silences.take_changes(), About::Silence, first);
+    out.add(notifications.intents.take_changes(), About::Intent, |intent| {
+        if is_level_6 {
+            encode(SECOND, intent)
+        } else {
+            first(&FirstIntent::from(intent))
+        }
+    });
+    out.add(notifications.events.take_changes(), About::Event, first);
+    out.rows
+}
+
+struct Changes<'a> {
+    tenant: &'a str,
+    rows: Vec<Row>,
+}
+
+impl Changes<'_> {
+    fn add<K, V>(
+        &mut self,
+        changes: Vec<(K, Option<&V>)>,
+        about: impl Fn(K) -> About,
+        encode: impl Fn(&V) -> Bytes,
+    ) {
+        for (key, value) in changes {
+            // Neither key nor value can fail: both hold only what postcard knows.
+            let key = postcard::to_allocvec(&(self.tenant, about(key))).unwrap_or_default();
+            self.rows.push(Row::new(key, value.map(&encode)));
+        }
+    }
+}
+
+fn first<T: Serialize>(value: &T) -> Bytes {
+    encode(FIRST, value)
+}
+
+fn encode<T: Serialize>(version: u8, value: &T) -> Bytes {
+    postcard::to_allocvec(&(version, value))
+        .unwrap_or_default()
+        .into()
+}
+
+fn decode<T: DeserializeOwned>(version: u8, bytes: &[u8]) -> Result<T, String> {
+    let value = bytes
+        .strip_prefix(&[version])
+        .ok_or("a value has another version")?;
+    postcard::from_bytes(value).map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,241 @@
+//! Which rule groups are evaluated when, and which of them together.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use quorate_alerting::rules::{ActiveAlert, RuleGroup, next_tick, offset_ms};
+
+use crate::Ruler;
+use crate::evaluate::{Job, RuleDone, Version, Written};
+use crate::tenant::{GroupName, Tenant};
+
+/// Missed ticks are made up for, as far back as this.
+const MAX_BEHIND_MS: i64 = 30 * 60_000;
+/// Shortest time between two tries of a tick that the cluster couldn't answer.
+const RETRY_MS: i64 = 250;
+/// Groups are evaluated together while their last ticks took no longer than this in sum. A slower one is evaluated
+/// alone, and holds up no other.
+const BUNDLE_US: u64 = 250_000;
+
+/// A rule group at the leader.
+struct Scheduled {
+    version: Arc<Version>,
+    phase_ms: i64,
+    next_tick_ms: i64,
+    /// Of each rule.
+    written: Vec<Option<Written>>,
+    is_busy: bool,
+    /// When it is tried again, if the cluster couldn't answer.
+    retry_at_ms: Option<i64>,
+    /// When the cluster first couldn't answer this tick.
+    postponed_since_ms: Option<i64>,
+    is_suspended: bool,
+    /// Whether this leader has counted a tick of it.
+    has_counted: bool,
+}
+
+impl Scheduled {
+    fn due_ms(&self) -> Option<i64> {
+        (!self.is_busy && !self.is_suspended).then_some(self.retry_at_ms.unwrap_or(self.next_tick_ms))
+    }
+
+    /// Leaves out the ticks up to a time, and says how many these are.
+    fn skip_to(&mut self, time_ms: i64) -> u64 {
+        let (before_ms, interval_ms) = (self.next_tick_ms, self.version.interval_ms);
+        self.next_tick_ms = before_ms.max(next_tick(time_ms, interval_ms, self.phase_ms));
+        ((self.next_tick_ms - before_ms) / interval_ms).unsigned_abs()
+    }
+
+    fn job(&self, tenant: &Tenant) -> Job {
+        let name = &self.version.name;
+        let mut before: Vec<Arc<[ActiveAlert]>> = vec![Arc::default(); self.written.len()];
+        for ((_, at), alerts) in tenant.active.range((name.clone(), 0)..(name.clone(), u32::MAX)) {
+            if let Some(before) = before.get_mut(*at as usize) {
+                before.clone_from(alerts);
+            }
+        }
+        let progress = tenant
+            .progress
+            .get(name)
+            .filter(|progress| !progress.rules.is_empty());
+        let rules = before.into_iter().zip(self.written.clone());
+        let rules = rules.map(|(alerts, written)| RuleDone {
+            error: String::new(),
+            took: Duration::ZERO,
+            alerts,
+            news: Vec::new(),
+            deferred: Vec::new(),
+            reservation: None,
+            written,
+        });
+        Job {
+            version: self.version.clone(),
+            tick_ms: self.next_tick_ms,
+            last_tick_ms: progress.map(|progress| progress.last_tick_ms),
+            may_be_repeat: !self.has_counted || self.retry_at_ms.is_some(),
+            rules: rules.collect(),
+        }
+    }
+}
+
+impl Drop for Scheduled {
+    fn drop(&mut self) {
+        self.version.is_obsolete.store(true, Ordering::Relaxed);
+    }
+}
+
+/// The rule groups of a tenant.
+#[derive(Default)]
+pub(crate) struct Schedule(BTreeMap<GroupName, Scheduled>);
+
+impl Schedule {
+    /// Adds a group. `written` has what each of its rules wrote last, where that is known.
+    pub(crate) fn add(
+        &mut self,
+        watch: &Ruler,
+        (tenant_name, tenant): (&str, &Tenant),
+        (name, group): (&GroupName, &RuleGroup),
+        identities: Vec<Arc<str>>,
+        written: Vec<Option<Written>>,
+    ) {
+        let interval_ms = watch.interval_ms(group).max(1);
+        let phase_ms = offset_ms(
+            &format!("{tenant_name}/{}/{}", name.namespace, name.group),
+            interval_ms,
+        );
+        let last_ms = tenant.progress.get(name).map(|progress| progress.last_tick_ms);
+        let version = Version {
+            name: name.clone(),
+            group: group.clone(),
+            identities,
+            problems: group.rules.iter().map(|_| Arc::default()).collect(),
+            interval_ms,
+            offset_ms: watch.query_offset_ms(group),
+            plan: OnceLock::new(),
+            is_obsolete: AtomicBool::new(false),
+        };
+        let scheduled = Scheduled {
+            version: Arc::new(version),
+            phase_ms,
+            next_tick_ms: next_tick(last_ms.unwrap_or(watch.clock.now_ms()), interval_ms, phase_ms),
+            written,
+            is_busy: false,
+            retry_at_ms: None,
+            postponed_since_ms: None,
+            is_suspended: false,
+            has_counted: false,
+        };
+        self.0.insert(name.clone(), scheduled);
+    }
+
+    /// Removes a group, and says what each of its rules wrote last.
+    pub(crate) fn remove(&mut self, name: &GroupName) -> Vec<Option<Written>> {
+        self.0
+            .remove(name)
+            .map(|mut group| std::mem::take(&mut group.written))
+            .unwrap_or_default()
+    }
+
+    /// When the next group is due, Unix milliseconds.
+    pub(crate) fn next_ms(&self) -> Option<i64> {
+        self.0.values().filter_map(Scheduled::due_ms).min()
+    }
+
+    /// The groups that are due, in bundles. Each is busy until it is [`Schedule::done`] or postponed.
+    pub(crate) fn take_due(&mut self, watch: &Ruler, tenant: &Tenant) -> Vec<Vec<Job>> {
+        let now_ms = watch.clock.now_ms();
+        let (mut bundles, mut open, mut open_us) = (Vec::new(), Vec::new(), 0);
+        for (name, group) in &mut self.0 {
+            if group.due_ms().is_none_or(|due_ms| due_ms > now_ms) {
+                continue;
+            }
+            // The newest tick is never left out, however long the interval is.
+            let oldest_ms = now_ms - MAX_BEHIND_MS.max(group.version.interval_ms);
+            watch.metrics.missed_ticks.inc_by(group.skip_to(oldest_ms));
+            group.is_busy = true;
+            let job = group.job(tenant);
+            let last = tenant
+                .progress
+                .get(name)
+                .into_iter()
+                .flat_map(|progress| &progress.rules);
+            let took_us: u64 = last.map(|(_, took_us)| took_us).sum();
+            // A new group may be slow, and one that failed may need a shard that the others don't.
+            if job.last_tick_ms.is_none() || group.retry_at_ms.is_some() || took_us > BUNDLE_US {
+                bundles.push(vec![job]);
+                continue;
+            }
+            if open_us + took_us > BUNDLE_US {
+                bundles.push(std::mem::take(&mut open));
+                open_us = 0;
+            }
+            open.push(job);
+            open_us += took_us;
+        }
+        bundles.extend(Some(open).filter(|open| !open.is_empty()));
+        bundles
+    }
+
+    /// Notes an evaluation. `false`: it doesn't count, since the group was changed meanwhile.
+    pub(crate) fn done(&mut self, watch: &Ruler, job: &Job) -> bool {
+        let Some(group) = self.release(job) else {
+            return false;
+        };
+        let interval_ms = job.version.interval_ms;
+        group.written = job.rules.iter().map(|rule| rule.written.clone()).collect();
+        group.next_tick_ms = job.tick_ms + interval_ms;
+        (group.retry_at_ms, group.postponed_since_ms, group.has_counted) = (None, None, true);
+        let took: Duration = job.rules.iter().map(|rule| rule.took).sum();
+        // It would never catch up, and its alerts would come later and later.
+        if took >= Duration::from_millis(interval_ms.unsigned_abs()) {
+            let missed = group.skip_to(watch.clock.now_ms() - interval_ms);
+            watch.metrics.missed_ticks.inc_by(missed);
+        }
+        true
+    }
+
+    /// The cluster couldn't answer: the same tick is tried again. Says for how many milliseconds that has been so, unless
+    /// the group was changed meanwhile.
+    pub(crate) fn postpone(&mut self, watch: &Ruler, job: &Job) -> Option<i64> {
+        let (group, now_ms) = (self.release(job)?, watch.clock.now_ms());
+        group.retry_at_ms = Some(now_ms + RETRY_MS);
+        Some(now_ms - *group.postponed_since_ms.get_or_insert(now_ms))
+    }
+
+    /// The group is not due again until it is resumed.
+    pub(crate) fn suspend(&mut self, job: &Job) {
+        if let Some(group) = self.release(job) {
+            group.is_suspended = true;
+        }
+    }
+
+    pub(crate) fn resume(&mut self, name: &GroupName) {
+        if let Some(group) = self.0.get_mut(name) {
+            group.is_suspended = false;
+        }
+    }
+
+    pub(crate) fn suspended(&self) -> impl Iterator<Item = &GroupName> {
+        self.0
+            .iter()
+            .filter(|(_, group)| group.is_suspended)
+            .map(|(name, _)| name)
+    }
+
+    /// The groups that are being evaluated.
+    pub(crate) fn busy(&self) -> impl Iterator<Item = &GroupName> {
+        self.0
+            .iter()
+            .filter(|(_, group)| group.is_busy)
+            .map(|(name, _)| name)
+    }
+
+    fn release(&mut self, job: &Job) -> Option<&mut Scheduled> {
+        let group = self.0.get_mut(&job.version.name);
+        let group = group.filter(|group| Arc::ptr_eq(&group.version, &job.version))?;
+        group.is_busy = false;
+        Some(group)
+    }
+}

@@ -1,0 +1,35 @@
+//! Hands a notification to the notifier.
+
+use std::time::Duration;
+
+use quorate_alerting::notify::{Integration, Notification, NotifyConfig, Verdict};
+use quorate_notifier::{Attempt, Outcome};
+
+use crate::Ruler;
+
+/// An id for a notification.
+pub(crate) fn new_id() -> String {
+    format!("{:032x}", rand::random::<u128>())
+}
+
+/// Makes one attempt, and counts it.
+pub(crate) async fn once(
+    watch: &Ruler,
+    config: &NotifyConfig,
+    integration: &Integration,
+    notification: &Notification,
+    timeout: Duration,
+) -> Outcome {
+    let attempt = Attempt {
+        config,
+        integration,
+        notification,
+        timeout,
+        now_ms: watch.clock.now_ms(),
+    };
+    let outcome = watch.post.attempt(attempt).await;
+    watch
+        .metrics
+        .attempt(integration.kind(), outcome.verdict == Verdict::Delivered);
+    outcome
+}

@@ -1,0 +1,116 @@
+//! Snapshots of the table. The first piece has the number of the state, all others are lists of rows.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_raft_log::{LogPosition, SnapshotReader, SnapshotWriter};
+
+use super::{Change, Core, Head, Row, Rows};
+
+/// Size from which a piece is sent.
+pub(super) const PIECE_BYTES: usize = 1 << 20;
+/// A longer value goes on under the same key in the next piece. Below format level 6 no value is so long.
+pub(super) const MAX_VALUE_BYTES: usize = 4 << 20;
+
+pub(super) struct Pieces {
+    number: Option<u64>,
+    rows: Arc<Rows>,
+    /// The first key of the next piece, and how much of its value is sent.
+    next: Option<(Bytes, usize)>,
+}
+
+impl Pieces {
+    pub(super) fn new(number: u64, rows: Arc<Rows>) -> Pieces {
+        Pieces {
+            number: Some(number),
+            rows,
+            next: Some((Bytes::new(), 0)),
+        }
+    }
+}
+
+impl SnapshotReader for Pieces {
+    fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
+        let encode = |from, rows| {
+            let unpack = Vec::new();
+            Change { from, rows, unpack }
+                .encode()
+                .map(Some)
+                .map_err(io::Error::other)
+        };
+        if let Some(number) = self.number.take() {
+            return encode(number, Vec::new());
+        }
+        let Some((next, mut sent)) = self.next.take() else {
+            return Ok(None);
+        };
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        for (key, value) in self.rows.range(next..) {
+            if bytes >= PIECE_BYTES {
+                self.next = Some((key.clone(), 0));
+                break;
+            }
+            let end = value.len().min(sent + MAX_VALUE_BYTES);
+            bytes += key.len() + end - sent;
+            rows.push(Row::new(key.clone(), Some(value.slice(sent..end))));
+            if end < value.len() {
+                self.next = Some((key.clone(), end));
+                break;
+            }
+            sent = 0;
+        }
+        if rows.is_empty() {
+            Ok(None)
+        } else {
+            encode(0, rows)
+        }
+    }
+}
+
+pub(super) struct Install {
+    core: Arc<Core>,
+    number: Option<u64>,
+    rows: BTreeMap<Bytes, Vec<u8>>,
+}
+
+impl Install {
+    pub(super) fn new(core: Arc<Core>) -> Install {
+        Install {
+            core,
+            number: None,
+            rows: BTreeMap::new(),
+        }
+    }
+}
+
+impl SnapshotWriter for Install {
+    fn write(&mut self, chunk: Bytes) -> io::Result<()> {
+        let invalid = |what| {
+            io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!("snapshot of the rules group: {what}"),
+            )
+        };
+        let piece = Change::decode(&chunk).map_err(invalid)?;
+        self.number.get_or_insert(piece.from);
+        for Row { key, value } in piece.rows {
+            if let Some(value) = value {
+                self.rows.entry(key.0).or_default().extend_from_slice(&value.0);
+            }
+        }
+        Ok(())
+    }
+
+    fn finish(self: Box<Self>, position: LogPosition, membership: Bytes) -> io::Result<()> {
+        let head = Head {
+            term: position.term,
+            index: position.index,
+            membership: membership.to_vec(),
+            number: self.number.unwrap_or_default(),
+        };
+        let rows = self.rows.into_iter().map(|(key, value)| (key, value.into()));
+        self.core.install(head, rows.collect())
+    }
+}

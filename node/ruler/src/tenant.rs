@@ -1,0 +1,79 @@
+//! All that the rules group knows of a tenant.
+
+use std::sync::{Arc, LazyLock};
+
+use quorate_alerting::Rows;
+use quorate_alerting::notify::{Notifications, NotifyConfig};
+use quorate_alerting::rules::{ActiveAlert, RuleGroup};
+use quorate_api::NotifySource;
+use serde::{Deserialize, Serialize};
+
+/// Without a configuration nobody is notified. Alerts can be seen all the same.
+static NOBODY: LazyLock<Arc<NotifyConfig>> = LazyLock::new(|| {
+    let config = NotifyConfig::read("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n", &[]);
+    Arc::new(config.expect("the text is constant, and right"))
+});
+
+/// A rule group's name in its tenant.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct GroupName {
+    pub(crate) namespace: String,
+    pub(crate) group: String,
+}
+
+/// How far a rule group is.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Progress {
+    /// The last tick that counts, Unix milliseconds.
+    pub(crate) last_tick_ms: i64,
+    /// Of each rule: why it failed, or nothing, and how long it took, microseconds.
+    pub(crate) rules: Vec<(String, u64)>,
+}
+
+/// All that belongs to a tenant.
+#[derive(Debug, Clone)]
+pub(crate) struct Tenant {
+    pub(crate) rules: Rows<GroupName, RuleGroup>,
+    pub(crate) progress: Rows<GroupName, Progress>,
+    /// The alerts of each rule, by its place in the group.
+    pub(crate) active: Rows<(GroupName, u32), Arc<[ActiveAlert]>>,
+    /// How many evaluations of a group were begun in a row, and never heard of again.
+    pub(crate) unfinished: Rows<GroupName, u32>,
+    pub(crate) source: Rows<(), NotifySource>,
+    pub(crate) notifications: Notifications,
+    /// It follows from the source.
+    pub(crate) config: Arc<NotifyConfig>,
+}
+
+impl Default for Tenant {
+    fn default() -> Self {
+        Tenant {
+            rules: Rows::default(),
+            progress: Rows::default(),
+            active: Rows::default(),
+            unfinished: Rows::default(),
+            source: Rows::default(),
+            notifications: Notifications::default(),
+            config: read_config(None),
+        }
+    }
+}
+
+/// The configuration in force.
+pub(crate) fn read_config(source: Option<&NotifySource>) -> Arc<NotifyConfig> {
+    let Some(source) = source else {
+        return NOBODY.clone();
+    };
+    match NotifyConfig::read_stored(&source.text, &source.templates) {
+        Ok(config) => Arc::new(config),
+        // It was checked when it came. Another version may know more than this one.
+        Err(mistakes) => {
+            let error = mistakes.first().map(ToString::to_string).unwrap_or_default();
+            tracing::error!(
+                error,
+                "the stored notification configuration can't be read; nobody is notified"
+            );
+            NOBODY.clone()
+        }
+    }
+}

@@ -1,0 +1,60 @@
+use std::time::Duration;
+
+use tokio::time::{Instant, advance};
+
+use super::world::{VirtualClock, new_ruler};
+use crate::evaluate::Job;
+use crate::schedule::Schedule;
+use crate::tenant::{GroupName, Progress, Tenant};
+
+#[tokio::test(start_paused = true)]
+async fn slow_and_failing_groups_hold_up_no_others() {
+    let folder = tempfile::tempdir().unwrap();
+    let watch = new_ruler(
+        crate::table::database(folder.path()),
+        1,
+        VirtualClock(Instant::now()),
+    );
+    let (mut tenant, mut schedule) = (Tenant::default(), Schedule::default());
+    let begin_ms = watch.clock.now_ms();
+    let group = super::group("{name: g, interval: 1s, rules: [{record: a, expr: up}]}");
+    for (name, took_us) in [("a", 100), ("b", 2_000_000), ("c", 100), ("d", 100)] {
+        let name = GroupName {
+            namespace: String::new(),
+            group: name.into(),
+        };
+        let progress = Progress {
+            last_tick_ms: begin_ms,
+            rules: vec![(String::new(), took_us)],
+        };
+        tenant.progress.put(name.clone(), progress);
+        schedule.add(
+            &watch,
+            ("t", &tenant),
+            (&name, &group),
+            vec!["a".into()],
+            vec![None],
+        );
+    }
+    // Each group with the second of its tick.
+    let shown = |bundles: &[Vec<Job>]| -> Vec<String> {
+        let job = |job: &Job| format!("{}{}", job.version.name.group, (job.tick_ms - begin_ms) / 1_000);
+        bundles
+            .iter()
+            .map(|jobs| jobs.iter().map(job).collect())
+            .collect()
+    };
+    advance(Duration::from_secs(5)).await;
+    let mut bundles = schedule.take_due(&watch, &tenant);
+    assert_eq!(shown(&bundles), ["b1", "a1c1d1"]);
+    assert_eq!(schedule.next_ms(), None, "all are busy");
+
+    bundles[0][0].rules[0].took = Duration::from_secs(2);
+    for job in [&bundles[0][0], &bundles[1][0], &bundles[1][1]] {
+        assert!(schedule.done(&watch, job));
+    }
+    schedule.postpone(&watch, &bundles[1][2]);
+    advance(Duration::from_millis(500)).await;
+    assert_eq!(shown(&schedule.take_due(&watch, &tenant)), ["b5", "d1", "a2c2"]);
+    assert_eq!(watch.metrics.missed_ticks.get(), 3);
+}

@@ -1,0 +1,465 @@
+//! Three nodes, their log and their surroundings.
+
+mod body;
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use body::Body;
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use quorate_alerting::notify::{Verdict, show_time};
+use quorate_api::{
+    ApiError, Clock, NoExternalAlerting, NotifySource, RuleAnswer, RuleQueries, RuleQuery, RulerRequest,
+    RulerResponse,
+};
+use quorate_cluster::{Db, Peers};
+use quorate_notifier::{Attempt, Outcome};
+use quorate_proto::ErrorCode;
+use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
+use quorate_query::value::{Value, VectorSample};
+use quorate_raft_log::{LogPosition, Payload, StateMachine as _};
+use quorate_series::Labels;
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+use crate::ask::Ask;
+use crate::ground::{Log, Neighbours, Post, Recorder, Refusal, Sample};
+use crate::rows::Formats;
+use crate::{Ruler, RulerOptions, Table};
+
+const NODES: usize = 3;
+/// Divisible by every interval.
+const BEGIN_MS: i64 = 1_800_000_000_000;
+const INTERVAL_MS: i64 = 15_000;
+/// Each instance is down for a part of each period.
+const PERIOD_MS: i64 = 240_000;
+const DOWN_MS: i64 = 90_000;
+const INSTANCES: i64 = 4;
+
+/// So many alerts of a second tenant begin at once, and their change takes several entries.
+const STORM: usize = 150;
+const MAX_ENTRY_BYTES: usize = 8 << 10;
+
+const STORM_RULES: &str = "name: hosts\nrules: [{alert: Down, expr: storm, annotations: {summary: 'The instance {{ $labels.instance }} is down'}}]\n";
+const RULES: &str = "name: hosts\nrules: [{alert: Down, expr: up == 0}]\n";
+pub(super) const CONFIG: &str = "
+route: {receiver: phone, group_by: [instance], group_wait: 0s, group_interval: 5s, repeat_interval: 4h}
+receivers: [{name: phone, webhook_configs: [{url: 'http://phone.test'}]}]
+";
+
+/// What the receiver got.
+#[derive(Debug, Clone)]
+pub(super) struct Delivery {
+    pub(super) id: String,
+    pub(super) node: usize,
+    pub(super) at_ms: i64,
+    /// The receiver's answer was lost.
+    pub(super) is_unanswered: bool,
+    /// Instance, begin, and whether it is over.
+    pub(super) alerts: Vec<(String, String, bool)>,
+}
+
+/// What a node can suffer.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Health {
+    Well,
+    Paused,
+    CutOff,
+}
+
+/// What goes wrong.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Trouble {
+    /// Leaders are killed, paused and cut off; elections and receivers are slow at times.
+    Any,
+    /// Leaders are killed, one at a time. Elections take up to twice the longest timeout.
+    Kills,
+}
+
+/// What becomes of samples that rules write.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Storage {
+    Well,
+    Full,
+    Silent,
+}
+
+/// What a world is like.
+#[derive(Clone, Copy)]
+pub(super) struct Setting {
+    pub(super) trouble: Trouble,
+    pub(super) storage: Storage,
+    pub(super) formats: Formats,
+    pub(super) has_storm: bool,
+    /// How long the receiver takes to answer.
+    pub(super) answer_after_ms: u64,
+    pub(super) evaluates_rules: bool,
+}
+
+impl Setting {
+    pub(super) const USUAL: Setting = Setting {
+        trouble: Trouble::Kills,
+        storage: Storage::Well,
+        formats: Formats::Level6,
+        has_storm: false,
+        answer_after_ms: 0,
+        evaluates_rules: true,
+    };
+}
+
+struct Node {
+    db: Arc<Db>,
+    /// Counts starts: what belongs to an earlier one is dead.
+    life: u64,
+    health: watch::Sender<Health>,
+    /// In which term it believes to lead.
+    lead_term: watch::Sender<Option<u64>>,
+    running: Option<(Arc<Ruler>, Table)>,
+}
+
+struct State {
+    nodes: Vec<Node>,
+    entries: Vec<Bytes>,
+    leader: Option<usize>,
+    term: u64,
+    dice: StdRng,
+    /// Steps of the leader until it fails.
+    steps_left: u32,
+    /// No leader fails any more.
+    is_calm: bool,
+    ended_at_ms: i64,
+    failures: Vec<(usize, i64)>,
+    deliveries: Vec<Delivery>,
+}
+
+/// Everything, for one seed.
+#[derive(Clone)]
+pub(super) struct World {
+    state: Arc<Mutex<State>>,
+    clock: VirtualClock,
+    setting: Setting,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct VirtualClock(pub(super) Instant);
+
+impl Clock for VirtualClock {
+    fn now_ms(&self) -> i64 {
+        BEGIN_MS + i64::try_from(self.0.elapsed().as_millis()).unwrap()
+    }
+}
+
+pub(super) fn new_ruler(db: Arc<Db>, node: usize, clock: VirtualClock) -> Ruler {
+    Ruler::new(
+        db,
+        Peers::new(node as u64, []),
+        Arc::default(),
+        Arc::new(clock),
+        RulerOptions {
+            external_url: "http://quorate.test".into(),
+            evaluation_interval_ms: INTERVAL_MS,
+            query_offset_ms: 0,
+            max_rules: 10,
+            max_alerts: 200,
+            max_alerts_bytes: 300_000,
+            max_routed: 1_000,
+            evaluates_rules: true,
+            max_silences: 10,
+            max_events: 10,
+            max_concurrent: 4,
+            no_majority_after: None,
+            folder: "/".into(),
+            seed: Vec::new(),
+        },
+    )
+}
+
+fn error(code: ErrorCode) -> ApiError {
+    ApiError::new(code, "the simulation says so")
+}
+
+fn is_down(instance: i64, time_ms: i64) -> bool {
+    let since = time_ms - BEGIN_MS - instance * 7_000;
+    since >= 0 && since % PERIOD_MS >= PERIOD_MS - DOWN_MS
+}
+
+impl World {
+    /// Runs until leaders have failed so often, and everything has calmed down.
+    pub(super) fn run(seed: u64, failures: usize, setting: Setting) -> World {
+        World::with(seed, setting, async |world| {
+            world.set_up("default", CONFIG, RULES).await;
+            if setting.has_storm {
+                world.set_up("storm", CONFIG, STORM_RULES).await;
+            }
+            world.state.lock().steps_left = 20;
+            let (began, mut failed) = (Instant::now(), 0);
+            // A storm uses up the steps of many leaders.
+            while failed < failures || began.elapsed().as_millis() < u128::from(2 * PERIOD_MS.unsigned_abs())
+            {
+                sleep(Duration::from_secs(1)).await;
+                failed = world.state.lock().failures.len();
+            }
+            world.state.lock().is_calm = true;
+            sleep(Duration::from_secs(120)).await;
+        })
+    }
+
+    /// Plays a story in a world whose leaders fail only when it says so.
+    pub(super) fn with(seed: u64, setting: Setting, story: impl AsyncFnOnce(&World)) -> World {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+        let folders: Vec<_> = (0..NODES).map(|_| tempfile::tempdir().unwrap()).collect();
+        runtime.block_on(async {
+            let node = |folder: &tempfile::TempDir| Node {
+                db: crate::table::database(folder.path()),
+                life: 0,
+                health: watch::channel(Health::Well).0,
+                lead_term: watch::channel(None).0,
+                running: None,
+            };
+            let world = World {
+                state: Arc::new(Mutex::new(State {
+                    nodes: folders.iter().map(node).collect(),
+                    entries: Vec::new(),
+                    leader: None,
+                    term: 0,
+                    dice: StdRng::seed_from_u64(seed),
+                    steps_left: u32::MAX,
+                    is_calm: false,
+                    ended_at_ms: 0,
+                    failures: Vec::new(),
+                    deliveries: Vec::new(),
+                })),
+                clock: VirtualClock(Instant::now()),
+                setting,
+            };
+            (0..NODES).for_each(|node| world.start(node));
+            world.elect();
+            story(&world).await;
+            let mut state = world.state.lock();
+            state.ended_at_ms = world.clock.now_ms();
+            // They hold the world, which holds them.
+            state.nodes.clear();
+            drop(state);
+            world
+        })
+    }
+
+    /// Gives a tenant a configuration and a rule group.
+    pub(super) async fn set_up(&self, tenant: &str, config: &str, rules: &str) {
+        let source = NotifySource {
+            text: config.to_owned(),
+            templates: Vec::new(),
+        };
+        self.ask(tenant, RulerRequest::PutConfig(source)).await.unwrap();
+        self.put_rules(tenant, rules).await;
+    }
+
+    pub(super) async fn put_rules(&self, tenant: &str, rules: &str) {
+        let (namespace, group) = ("rules".to_owned(), super::group(rules));
+        self.ask(tenant, RulerRequest::PutRules { namespace, group })
+            .await
+            .unwrap();
+    }
+
+    pub(super) async fn ask(&self, tenant: &str, request: RulerRequest) -> Result<RulerResponse, ApiError> {
+        let watch = {
+            let state = self.state.lock();
+            state.nodes[state.leader.unwrap()].running.clone().unwrap().0
+        };
+        let tenant = tenant.to_owned();
+        watch.call(Ask::Request { tenant, request }).await
+    }
+
+    /// Kills the leader, and waits until it runs again.
+    pub(super) async fn kill_leader(&self) {
+        let leader = {
+            let mut state = self.state.lock();
+            state.is_calm = true;
+            state.leader.unwrap()
+        };
+        self.fail(leader);
+        sleep(Duration::from_secs(25)).await;
+    }
+
+    /// Gives the lead to the next node, while all live.
+    pub(super) fn transfer_lead(&self) {
+        let mut state = self.state.lock();
+        let next = (state.leader.unwrap() + 1) % NODES;
+        state.lead(next);
+        (0..NODES).for_each(|node| state.learn(node));
+    }
+
+    pub(super) fn deliveries(&self) -> Vec<Delivery> {
+        self.state.lock().deliveries.clone()
+    }
+
+    /// Whether a node failed then.
+    pub(super) fn failed_between(&self, node: usize, from_ms: i64, to_ms: i64) -> bool {
+        self.failures(from_ms, to_ms)
+            .iter()
+            .any(|(failed, _)| *failed == node)
+    }
+
+    /// Which nodes failed then, and when.
+    pub(super) fn failures(&self, from_ms: i64, to_ms: i64) -> Vec<(usize, i64)> {
+        let state = self.state.lock();
+        let failures = state.failures.iter();
+        failures
+            .filter(|(_, at_ms)| (from_ms..=to_ms).contains(at_ms))
+            .copied()
+            .collect()
+    }
+
+    /// Instance and begin of each alert that has to have begun and ended.
+    pub(super) fn outages(&self) -> Vec<(String, i64)> {
+        // A minute is enough to be told.
+        let told_until_ms = self.state.lock().ended_at_ms - 60_000;
+        let mut outages = Vec::new();
+        // The phase of a group follows from its name: begins are what was told, and counted by period.
+        let usual = (0..INSTANCES).map(|instance| ("default", instance, instance.to_string()));
+        let storm = (0..STORM).map(|at| ("storm", 0, format!("s{at}")));
+        for (tenant, instance, name) in usual.chain(storm.filter(|_| self.setting.has_storm)) {
+            let periods = (told_until_ms - BEGIN_MS - instance * 7_000) / PERIOD_MS;
+            let begins =
+                (0..periods).map(|period| BEGIN_MS + instance * 7_000 + (period + 1) * PERIOD_MS - DOWN_MS);
+            for from_ms in begins {
+                let phase_ms =
+                    quorate_alerting::rules::offset_ms(&format!("{tenant}/rules/hosts"), INTERVAL_MS);
+                let tick_ms = quorate_alerting::rules::next_tick(from_ms - 1, INTERVAL_MS, phase_ms);
+                outages.push((name.clone(), tick_ms));
+            }
+        }
+        outages
+    }
+
+    /// Starts a node with what it has on its disk and what the log has for it.
+    fn start(&self, node: usize) {
+        let mut state = self.state.lock();
+        let body = Body {
+            world: self.clone(),
+            node,
+            life: state.nodes[node].life,
+        };
+        let own = &state.nodes[node];
+        let table = Table::open(own.db.clone(), 7).unwrap();
+        let applied = table
+            .durable()
+            .unwrap()
+            .position
+            .map_or(0, |position| position.index);
+        for (index, entry) in (1..).zip(&state.entries).skip(usize::try_from(applied).unwrap()) {
+            table
+                .apply(LogPosition::new(1, index), Payload::Command(entry), false)
+                .unwrap();
+        }
+        let mut watch = new_ruler(own.db.clone(), node, self.clock);
+        watch.options.evaluates_rules = self.setting.evaluates_rules;
+        watch.post = Arc::new(body.clone());
+        watch.neighbours = Arc::new(body.clone());
+        let watch = Arc::new(watch);
+        watch
+            .replica
+            .send_replace(Some((table.clone(), Arc::new(body.clone()))));
+        state.nodes[node].running = Some((watch.clone(), table));
+        tokio::spawn(watch.run_over(
+            Arc::new(body.clone()),
+            Arc::new(body),
+            Arc::new(NoExternalAlerting),
+        ));
+    }
+
+    /// Gives the lead to a node that is well.
+    fn elect(&self) {
+        let mut state = self.state.lock();
+        let well = |node: &usize| {
+            let node = &state.nodes[*node];
+            node.running.is_some() && *node.health.borrow() == Health::Well
+        };
+        let able: Vec<usize> = (0..NODES).filter(well).collect();
+        let leader = able[state.dice.random_range(0..able.len())];
+        state.lead(leader);
+        state.learn(leader);
+    }
+
+    /// The leader fails, another is elected, and the first recovers.
+    fn fail(&self, node: usize) {
+        let world = self.clone();
+        let (what, election, recovery) = {
+            let mut state = self.state.lock();
+            let now_ms = self.clock.now_ms();
+            state.failures.push((node, now_ms));
+            state.leader = None;
+            state.steps_left = u32::MAX;
+            let (kinds, election_ms, recovery_ms) = match self.setting.trouble {
+                Trouble::Any => (3, 500..2_500, 100..20_000),
+                Trouble::Kills => (1, 250..750, 2_000..20_000),
+            };
+            let what = [None, Some(Health::Paused), Some(Health::CutOff)][state.dice.random_range(0..kinds)];
+            match what {
+                Some(health) => drop(state.nodes[node].health.send_replace(health)),
+                None => {
+                    state.nodes[node].life += 1;
+                    state.nodes[node].lead_term = watch::channel(None).0;
+                    let (_, table) = state.nodes[node].running.take().unwrap();
+                    if state.dice.random() {
+                        table.flush().unwrap();
+                    }
+                }
+            }
+            (
+                what,
+                state.dice.random_range(election_ms),
+                state.dice.random_range(recovery_ms),
+            )
+        };
+        tokio::spawn(async move {
+            sleep(Duration::from_millis(election)).await;
+            world.elect();
+            // A leader that hears of nobody steps down after a while; a paused one doesn't.
+            if what == Some(Health::CutOff) {
+                world.state.lock().learn(node);
+            }
+            sleep(Duration::from_millis(recovery)).await;
+            if what.is_none() {
+                world.start(node);
+            }
+            world.state.lock().recover(node, what == Some(Health::Paused));
+            sleep(Duration::from_millis(10)).await;
+            let mut state = world.state.lock();
+            state.learn(node);
+            state.steps_left = state.dice.random_range(1..150);
+        });
+    }
+}
+
+impl State {
+    fn lead(&mut self, node: usize) {
+        self.leader = Some(node);
+        self.term += 1;
+    }
+
+    /// A node hears whether it leads.
+    fn learn(&self, node: usize) {
+        let lead_term = (self.leader == Some(node)).then_some(self.term);
+        self.nodes[node].lead_term.send_replace(lead_term);
+    }
+
+    /// A node goes on. One that was paused may lead again before it hears that another did.
+    fn recover(&mut self, node: usize, was_paused: bool) {
+        if was_paused && self.dice.random() {
+            let other = self.leader;
+            self.lead(node);
+            if let Some(other) = other {
+                self.learn(other);
+            }
+        }
+        self.nodes[node].health.send_replace(Health::Well);
+    }
+}

@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# Checks, tests or builds the page that nodes serve:
+#
+#   scripts/ui.sh check|test|build|pictures
+#
+# Nobody needs this to build Quorate: ui/dist is committed. It takes Node.js 20.19 or newer and npm; the packages
+# are installed when their list has changed.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../ui"
+what="${1:-}"
+
+usable() {
+    command -v npm >/dev/null && node --eval '
+        const [major, minor] = process.versions.node.split(".").map(Number);
+        process.exit(major > 20 || (major === 20 && minor >= 19) ? 0 : 1);'
+}
+
+if ! usable; then
+    echo "The page needs Node.js 20.19 or newer and npm (https://nodejs.org)." >&2
+    # As with other checks whose program is missing: whoever must not skip any says so.
+    [[ -z "${CI:-}" && "${QUORATE_TEST_REQUIRE:-0}" != 1 && "$what" != build ]] || exit 1
+    echo "SKIPPED: $what of the page" >&2
+    exit 0
+fi
+if [[ ! node_modules/.package-lock.json -nt package-lock.json ]]; then
+    npm ci --ignore-scripts --no-audit --no-fund --loglevel error
+    touch node_modules/.package-lock.json
+fi
+case "$what" in
+    check) npm run --silent check ;;
+    test) npm test --silent ;;
+    build) npm run --silent build ;;
+    pictures) npm run --silent pictures ;;
+    *)
+        sed -n '2,7s/^# \{0,1\}//p' "../scripts/ui.sh" >&2
+        exit 2
+        ;;
+esac
