@@ -12,7 +12,7 @@ use quorate_api::{
 };
 use quorate_cluster::{CurrentView, Leaders};
 use quorate_ingest::decode_write_request;
-use quorate_scrape::{Ground, Place, Refusal, Stored};
+use quorate_scrape::{Backend, Refusal, Stored, TargetKey};
 use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::RejectReason;
 use tokio::sync::watch;
@@ -64,19 +64,19 @@ impl ClusterGround {
     }
 }
 
-fn caller(place: &Place) -> Caller {
+fn caller(place: &TargetKey) -> Caller {
     Caller {
         tenant: place.tenant.clone(),
         deadline: Instant::now() + TIMEOUT,
     }
 }
 
-impl Ground for ClusterGround {
+impl Backend for ClusterGround {
     fn now_ms(&self) -> i64 {
         SystemClock.now_ms()
     }
 
-    fn term(&self, Place { tenant, claim }: &Place) -> Option<u64> {
+    fn term(&self, TargetKey { tenant, claim }: &TargetKey) -> Option<u64> {
         let (ring, name) = (&self.view.get()?.ring, claim.get("__name__")?);
         let key = quorate_ring::shard_key(
             tenant,
@@ -103,7 +103,7 @@ impl Ground for ClusterGround {
 
     fn store<'a>(
         &'a self,
-        place: &'a Place,
+        place: &'a TargetKey,
         request: &'a [u8],
     ) -> BoxFuture<'a, Result<Option<Refusal>, String>> {
         async move {
@@ -139,7 +139,7 @@ impl Ground for ClusterGround {
 
     fn read<'a>(
         &'a self,
-        place: &'a Place,
+        place: &'a TargetKey,
         labels: &'a Labels,
         (start_ms, end_ms): (i64, i64),
     ) -> BoxFuture<'a, Result<Vec<Stored>, String>> {

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_scrape::{Ground, Place, Refusal, ScrapeConfig, ScrapeOptions, Scraper, Stored};
+use quorate_scrape::{Backend, Refusal, ScrapeConfig, ScrapeOptions, Scraper, Stored, TargetKey};
 use quorate_series::Labels;
 use tokio::sync::{Notify, watch};
 use tokio::task::{JoinSet, block_in_place};
@@ -171,12 +171,12 @@ impl Outbox {
 }
 
 /// An agent is alone: it owns every target for ever, and can't read what it has sent.
-impl Ground for Outbox {
+impl Backend for Outbox {
     fn now_ms(&self) -> i64 {
         now_ms()
     }
 
-    fn term(&self, _: &Place) -> Option<u64> {
+    fn term(&self, _: &TargetKey) -> Option<u64> {
         Some(0)
     }
 
@@ -194,7 +194,7 @@ impl Ground for Outbox {
 
     fn store<'a>(
         &'a self,
-        _: &'a Place,
+        _: &'a TargetKey,
         request: &'a [u8],
     ) -> BoxFuture<'a, Result<Option<Refusal>, String>> {
         self.add(request);
@@ -203,7 +203,7 @@ impl Ground for Outbox {
 
     fn read<'a>(
         &'a self,
-        _: &'a Place,
+        _: &'a TargetKey,
         _: &'a Labels,
         _: (i64, i64),
     ) -> BoxFuture<'a, Result<Vec<Stored>, String>> {

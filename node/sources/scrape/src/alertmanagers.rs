@@ -12,9 +12,9 @@ use quorate_outgoing::Response;
 use quorate_series::{Labels, LabelsBuilder};
 use tokio::sync::watch;
 
+use crate::backend::ScrapeOptions;
 use crate::config::AlertmanagerSet;
 use crate::discovery::{ADDRESS, Discovery, Finding, check_address};
-use crate::ground::ScrapeOptions;
 use crate::http_client::escape_path;
 use crate::target::SCHEME;
 

@@ -1,16 +1,16 @@
 //! Scrapes targets as Prometheus's `scrape_configs` say.
 //!
-//! Every node has a [`Scraper`] with the same [`ScrapeConfig`]s, and finds the same targets. Its [`Ground`] says which
+//! Every node has a [`Scraper`] with the same [`ScrapeConfig`]s, and finds the same targets. Its [`Backend`] says which
 //! of them it owns, and stores their samples. `slots.rs` says how a target changes its owner without a gap.
 //!
 //! The file's section `alerting` is read here too, since Alertmanagers are found and reached as targets are.
 
 mod alertmanagers;
+mod backend;
 mod classic;
 mod config;
 mod discovery;
 mod fetch;
-mod ground;
 mod http_client;
 mod keys;
 mod messages;
@@ -25,8 +25,8 @@ mod target;
 mod tests;
 
 pub use alertmanagers::{AlertmanagerDiscovery, FoundAlertmanagers};
+pub use backend::{Backend, Refusal, ScrapeOptions, Stored, TargetKey};
 pub use config::{AlertingConfig, AlertmanagerSet, ScrapeConfig, hide_secrets, newer_feature};
-pub use ground::{Ground, Place, Refusal, ScrapeOptions, Stored};
 pub use keys::Reading;
 pub use messages::Requests;
 pub use metrics::ScrapeMetrics;

@@ -11,10 +11,10 @@ use quorate_ingest::{
 use quorate_proto::v1::MetricMetadata;
 use quorate_series::{Labels, LabelsBuilder};
 
+use crate::backend::ScrapeOptions;
 use crate::classic::Collector;
 use crate::config::Job;
 use crate::fetch::Page;
-use crate::ground::ScrapeOptions;
 use crate::messages::Requests;
 use crate::resolution::with_value;
 use crate::target::{NAME, Target};

@@ -7,9 +7,9 @@ use parking_lot::Mutex;
 use quorate_proto::v1::ListTargetsResponse;
 use tokio_util::sync::CancellationToken;
 
+use crate::backend::{Backend, ScrapeOptions};
 use crate::config::ScrapeConfig;
 use crate::discovery::Discovery;
-use crate::ground::{Ground, ScrapeOptions};
 use crate::metrics::ScrapeMetrics;
 use crate::pool::{Plan, Pool, Starter};
 use crate::slots::Shared;
@@ -17,7 +17,7 @@ use crate::slots::Shared;
 /// By the job's name.
 type Pools = BTreeMap<String, Arc<Pool>>;
 
-/// Finds the targets of all jobs, and scrapes those that its [`Ground`] gives it.
+/// Finds the targets of all jobs, and scrapes those that its [`Backend`] gives it.
 pub struct Scraper {
     shared: Arc<Shared>,
     tenants: Mutex<HashMap<String, Pools>>,
@@ -26,9 +26,9 @@ pub struct Scraper {
 
 impl Scraper {
     /// Without jobs.
-    pub fn new(ground: Arc<dyn Ground>, options: ScrapeOptions) -> Scraper {
+    pub fn new(backend: Arc<dyn Backend>, options: ScrapeOptions) -> Scraper {
         Scraper {
-            shared: Arc::new(Shared::new(ground, options)),
+            shared: Arc::new(Shared::new(backend, options)),
             tenants: Mutex::default(),
             stop: CancellationToken::new(),
         }

@@ -16,9 +16,9 @@ use quorate_series::{Labels, STALE_NAN_BITS};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::backend::{Backend, Refusal, ScrapeOptions, Stored, TargetKey};
 use crate::config::Job;
 use crate::fetch::fetch;
-use crate::ground::{Ground, Place, Refusal, ScrapeOptions, Stored};
 use crate::http_client::blocking;
 use crate::keys::duration;
 use crate::messages::Requests;
@@ -36,7 +36,7 @@ const MAX_READS: usize = 8;
 
 /// What all targets of a scraper share.
 pub(crate) struct Shared {
-    pub ground: Arc<dyn Ground>,
+    pub backend: Arc<dyn Backend>,
     pub options: ScrapeOptions,
     pub metrics: ScrapeMetrics,
     connections: Arc<Semaphore>,
@@ -48,10 +48,10 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn new(ground: Arc<dyn Ground>, options: ScrapeOptions) -> Shared {
+    pub(crate) fn new(backend: Arc<dyn Backend>, options: ScrapeOptions) -> Shared {
         Shared {
             connections: Arc::new(Semaphore::new(options.max_connections)),
-            ground,
+            backend,
             options,
             metrics: ScrapeMetrics::default(),
             reads: Semaphore::new(MAX_READS),
@@ -73,7 +73,7 @@ pub(crate) struct Orders {
 pub(crate) struct Slots {
     shared: Arc<Shared>,
     target: Arc<Target>,
-    place: Place,
+    key: TargetKey,
     /// Closed when the target is removed.
     orders: watch::Receiver<Orders>,
     outcome: Arc<Mutex<Option<LastScrape>>>,
@@ -93,14 +93,14 @@ impl Slots {
         orders: watch::Receiver<Orders>,
         outcome: Arc<Mutex<Option<LastScrape>>>,
     ) -> Slots {
-        let place = Place {
+        let key = TargetKey {
             tenant,
             claim: target.series(DURATION),
         };
         Slots {
             shared,
             target,
-            place,
+            key,
             orders,
             outcome,
             sampler: None,
@@ -112,7 +112,7 @@ impl Slots {
 
     /// Scrapes whenever this node owns the target, until it is removed.
     pub(crate) async fn run(mut self) {
-        let name = (self.place.tenant.clone(), self.place.claim.clone());
+        let name = (self.key.tenant.clone(), self.key.claim.clone());
         *self.shared.namesakes.lock().entry(name.clone()).or_default() += 1;
         loop {
             let term = tokio::select! {
@@ -150,7 +150,7 @@ impl Slots {
 
     async fn scrape_during(&mut self, term: Option<u64>) {
         let interval_ms = self.target.interval_ms;
-        let current_ms = self.target.slot_ms(self.shared.ground.now_ms());
+        let current_ms = self.target.slot_ms(self.shared.backend.now_ms());
         // A late sample is better than a gap, but a new target can wait for its slot. The slot before may still be
         // under way. In doubt, the claim will tell.
         let is_open = self.recall_last_slot(self.grace()).await.is_err()
@@ -167,9 +167,9 @@ impl Slots {
                 biased;
                 () = self.removed() => return,
                 _ = self.term_other_than(term) => return,
-                () = sleep(duration((slot_ms - self.shared.ground.now_ms()).min(interval_ms))) => {}
+                () = sleep(duration((slot_ms - self.shared.backend.now_ms()).min(interval_ms))) => {}
             }
-            let now_ms = self.shared.ground.now_ms();
+            let now_ms = self.shared.backend.now_ms();
             if now_ms >= slot_ms {
                 // A slot that is over stays empty: what the target shows now wasn't true then.
                 let missed = (now_ms - slot_ms) / interval_ms;
@@ -207,7 +207,7 @@ impl Slots {
         let mut last = self.outcome.lock();
         if !outcome.error.is_empty() && last.as_ref().is_none_or(|last| last.error.is_empty()) {
             tracing::warn!(
-                tenant = &*self.place.tenant,
+                tenant = &*self.key.tenant,
                 url = self.target.shown_url,
                 error = outcome.error,
                 "a scrape failed"
@@ -222,7 +222,7 @@ impl Slots {
         outcome: &mut LastScrape,
         term: Option<u64>,
     ) -> Result<bool, String> {
-        self.shared.ground.admit()?;
+        self.shared.backend.admit()?;
         let (slot_ms, began) = (outcome.time_ms, Instant::now());
         let scrape = self.scrape(slot_ms).await;
         // Less than a microsecond of chance, so that two claims differ even where clocks are coarse.
@@ -231,7 +231,7 @@ impl Slots {
         (outcome.up, outcome.samples) = (scrape.error.is_none(), scrape.scraped as u64);
 
         let mut claim = Requests::default();
-        claim.float(&self.place.claim, slot_ms, outcome.duration_seconds);
+        claim.float(&self.key.claim, slot_ms, outcome.duration_seconds);
         let is_second = self
             .store(&claim, term)
             .await?
@@ -262,7 +262,7 @@ impl Slots {
             .filter(|sampler| Arc::ptr_eq(&sampler.job, &job));
         let mut sampler = sampler.unwrap_or_else(|| Sampler::new(job.clone(), self.target.clone()));
         // A target that uses all of its interval would else fall further behind with each slot.
-        let left_ms = slot_ms + self.target.interval_ms - self.shared.ground.now_ms();
+        let left_ms = slot_ms + self.target.interval_ms - self.shared.backend.now_ms();
         let timeout_ms = self.target.timeout_ms;
         let timeout_ms = if left_ms < timeout_ms * 9 / 10 {
             timeout_ms * 9 / 10
@@ -293,7 +293,7 @@ impl Slots {
         let _turn = self.shared.parsers.acquire().await;
         let (sampler, scrape) = blocking(move || {
             let mut scrape = sampler.read(page, slot_ms, &before, &shared.options);
-            if scrape.has_foreign_series || !shared.ground.stores_targets_whole() {
+            if scrape.has_foreign_series || !shared.backend.stores_targets_whole() {
                 scrape.samples.begin_request();
             }
             sampler.add_report(&mut scrape, slot_ms);
@@ -349,7 +349,7 @@ impl Slots {
     }
 
     async fn recall_last_slot(&mut self, limit: Duration) -> Result<(), String> {
-        let (up, now_ms) = (self.target.series(UP), self.shared.ground.now_ms());
+        let (up, now_ms) = (self.target.series(UP), self.shared.backend.now_ms());
         let span_ms = (now_ms - 4 * self.target.interval_ms - LOOKBACK_MS, now_ms);
         let found = self.read(&up, span_ms, limit).await?;
         if let Some(last) = found.iter().find(|stored| stored.labels == up)
@@ -402,7 +402,7 @@ impl Slots {
     ) -> Result<Vec<Stored>, String> {
         let read = || async {
             let _turn = self.shared.reads.acquire().await;
-            self.shared.ground.read(&self.place, labels, span_ms).await
+            self.shared.backend.read(&self.key, labels, span_ms).await
         };
         persist(limit, read).await
     }
@@ -413,7 +413,7 @@ impl Slots {
             let mut first = None;
             for request in requests.all() {
                 let refusal =
-                    persist(STORE_TIMEOUT, || self.shared.ground.store(&self.place, request)).await?;
+                    persist(STORE_TIMEOUT, || self.shared.backend.store(&self.key, request)).await?;
                 first = first.or(refusal);
             }
             Ok(first)
@@ -430,11 +430,11 @@ impl Slots {
     }
 
     fn term(&self) -> Option<u64> {
-        self.shared.ground.term(&self.place)
+        self.shared.backend.term(&self.key)
     }
 
     async fn term_other_than(&self, known: Option<u64>) -> Option<u64> {
-        let mut changes = self.shared.ground.changes();
+        let mut changes = self.shared.backend.changes();
         loop {
             let term = self.term();
             if term != known {

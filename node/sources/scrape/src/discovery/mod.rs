@@ -19,7 +19,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::ground::ScrapeOptions;
+use crate::backend::ScrapeOptions;
 use crate::http_client::{HttpClient, blocking};
 use crate::keys::{Reading, plain_text};
 

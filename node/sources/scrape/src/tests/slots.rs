@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use super::*;
-use crate::{Ground, Place, Refusal, Scraper};
+use crate::{Backend, Refusal, Scraper, TargetKey};
 
 const JOB: &str = "static_configs: [{targets: [t.invalid]}]";
 
@@ -26,12 +26,12 @@ struct Store {
 
 struct Node(char, Arc<Mutex<Store>>, Instant);
 
-impl Ground for Node {
+impl Backend for Node {
     fn now_ms(&self) -> i64 {
         self.2.elapsed().as_millis() as i64
     }
 
-    fn term(&self, _: &Place) -> Option<u64> {
+    fn term(&self, _: &TargetKey) -> Option<u64> {
         self.1.lock().owners.contains(self.0).then_some(1)
     }
 
@@ -49,7 +49,7 @@ impl Ground for Node {
 
     fn store<'a>(
         &'a self,
-        place: &'a Place,
+        key: &'a TargetKey,
         request: &'a [u8],
     ) -> BoxFuture<'a, Result<Option<Refusal>, String>> {
         Box::pin(async move {
@@ -60,7 +60,7 @@ impl Ground for Node {
                 mut value,
             } in decode(request)
             {
-                if labels == place.claim && !value.is_nan() {
+                if labels == key.claim && !value.is_nan() {
                     // In virtual time, all scrapes take equally long.
                     value = f64::from(u32::from(self.0));
                 } else if store.stuck == Some(self.0) {
@@ -84,7 +84,7 @@ impl Ground for Node {
 
     fn read<'a>(
         &'a self,
-        _: &'a Place,
+        _: &'a TargetKey,
         labels: &'a Labels,
         (from, to): (i64, i64),
     ) -> BoxFuture<'a, Result<Vec<Stored>, String>> {

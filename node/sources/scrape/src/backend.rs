@@ -1,0 +1,90 @@
+//! The backend of a scraper: a node of the cluster, or an agent's buffer.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use quorate_series::Labels;
+use tokio::sync::watch;
+
+/// The limits of a scraper. No job can raise them.
+#[derive(Debug, Clone)]
+pub struct ScrapeOptions {
+    /// The id of the node, for messages and the list of targets.
+    pub node: u64,
+    /// The largest scrape body after decompression, and the largest response of service discovery.
+    pub max_body_bytes: usize,
+    /// The most samples in one scrape, before relabelling.
+    pub max_samples: usize,
+    /// The most targets in one job.
+    pub max_targets_per_job: usize,
+    /// The most targets that the scraper connects to; each keeps a connection open. Further targets count as down.
+    pub max_connections: usize,
+    /// The name server for `dns_sd_configs`. `None` uses those of `/etc/resolv.conf`.
+    pub dns_server: Option<SocketAddr>,
+    /// Whether `ec2_sd_configs` may use the credentials of the environment and the role of the machine.
+    pub allow_aws_credentials: bool,
+}
+
+/// The key that decides which scraper owns a target.
+#[derive(Debug, Clone)]
+pub struct TargetKey {
+    /// The tenant that gets the target's samples.
+    pub tenant: Arc<str>,
+    /// The labels of the target's series `scrape_duration_seconds`, whose samples claim slots.
+    pub claim: Labels,
+}
+
+/// Why samples were refused permanently.
+#[derive(Debug, Clone)]
+pub struct Refusal {
+    /// Whether another value was already stored at the same timestamp.
+    pub is_conflict: bool,
+    /// The message for users.
+    pub why: String,
+}
+
+/// The last sample of a series within a time range.
+#[derive(Debug, Clone)]
+pub struct Stored {
+    /// The series.
+    pub labels: Labels,
+    /// Milliseconds since the Unix epoch.
+    pub time_ms: i64,
+    /// The value, which may be a stale marker.
+    pub value: f64,
+}
+
+/// Says which targets to scrape, and stores their samples. All its errors are temporary: the scraper retries.
+pub trait Backend: Send + Sync + 'static {
+    /// Milliseconds since the Unix epoch.
+    fn now_ms(&self) -> i64;
+
+    /// The term in which this scraper owns a target, if it does. Between two terms, others may have owned it. Two
+    /// scrapers may believe that they own it.
+    fn term(&self, key: &TargetKey) -> Option<u64>;
+
+    /// Changes when any [`Backend::term`] may have.
+    fn changes(&self) -> watch::Receiver<()>;
+
+    /// Whether series with the same `job` and `instance` in one request are stored all or none.
+    fn stores_targets_whole(&self) -> bool;
+
+    /// Fails while there is no memory for another scrape.
+    fn admit(&self) -> Result<(), String>;
+
+    /// Stores an uncompressed remote write 1.0 request. The first value at a timestamp wins.
+    fn store<'a>(
+        &'a self,
+        key: &'a TargetKey,
+        request: &'a [u8],
+    ) -> BoxFuture<'a, Result<Option<Refusal>, String>>;
+
+    /// Reads the series that have these labels and a sample in the range, both ends included. The read is linearizable.
+    fn read<'a>(
+        &'a self,
+        key: &'a TargetKey,
+        labels: &'a Labels,
+        span_ms: (i64, i64),
+    ) -> BoxFuture<'a, Result<Vec<Stored>, String>>;
+}
