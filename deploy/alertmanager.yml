@@ -1,9 +1,9 @@
-# Who is notified of which alert. Put your own addresses in place of the examples, then:
+# An example notification configuration. Replace the addresses with your own, then run:
 #
 #   quorate alerts config apply alertmanager.yml
 #   quorate alerts test on-call
 #
-# The format is Alertmanager's. Secrets stand in files, which every node must have.
+# The format is Alertmanager's. Secrets are read from files, which must exist on every node.
 
 global:
   smtp_smarthost: smtp.example.org:587
@@ -12,15 +12,15 @@ global:
   smtp_auth_password_file: /etc/quorate/secrets/smtp-password
 
 route:
-  # What no route below takes goes here.
+  # The default, for alerts that match no route below.
   receiver: team
-  # The alerts of one rule come in one notification.
+  # One notification for all alerts of a rule.
   group_by: [alertname]
   group_wait: 30s
   group_interval: 5m
   repeat_interval: 12h
   routes:
-    # The alert of rules/watchdog.yml, about every minute. Have the service behind it wake you after five silent minutes.
+    # Sends the alert of rules/watchdog.yml about every minute. Let the service page you after five minutes without it.
     - matchers: [alertname="Watchdog"]
       receiver: watchdog
       group_wait: 0s
@@ -42,7 +42,7 @@ receivers:
       - to: team@example.org
         send_resolved: true
 
-  # Two ways, so that the failure of one leaves the other.
+  # Two integrations, in case one of them fails.
   - name: on-call
     pagerduty_configs:
       - routing_key_file: /etc/quorate/secrets/pagerduty-key
@@ -53,11 +53,11 @@ receivers:
   - name: watchdog
     webhook_configs:
       - url: https://heartbeat.example.org/quorate
-        # The service would take a resolved notification for a sign of life.
+        # The service would mistake a resolved notification for a heartbeat.
         send_resolved: false
 
 inhibit_rules:
-  # When a host doesn't answer, the warnings about it add nothing.
+  # Suppress warnings about a host that is down.
   - source_matchers: [alertname="TargetDown"]
     target_matchers: [severity="warning"]
     equal: [instance, job]

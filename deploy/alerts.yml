@@ -1,4 +1,4 @@
-# A rule file to begin your own with, in Prometheus's format. To see its alert fire:
+# An example rule file, in Prometheus's format. To see its alert fire:
 #
 #   quorate rules apply alerts.yml
 #   echo 'room_temperature_celsius{room="kitchen"} 31' | quorate write
@@ -13,4 +13,4 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The {{ $labels.room }} has {{ $value }} °C.
+          summary: It is {{ $value }} °C in the {{ $labels.room }}.

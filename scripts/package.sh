@@ -3,7 +3,7 @@
 #
 #   scripts/package.sh BINARY DIRECTORY
 #
-# The package holds the binary, its systemd unit, completions for shells, and a configuration for a node that is alone.
+# The package holds the binary, its systemd unit, completions for shells, the manual, and a configuration for a node that is alone.
 # It starts nothing: which cluster a node belongs to is decided at its first start, for ever.
 set -euo pipefail
 
@@ -37,6 +37,10 @@ put 644 deploy/quorate.example.yaml usr/share/doc/quorate/examples/quorate.examp
 for example in prometheus.yml alerts.yml alertmanager.yml rules/hosts.yml rules/quorate.yml rules/watchdog.yml; do
     put 644 "deploy/$example" "usr/share/doc/quorate/examples/$example"
 done
+# The manual, with the runbooks that the standard alerts link to.
+while IFS= read -r page; do
+    put 644 "$page" "usr/share/doc/quorate/$page"
+done < <(find docs -type f)
 put 644 LICENSE usr/share/doc/quorate/copyright
 completions bash usr/share/bash-completion/completions/quorate
 completions zsh usr/share/zsh/vendor-completions/_quorate

@@ -10,7 +10,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} doesn't answer"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} is down"
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/TargetDown.md
 
       - alert: DiskSpaceLow
         expr: |
@@ -22,6 +23,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/DiskSpaceLow.md
 
       - alert: DiskFullSoon
         expr: |
@@ -33,6 +35,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} will be full within a day"
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/DiskFullSoon.md
 
       - alert: FilesLeftLow
         expr: |
@@ -44,6 +47,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} of its inodes left"
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/FilesLeftLow.md
 
       - alert: MemoryLow
         expr: node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes < 0.05
@@ -52,13 +56,15 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its memory left"
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/MemoryLow.md
 
       - alert: OutOfMemoryKill
         expr: increase(node_vmstat_oom_kill[10m]) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} killed a process for want of memory"
+          summary: "{{ $labels.instance }} killed a process because it ran out of memory"
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/OutOfMemoryKill.md
 
       - alert: ProcessorBusy
         expr: 1 - avg by (instance) (rate(node_cpu_seconds_total{mode="idle"}[5m])) > 0.95
@@ -66,7 +72,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The processors of {{ $labels.instance }} are {{ $value | humanizePercentage }} busy
+          summary: The CPUs of {{ $labels.instance }} are {{ $value | humanizePercentage }} busy
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/ProcessorBusy.md
 
       - alert: ClockNotSynchronized
         expr: min_over_time(node_timex_sync_status[5m]) == 0 and node_timex_maxerror_seconds >= 16
@@ -74,7 +81,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Nothing keeps the clock of {{ $labels.instance }} right
+          summary: The clock of {{ $labels.instance }} is not synchronized
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/ClockNotSynchronized.md
 
       - alert: RaidDegraded
         expr: node_md_disks_required - ignoring (state) node_md_disks{state="active"} > 0
@@ -82,7 +90,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.device }} on {{ $labels.instance }} lacks {{ $value }} disks"
+          summary: "{{ $labels.device }} on {{ $labels.instance }} is missing {{ $value }} of its disks"
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/RaidDegraded.md
 
       - alert: ServiceFailed
         expr: node_systemd_unit_state{state="failed"} == 1
@@ -91,3 +100,4 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.name }} on {{ $labels.instance }} has failed"
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/ServiceFailed.md

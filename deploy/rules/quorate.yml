@@ -1,21 +1,24 @@
-# Alerts on Quorate itself. Nodes store their own metrics, so nothing else is needed.
+# Alerts on Quorate itself. Nodes store their own metrics, so you don't need to scrape them.
 #
 #   quorate rules apply quorate.yml hosts.yml
+#
+# Each runbook_url is a file of the Debian package. docs/operate/runbooks/README.md says how to get clickable links.
 
 groups:
   - name: quorate
     interval: 15s
     rules:
       - alert: QuorateNodeSilent
-        # Heard of in the last hour, but not in the last minute.
+        # The node reported in the last hour, but not in the last minute.
         expr: |
           group by (instance) (last_over_time(quorate_format_level[1h]))
             unless group by (instance) (last_over_time(quorate_format_level[1m]))
         labels:
           severity: critical
         annotations:
-          summary: Quorate's node {{ $labels.instance }} is silent
-          description: It has stored no metrics for a minute. Start it, or replace it before another one fails.
+          summary: Quorate node {{ $labels.instance }} is not reporting
+          description: The node has stored no metrics for a minute. Restart or replace it before another node fails.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateNodeSilent.md
 
       - alert: QuorateMajorityLost
         expr: max by (group) (quorate_group_quorum_lost) == 1
@@ -23,8 +26,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Group {{ $labels.group }} has no majority
-          description: Samples of its series are refused until another of its nodes is back. Senders keep them.
+          summary: Group {{ $labels.group }} has lost its quorum
+          description: Writes to this group get 503 until enough of its nodes are back. Senders retry.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateMajorityLost.md
 
       - alert: QuorateDiskReserveReached
         expr: quorate_disk_reserve_reached == 1
@@ -32,24 +36,27 @@ groups:
           severity: critical
         annotations:
           summary: The disk of {{ $labels.instance }} is nearly full
-          description: The node takes no samples. Give it more space, or shorten the retention.
+          description: The node accepts no samples. Add disk space, or shorten the retention.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskReserveReached.md
 
-      # Disks of equal size reach their reserve together. Then nothing is stored and no alert is sent, so this one comes
-      # before that.
+      # Disks of equal size reach their reserve together. Then nothing is stored and no alert is sent, so this alert
+      # fires earlier.
       - alert: QuorateDiskReserveNear
         expr: quorate_disk_headroom_bytes < 1024 * 1024 * 1024
         labels:
           severity: critical
         annotations:
           summary: The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left before its reserve
-          description: At the reserve the node takes no samples, and if most nodes reach it, alerts stop too. Give it more space.
+          description: At the reserve, the node accepts no samples. If most nodes reach it, alerting stops too. Add disk space.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskReserveNear.md
 
       - alert: QuorateDiskStalls
         expr: increase(quorate_disk_stalls_total[10m]) > 0
         labels:
           severity: warning
         annotations:
-          summary: The disk of {{ $labels.instance }} stops answering at times
+          summary: The disk of {{ $labels.instance }} has stalled
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskStalls.md
 
       - alert: QuorateDiskSlow
         expr: rate(quorate_log_sync_seconds_sum[5m]) / rate(quorate_log_sync_seconds_count[5m]) > 0.1
@@ -57,8 +64,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a sync
-          description: If another node fails, the failover takes seconds, and every write waits for this disk. Get a faster one.
+          summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} per fsync
+          description: If another node fails, the failover will take seconds, and every write will wait for this disk.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskSlow.md
 
       - alert: QuorateMemoryShort
         expr: quorate_memory_shedding == 1
@@ -66,8 +74,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} refuses samples for want of memory"
-          description: See memory.budget_bytes in its configuration, and what has the most series in `quorate tsdb analyze`.
+          summary: "{{ $labels.instance }} is over its memory budget and rejects writes"
+          description: Check memory.budget_bytes, and find the metrics with the most series with `quorate tsdb analyze`.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateMemoryShort.md
 
       - alert: QuorateClockWrong
         expr: abs(quorate_clock_skew_seconds) > 1
@@ -77,6 +86,7 @@ groups:
         annotations:
           summary: The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off
           description: Check its time synchronization.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateClockWrong.md
 
       - alert: QuorateReplicaBehind
         expr: |
@@ -87,8 +97,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind in group {{ $labels.group }}"
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateReplicaBehind.md
 
-      # Each node counts the series of the shards that it leads. For five minutes those of a dead node count twice.
+      # Each node counts the series of the shards that it leads. After a node dies, its series count twice for five minutes.
       - alert: QuorateTenantSeriesLimitNear
         expr: sum by (tenant) (quorate_tenant_active_series) / max by (tenant) (quorate_tenant_max_series) >= 0.8
         for: 15m
@@ -96,7 +107,8 @@ groups:
           severity: warning
         annotations:
           summary: Tenant {{ $labels.tenant }} has {{ $value | humanizePercentage }} of its max_series
-          description: At the limit its new series are refused. See what has the most in `quorate tsdb analyze`, or raise the limit.
+          description: At the limit, new series are rejected. Find the largest metrics with `quorate tsdb analyze`, or raise the limit.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantSeriesLimitNear.md
 
       - alert: QuorateTenantSeriesLimitReached
         expr: sum by (tenant) (quorate_tenant_active_series) / max by (tenant) (quorate_tenant_max_series) >= 0.99
@@ -105,7 +117,8 @@ groups:
           severity: critical
         annotations:
           summary: Tenant {{ $labels.tenant }} has reached its max_series
-          description: Its new series are refused, and senders drop them. Delete series, or raise the limit with `quorate cluster limits set`.
+          description: New series are rejected, and senders drop them. Delete series, or raise the limit with `quorate cluster limits set`.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantSeriesLimitReached.md
 
       - alert: QuorateShardSeriesLimitNear
         expr: max by (group) (quorate_group_active_series) / on () group_left () max(quorate_max_series_per_shard) >= 0.8
@@ -114,7 +127,8 @@ groups:
           severity: warning
         annotations:
           summary: Shard {{ $labels.group }} has {{ $value | humanizePercentage }} of max_series_per_shard
-          description: At the limit its new series are refused. See what has the most in `quorate tsdb analyze`, or raise the limit.
+          description: At the limit, new series are rejected. Find the largest metrics with `quorate tsdb analyze`, or raise the limit.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateShardSeriesLimitNear.md
 
       - alert: QuorateShardSeriesLimitReached
         expr: max by (group) (quorate_group_active_series) / on () group_left () max(quorate_max_series_per_shard) >= 0.99
@@ -122,17 +136,19 @@ groups:
           severity: critical
         annotations:
           summary: Shard {{ $labels.group }} has reached max_series_per_shard
-          description: Its new series are refused, and senders drop them. Delete series, or raise the limit with `quorate cluster limits set`.
+          description: New series are rejected, and senders drop them. Delete series, or raise the limit with `quorate cluster limits set`.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateShardSeriesLimitReached.md
 
-      # One refused request is no reason to wake anybody.
+      # A single rejected request is not worth a notification.
       - alert: QuorateSamplesRefused
         expr: sum by (reason) (rate(quorate_rejected_samples_total[5m])) > 0
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: Samples are refused as {{ $labels.reason }}, {{ $value | humanize }} a second
-          description: Senders drop them. Their logs have the answer, which names a series and the limit.
+          summary: Samples are rejected as {{ $labels.reason }}, {{ $value | humanize }} per second
+          description: Senders drop them. The error in their logs names a series and the limit.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSamplesRefused.md
 
       - alert: QuorateSampleRateLimited
         expr: sum(rate(quorate_limited_samples_total{limit="max_samples_per_second"}[5m])) > 0
@@ -142,9 +158,10 @@ groups:
         annotations:
           summary: A tenant keeps sending more than its max_samples_per_second
           description: Its senders retry and fall behind. Raise the limit with `quorate cluster limits set`.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSampleRateLimited.md
 
       - alert: QuorateNotificationsFail
-        # Up to 10 minutes lie between two attempts.
+        # Attempts can be up to 10 minutes apart.
         expr: |
           sum by (integration) (increase(quorate_notification_attempts_total{outcome="failed"}[15m])) > 0
             unless sum by (integration) (increase(quorate_notification_attempts_total{outcome="delivered"}[15m])) > 0
@@ -152,8 +169,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Notifications by {{ $labels.integration }} don't arrive
-          description: "`quorate alerts history` says why."
+          summary: Notifications via {{ $labels.integration }} are failing
+          description: "`quorate alerts history` shows the errors."
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateNotificationsFail.md
 
       # One receiver can fail while others of its kind work.
       - alert: QuorateSomeNotificationsFail
@@ -164,8 +182,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Some notifications by {{ $labels.integration }} keep failing
-          description: "`quorate alerts history` says which ones and why."
+          summary: Some notifications via {{ $labels.integration }} keep failing
+          description: "`quorate alerts history` shows which ones, with their errors."
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSomeNotificationsFail.md
 
       - alert: QuorateRuleGroupSuspended
         expr: max by (tenant) (quorate_rule_groups_suspended) > 0
@@ -173,15 +192,17 @@ groups:
           severity: critical
         annotations:
           summary: Rule groups of tenant {{ $labels.tenant }} are suspended
-          description: Nodes died while they evaluated them. `quorate rules list` says which ones.
+          description: Nodes crashed repeatedly while evaluating them. `quorate rules list` shows which groups.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRuleGroupSuspended.md
 
       - alert: QuorateAlertsNotRouted
         expr: sum(increase(quorate_alerts_not_routed_total[10m])) > 0
         labels:
           severity: critical
         annotations:
-          summary: Some alerts wait to be routed
-          description: A tenant has reached alerting.max_routed. Raise it, or narrow the rules that fire most.
+          summary: Some alerts are not being routed
+          description: A tenant has reached alerting.max_routed. Raise it, or narrow the rules with the most alerts.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateAlertsNotRouted.md
 
       - alert: QuorateRuleSamplesNotStored
         expr: sum(increase(quorate_rule_samples_not_stored_total[5m])) > 0
@@ -189,8 +210,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Samples of rules are not stored
-          description: Recorded series or ALERTS have gaps. `quorate rules list` says why for recording rules.
+          summary: Samples from rules are not being stored
+          description: Recorded series or ALERTS have gaps. `quorate rules list` shows the errors of recording rules.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRuleSamplesNotStored.md
 
       - alert: QuorateRulesFail
         expr: max by (tenant) (quorate_rules_failing) > 0
@@ -198,5 +220,6 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Rules of tenant {{ $labels.tenant }} fail
-          description: "`quorate rules list` says which ones and why."
+          summary: Rules of tenant {{ $labels.tenant }} are failing
+          description: "`quorate rules list` shows which ones, with their errors."
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRulesFail.md

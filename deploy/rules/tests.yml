@@ -18,8 +18,9 @@ tests:
         exp_alerts: &silent
           - exp_labels: {severity: critical, instance: "b:7400"}
             exp_annotations:
-              summary: Quorate's node b:7400 is silent
-              description: It has stored no metrics for a minute. Start it, or replace it before another one fails.
+              summary: Quorate node b:7400 is not reporting
+              description: The node has stored no metrics for a minute. Restart or replace it before another node fails.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateNodeSilent.md
       - {eval_time: 7m, alertname: QuorateNodeSilent, exp_alerts: *silent}
       - {eval_time: 8m, alertname: QuorateNodeSilent}
 
@@ -35,8 +36,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, group: "3"}
             exp_annotations:
-              summary: Group 3 has no majority
-              description: Samples of its series are refused until another of its nodes is back. Senders keep them.
+              summary: Group 3 has lost its quorum
+              description: Writes to this group get 503 until enough of its nodes are back. Senders retry.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateMajorityLost.md
       - {eval_time: 3m, alertname: QuorateMajorityLost}
 
   - name: a tenant and a shard grow to their limits, and series are deleted
@@ -65,12 +67,16 @@ tests:
           - exp_labels: {severity: warning, tenant: shop}
             exp_annotations:
               summary: Tenant shop has 85% of its max_series
-              description: &near At the limit its new series are refused. See what has the most in `quorate tsdb analyze`, or raise the limit.
+              description: &near At the limit, new series are rejected. Find the largest metrics with `quorate tsdb analyze`, or raise the limit.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantSeriesLimitNear.md
       - eval_time: 20m
         alertname: QuorateShardSeriesLimitNear
         exp_alerts:
           - exp_labels: {severity: warning, group: "3"}
-            exp_annotations: {summary: Shard 3 has 90% of max_series_per_shard, description: *near}
+            exp_annotations:
+              summary: Shard 3 has 90% of max_series_per_shard
+              description: *near
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateShardSeriesLimitNear.md
       - {eval_time: 20m, alertname: QuorateTenantSeriesLimitReached}
       - {eval_time: 20m, alertname: QuorateShardSeriesLimitReached}
       - eval_time: 30m
@@ -79,12 +85,16 @@ tests:
           - exp_labels: {severity: critical, tenant: shop}
             exp_annotations:
               summary: Tenant shop has reached its max_series
-              description: &reached Its new series are refused, and senders drop them. Delete series, or raise the limit with `quorate cluster limits set`.
+              description: &reached New series are rejected, and senders drop them. Delete series, or raise the limit with `quorate cluster limits set`.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateTenantSeriesLimitReached.md
       - eval_time: 30m
         alertname: QuorateShardSeriesLimitReached
         exp_alerts:
           - exp_labels: {severity: critical, group: "3"}
-            exp_annotations: {summary: Shard 3 has reached max_series_per_shard, description: *reached}
+            exp_annotations:
+              summary: Shard 3 has reached max_series_per_shard
+              description: *reached
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateShardSeriesLimitReached.md
       - {eval_time: 32m, alertname: QuorateTenantSeriesLimitNear}
       - {eval_time: 32m, alertname: QuorateShardSeriesLimitNear}
 
@@ -103,8 +113,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, reason: too_old}
             exp_annotations:
-              summary: Samples are refused as too_old, 2 a second
-              description: Senders drop them. Their logs have the answer, which names a series and the limit.
+              summary: Samples are rejected as too_old, 2 per second
+              description: Senders drop them. The error in their logs names a series and the limit.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSamplesRefused.md
       - {eval_time: 12m, alertname: QuorateSampleRateLimited}
       - eval_time: 20m
         alertname: QuorateSampleRateLimited
@@ -113,6 +124,7 @@ tests:
             exp_annotations:
               summary: A tenant keeps sending more than its max_samples_per_second
               description: Its senders retry and fall behind. Raise the limit with `quorate cluster limits set`.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSampleRateLimited.md
 
   - name: a receiver can't be reached
     interval: 1m
@@ -129,8 +141,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, integration: email}
             exp_annotations:
-              summary: Notifications by email don't arrive
-              description: "`quorate alerts history` says why."
+              summary: Notifications via email are failing
+              description: "`quorate alerts history` shows the errors."
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateNotificationsFail.md
 
   - name: one webhook fails every ten minutes while another works, and one message to Slack has failed
     interval: 1m
@@ -151,8 +164,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, integration: webhook}
             exp_annotations:
-              summary: Some notifications by webhook keep failing
-              description: "`quorate alerts history` says which ones and why."
+              summary: Some notifications via webhook keep failing
+              description: "`quorate alerts history` shows which ones, with their errors."
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateSomeNotificationsFail.md
 
   - name: the watchdog fires without any data
     interval: 1m
@@ -164,6 +178,7 @@ tests:
             exp_annotations:
               summary: Alerting works
               description: This alert always fires. If it stops arriving, other alerts don't arrive either.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/Watchdog.md
 
   - name: the rules of one tenant fail and are suspended, while another node takes over
     interval: 1m
@@ -183,8 +198,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, tenant: shop}
             exp_annotations:
-              summary: Rules of tenant shop fail
-              description: "`quorate rules list` says which ones and why."
+              summary: Rules of tenant shop are failing
+              description: "`quorate rules list` shows which ones, with their errors."
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRulesFail.md
       - {eval_time: 11m, alertname: QuorateRulesFail}
       - {eval_time: 3m, alertname: QuorateRuleGroupSuspended}
       - eval_time: 4m
@@ -193,7 +209,8 @@ tests:
           - exp_labels: {severity: critical, tenant: shop}
             exp_annotations:
               summary: Rule groups of tenant shop are suspended
-              description: Nodes died while they evaluated them. `quorate rules list` says which ones.
+              description: Nodes crashed repeatedly while evaluating them. `quorate rules list` shows which groups.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRuleGroupSuspended.md
       - {eval_time: 11m, alertname: QuorateRuleGroupSuspended}
 
   - name: alerts are left out once, and samples of rules for a long time
@@ -210,8 +227,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: Some alerts wait to be routed
-              description: A tenant has reached alerting.max_routed. Raise it, or narrow the rules that fire most.
+              summary: Some alerts are not being routed
+              description: A tenant has reached alerting.max_routed. Raise it, or narrow the rules with the most alerts.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateAlertsNotRouted.md
       - {eval_time: 14m, alertname: QuorateAlertsNotRouted}
       - {eval_time: 9m, alertname: QuorateRuleSamplesNotStored}
       - eval_time: 12m
@@ -219,8 +237,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: Samples of rules are not stored
-              description: Recorded series or ALERTS have gaps. `quorate rules list` says why for recording rules.
+              summary: Samples from rules are not being stored
+              description: Recorded series or ALERTS have gaps. `quorate rules list` shows the errors of recording rules.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateRuleSamplesNotStored.md
 
   - name: a disk comes near its reserve
     interval: 1m
@@ -236,7 +255,8 @@ tests:
           - exp_labels: {severity: critical, instance: "a:7400"}
             exp_annotations:
               summary: The disk of a:7400 has 512MiB left before its reserve
-              description: At the reserve the node takes no samples, and if most nodes reach it, alerts stop too. Give it more space.
+              description: At the reserve, the node accepts no samples. If most nodes reach it, alerting stops too. Add disk space.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskReserveNear.md
 
   - name: a replica doesn't follow
     interval: 1m
@@ -254,6 +274,7 @@ tests:
           - exp_labels: {severity: warning, instance: "b:7400", group: "1"}
             exp_annotations:
               summary: b:7400 is 400000 entries behind in group 1
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateReplicaBehind.md
 
   - name: one disk is slow, another is quick, a third is idle
     interval: 1m
@@ -277,8 +298,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: "a:7400"}
             exp_annotations:
-              summary: The disk of a:7400 takes 250ms for a sync
-              description: If another node fails, the failover takes seconds, and every write waits for this disk. Get a faster one.
+              summary: The disk of a:7400 takes 250ms per fsync
+              description: If another node fails, the failover will take seconds, and every write will wait for this disk.
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/QuorateDiskSlow.md
 
   - name: a disk fills up
     interval: 1m
@@ -296,6 +318,7 @@ tests:
           - exp_labels: {severity: warning, instance: "h:9100", mountpoint: /, fstype: ext4}
             exp_annotations:
               summary: / on h:9100 will be full within a day
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/DiskFullSoon.md
       - {eval_time: 4h, alertname: DiskSpaceLow}
       - eval_time: 4h20m
         alertname: DiskSpaceLow
@@ -303,6 +326,7 @@ tests:
           - exp_labels: {severity: critical, instance: "h:9100", mountpoint: /, fstype: ext4}
             exp_annotations:
               summary: / on h:9100 has 4% left
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/DiskSpaceLow.md
 
   - name: a target is gone, a service has failed, a disk of an array is missing
     interval: 1m
@@ -321,14 +345,20 @@ tests:
         alertname: TargetDown
         exp_alerts:
           - exp_labels: {severity: critical, instance: "h:9100", job: node}
-            exp_annotations: {summary: "h:9100 of node doesn't answer"}
+            exp_annotations:
+              summary: "h:9100 of node is down"
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/TargetDown.md
       - eval_time: 6m
         alertname: ServiceFailed
         exp_alerts:
           - exp_labels: {severity: warning, instance: "h:9100", name: cron.service, state: failed}
-            exp_annotations: {summary: cron.service on h:9100 has failed}
+            exp_annotations:
+              summary: cron.service on h:9100 has failed
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/ServiceFailed.md
       - eval_time: 6m
         alertname: RaidDegraded
         exp_alerts:
           - exp_labels: {severity: critical, instance: "h:9100", device: md0}
-            exp_annotations: {summary: md0 on h:9100 lacks 1 disks}
+            exp_annotations:
+              summary: md0 on h:9100 is missing 1 of its disks
+              runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/RaidDegraded.md

@@ -1,5 +1,5 @@
-# An alert that always fires. Route it to a service outside of the cluster that wakes you when it stops coming: then
-# you learn of it when rules, routing or the whole cluster fail. ../alertmanager.yml has such a route.
+# An alert that always fires. Route it to an external heartbeat service that pages you when it stops arriving, so that
+# you notice a failure of rules, routing or the whole cluster. ../alertmanager.yml has such a route.
 #
 #   quorate rules apply watchdog.yml
 
@@ -10,8 +10,9 @@ groups:
       - alert: Watchdog
         expr: vector(1)
         labels:
-          # The page doesn't count alerts of this severity as trouble.
+          # The web UI doesn't count alerts of this severity as problems.
           severity: none
         annotations:
           summary: Alerting works
           description: This alert always fires. If it stops arriving, other alerts don't arrive either.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks/Watchdog.md

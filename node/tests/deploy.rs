@@ -89,7 +89,7 @@ fn the_example_passes_the_check() {
 }
 
 #[test]
-fn the_samples_that_the_readme_names_are_right() {
+fn the_samples_that_the_manual_names_are_right() {
     for (command, file) in [
         (&["config", "check", "--syntax-only"][..], "quorate.yaml"),
         (&["scrape", "check"], "prometheus.yml"),
@@ -100,7 +100,7 @@ fn the_samples_that_the_readme_names_are_right() {
     }
     let sample = text("quorate.yaml");
     let keys = &sample[sample.find("node_id:").unwrap()..];
-    assert!(text("../README.md").contains(keys));
+    assert!(text("../docs/operate/deploy.md").contains(keys));
 }
 
 #[test]
