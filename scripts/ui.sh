@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Checks, tests or builds the page that nodes serve:
+# Checks, tests or builds the web UI:
 #
 #   scripts/ui.sh check|test|build|pictures
 #
-# Nobody needs this to build Quorate: ui/dist is committed. It takes Node.js 20.19 or newer and npm; the packages
-# are installed when their list has changed.
+# Building Quorate doesn't need this, because ui/dist is committed. It requires Node.js 20.19 or newer and npm. Packages
+# are installed when package-lock.json has changed.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../ui"
 what="${1:-}"
@@ -16,10 +16,10 @@ usable() {
 }
 
 if ! usable; then
-    echo "The page needs Node.js 20.19 or newer and npm (https://nodejs.org)." >&2
-    # As with other checks whose program is missing: whoever must not skip any says so.
+    echo "The web UI needs Node.js 20.19 or newer and npm (https://nodejs.org)." >&2
+    # Like other checks whose tool is missing, this one is skipped unless CI or QUORATE_TEST_REQUIRE forbids that.
     [[ -z "${CI:-}" && "${QUORATE_TEST_REQUIRE:-0}" != 1 && "$what" != build ]] || exit 1
-    echo "SKIPPED: $what of the page" >&2
+    echo "SKIPPED: $what of the web UI" >&2
     exit 0
 fi
 if [[ ! node_modules/.package-lock.json -nt package-lock.json ]]; then

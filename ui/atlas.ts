@@ -1,4 +1,4 @@
-// Makes the module `virtual:atlas` of Natural Earth's countries, so that the page needs no library for maps.
+// Generates the module `virtual:atlas` from Natural Earth's countries, so that the web UI needs no map library.
 
 import { readFileSync } from 'node:fs';
 import { iso31661NumericToAlpha2 } from 'iso-3166';
@@ -12,7 +12,7 @@ const MODULE = 'virtual:atlas';
 /** Packages whose data is in the module. */
 export const ATLAS_PACKAGES = ['world-atlas', 'iso-3166'];
 
-/** A shore that crosses the edge of the map goes on beyond it, and doesn't jump to the other side. */
+/** Projects a coastline. If it crosses the edge of the map, it continues beyond it instead of wrapping around. */
 function projected(ring: number[][]): XY[] {
   let before: number | undefined;
   return ring.map(([longitude = 0, latitude = 0]) => {
@@ -35,7 +35,7 @@ function lands(scale: '110m' | '10m') {
   });
 }
 
-/** In whole steps from point to point, which compress well. */
+/** Encodes a ring as an SVG path with relative integer steps, which compress well. */
 function path(ring: XY[]): string {
   let [atX, atY] = [0, 0];
   const [first, ...steps] = ring.map(([x, y]) => {
@@ -58,7 +58,7 @@ function weighed(ring: XY[]): { area: number; centre: XY } {
   return { area: Math.abs(twice / 2), centre: [Math.round(sumX / 3 / twice), Math.round(sumY / 3 / twice)] };
 }
 
-/** The middle of each country's largest land. Only the finest scale has the small countries. */
+/** The centre of each country's largest landmass. Only the finest scale includes the small countries. */
 function centres(): Record<string, XY> {
   const all = lands('10m').flatMap(({ code, ring }) => (code ? [{ code, ...weighed(ring) }] : []));
   const largestLast = all.filter(({ area }) => area > 1e-6).sort((a, b) => a.area - b.area);

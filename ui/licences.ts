@@ -1,4 +1,4 @@
-// Lists every package whose code is in the bundle, with its licence, and refuses those that we may not pass on.
+// Lists every bundled package with its licence, and fails the build if a licence is not allowed.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ function entry(folder: string): string {
   return parts.join('\n\n');
 }
 
-/** `withData` are packages of which the bundle has data, but no module. */
+/** `withData` names packages that contribute data to the bundle but no module. */
 export function licences(withData: string[]): Plugin {
   const folders = new Set(withData.map((name) => join(import.meta.dirname, 'node_modules', name)));
   const collect = (modules: Iterable<string>) => {
@@ -51,7 +51,7 @@ export function licences(withData: string[]): Plugin {
       // Styles leave no module behind in a chunk.
       collect(Array.from(this.getModuleIds()).filter((module) => module.includes('.css')));
       const entries = Array.from(folders, entry).sort();
-      const head = 'The page of Quorate contains these packages.';
+      const head = 'The web UI of Quorate contains these packages.';
       const source = `${[head, ...entries].join(`\n\n${'-'.repeat(80)}\n\n`)}\n`;
       this.emitFile({ type: 'asset', fileName: 'licences.txt', source });
     },

@@ -1,8 +1,8 @@
-// Alerts and rules as the node sums them up, silences as Alertmanager tells them.
+// Requests for alerts, rules and silences, and the types of their responses.
 
-import { ask, get, type Labels, type Params } from './api';
+import { get, type Labels, type Params, request } from './api';
 
-/** How far the notification of an alert to one integration of a receiver is. */
+/** The state of an alert's notification to one integration of a receiver. */
 export interface Delivery {
   receiver: string;
   integration: string;
@@ -25,9 +25,9 @@ export interface Alert {
   annotations: Labels;
   urgency: 'critical' | 'firing' | 'suppressed' | 'pending' | 'expected';
   activeAt: string;
-  /** Alerts that others send have none. Its labels are those that it sets. */
+  /** Missing for alerts that were posted to the API. `labels` are the labels that the rule sets. */
   rule?: { query: string; labels: Labels; value: string };
-  /** Pending alerts have none. */
+  /** Missing for pending alerts. */
   routing?: Routing;
 }
 
@@ -72,20 +72,20 @@ export interface Silence {
   status: { state: 'active' | 'pending' | 'expired' };
 }
 
-const MANAGER = './alertmanager/api/v2';
+const ALERTMANAGER_API = './alertmanager/api/v2';
 
-/** The summary of the alerts that pass `filters`, and the silences that haven't ended. */
-export async function everything(filters: Params, signal: AbortSignal) {
+/** Fetches the summary of the alerts that match `filters`, and the silences that have not expired. */
+export async function fetchAlerts(filters: Params, signal: AbortSignal) {
   const [summary, silences] = await Promise.all([
     get<Summary>('alert_summary', filters, { signal }),
-    ask(`${MANAGER}/silences?expired=false`, { signal }).then(
-      (answer) => answer.json() as Promise<Silence[]>,
+    request(`${ALERTMANAGER_API}/silences?expired=false`, { signal }).then(
+      (response) => response.json() as Promise<Silence[]>,
     ),
   ]);
   return { summary, silences };
 }
 
-export const ruleGroups = (signal: AbortSignal) =>
+export const fetchRuleGroups = (signal: AbortSignal) =>
   get<{ groups: RuleGroup[] }>('rules', { exclude_alerts: 'true' }, { signal });
 
 /** The matchers for alerts with these labels. */
@@ -100,7 +100,10 @@ export const matchersText = (matchers: Matcher[]) =>
     )
     .join(' ');
 
-/** Reads Alertmanager's `{a="b", c=~d}`. Nothing if any part is no matcher: without it, a silence would hide more. */
+/**
+ * Parses Alertmanager's `{a="b", c=~d}`. Returns undefined if any matcher is invalid, because a silence without that
+ * matcher would match more alerts.
+ */
 export function parseMatchers(text: string): Matcher[] | undefined {
   const inner = text.trim().replace(/^\{|\}$/g, '');
   const quoted = String.raw`"(?:[^"\\]|\\[^])*"`;
@@ -126,23 +129,25 @@ export function parseMatchers(text: string): Matcher[] | undefined {
   return matchers.length > 0 ? matchers : undefined;
 }
 
-export async function silence(matchers: Matcher[], forMs: number, comment = 'Silenced on the page') {
+export async function silence(matchers: Matcher[], forMs: number, comment = 'Silenced in the web UI') {
   const body = {
     matchers,
     startsAt: new Date().toISOString(),
     endsAt: new Date(Date.now() + forMs).toISOString(),
-    // The node puts the name of the login here, if there is one.
-    createdBy: 'the page',
+    // The node replaces this with the name of the authenticated user, if there is one.
+    createdBy: 'web UI',
     comment,
   };
-  await ask(`${MANAGER}/silences`, { method: 'POST', body });
+  await request(`${ALERTMANAGER_API}/silences`, { method: 'POST', body });
 }
 
-export async function endSilence(id: string) {
-  await ask(`${MANAGER}/silence/${encodeURIComponent(id)}`, { method: 'DELETE' });
+export async function expireSilence(id: string) {
+  await request(`${ALERTMANAGER_API}/silence/${encodeURIComponent(id)}`, { method: 'DELETE' });
 }
 
-/** `rate(x[5m]) > 3` as what is drawn and the line that it crossed. Comparisons inside of brackets are no threshold. */
+/**
+ * Splits `rate(x[5m]) > 3` into the query to draw and its threshold. A comparison inside brackets is not a threshold.
+ */
 export function thresholdOf(expression: string): { query: string; threshold?: number } {
   const found = /^([\s\S]+?)\s*(?:>=|<=|==|!=|>|<)\s*(-?\d+(?:\.\d+)?(?:e[+-]?\d+)?)\s*$/i.exec(expression);
   const query = found?.[1] ?? '';
@@ -150,7 +155,7 @@ export function thresholdOf(expression: string): { query: string; threshold?: nu
     (sum, sign) => sum + ('([{'.includes(sign) ? 1 : ')]}'.includes(sign) ? -1 : 0),
     0,
   );
-  // After `and`, `or` or `unless`, the number bounds something else than what is drawn.
+  // After `and`, `or` or `unless`, the number applies to a different operand than the one that is drawn.
   if (!found || depth !== 0 || /\s(and|or|unless)\s/i.test(query)) return { query: expression };
   return { query, threshold: Number(found[2]) };
 }

@@ -1,10 +1,11 @@
-// Requests to this node: at most five at a time, with the reader's credential, stopped when nobody waits any more.
+// Requests to the node that serves the web UI. They carry the user's credential, can be aborted, and at most five run
+// at once.
 
-import { place } from './place';
 import { Store } from './store';
+import { urlState } from './url_state';
 
-/** Browsers open about six connections to a server; one stays free for what is clicked. */
-const MOST_AT_A_TIME = 5;
+/** Browsers open about six connections to a server. One is left free for navigation. */
+const MAX_CONCURRENT = 5;
 
 export type Labels = Record<string, string>;
 
@@ -12,30 +13,30 @@ export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
-    /** As the API names it: `bad_data`, `timeout`. Or `proxy`, if the answer isn't the node's. */
+    /** The API's `errorType`, such as `bad_data` or `timeout`, or `proxy` if a proxy sent the response. */
     readonly kind = '',
   ) {
     super(message);
   }
 
-  get wantsLogin(): boolean {
+  get needsLogin(): boolean {
     return (this.status === 401 || this.status === 403) && this.kind !== 'proxy';
   }
 }
 
-/** Set while the node wants to know who asks, to the reason. */
-export const loginWanted = new Store<string | undefined>(undefined);
+/** The reason why a login is required. The login dialog is open while this is set. */
+export const loginPrompt = new Store<string | undefined>(undefined);
 
-/** Everything is asked again when it changes. */
-export const round = new Store(0);
+/** Incrementing this repeats every request of the current view. */
+export const refreshCount = new Store(0);
 
 const CREDENTIAL = 'quorate-authorization';
 
-/** Keeps it for this tab, until that is closed. */
+/** Stores the credential until this tab is closed. */
 export function logIn(authorization: string) {
   sessionStorage.setItem(CREDENTIAL, authorization);
-  loginWanted.set(undefined);
-  round.set(round.get() + 1);
+  loginPrompt.set(undefined);
+  refreshCount.set(refreshCount.get() + 1);
 }
 
 export function logOut() {
@@ -50,10 +51,10 @@ let running = 0;
 const waiting: (() => void)[] = [];
 
 async function turn(signal: AbortSignal | undefined) {
-  while (running >= MOST_AT_A_TIME) {
+  while (running >= MAX_CONCURRENT) {
     await new Promise<void>((resolve) => waiting.push(resolve));
     if (signal?.aborted) {
-      // The next in the row has the turn.
+      // Pass the free slot on to the next request in the queue.
       waiting.shift()?.();
       signal.throwIfAborted();
     }
@@ -66,62 +67,62 @@ function done() {
   waiting.shift()?.();
 }
 
-export interface Ask {
+export interface RequestOptions {
   signal?: AbortSignal | undefined;
   method?: 'GET' | 'POST' | 'DELETE';
   /** Sent as JSON. */
   body?: unknown;
   /** Sent as a form. */
   form?: URLSearchParams;
-  /** Another tenant than that of the address. */
+  /** Overrides the tenant of the URL. */
   tenant?: string;
 }
 
-function headers({ body, tenant }: Ask): Headers {
-  // Pages of other origins can't send the first one, so the node knows this one by it.
+function headers({ body, tenant }: RequestOptions): Headers {
+  // Other origins can't send `Quorate-Page`, so the node recognises the web UI by it.
   const found = new Headers({ 'Quorate-Page': '1', Accept: 'application/json' });
   const credential = sessionStorage.getItem(CREDENTIAL);
   if (credential) found.set('Authorization', credential);
-  const scope = tenant ?? place().params.get('tenant');
+  const scope = tenant ?? urlState().params.get('tenant');
   if (scope) found.set('X-Scope-OrgID', scope);
   if (body !== undefined) found.set('Content-Type', 'application/json');
   return found;
 }
 
-/** The API never redirects and never answers with HTML or 502. */
-function byProxy({ type, status, headers }: Response): ApiError | undefined {
+/** Recognises a proxy's own response: the API never redirects and never responds with HTML or 502. */
+function proxyError({ type, status, headers }: Response): ApiError | undefined {
   const isHtml = headers.get('Content-Type')?.startsWith('text/html');
   if (type !== 'opaqueredirect' && status !== 502 && !isHtml) return undefined;
-  let what = `refuses the request (${status}). Look at its log.`;
-  if (status < 400 || status === 401) what = 'wants a login. Reload the page.';
-  if (status >= 502) what = `gets no answer from the node (${status}). See whether the node runs.`;
+  let what = `rejected the request (${status}). Check its log.`;
+  if (status < 400 || status === 401) what = 'requires a login. Reload the page.';
+  if (status >= 502) what = `can’t reach the node (${status}). Check that the node is running.`;
   // A redirect hides its status.
   return new ApiError(status || 302, `A proxy in front of Quorate ${what}`, 'proxy');
 }
 
-async function refusal(response: Response, credential: string | null): Promise<ApiError> {
-  // The node's own words are about headers, for those who write programs.
-  if (response.status === 401 && !credential) return new ApiError(401, 'This cluster needs a login.');
+async function failure(response: Response, credential: string | null): Promise<ApiError> {
+  // The node's message explains HTTP headers, which only helps authors of clients.
+  if (response.status === 401 && !credential) return new ApiError(401, 'This cluster requires a login.');
   const text = await response.text();
-  let message = text.trim() || `the node answered ${response.status}`;
+  let message = text.trim() || `the node responded with status ${response.status}`;
   let kind = '';
   try {
-    const answer = JSON.parse(text);
-    message = answer.error ?? answer.message ?? message;
-    kind = answer.errorType ?? '';
+    const response = JSON.parse(text);
+    message = response.error ?? response.message ?? message;
+    kind = response.errorType ?? '';
   } catch {
-    // It is a text.
+    // The body is plain text.
   }
   return new ApiError(response.status, message.replace(/ by X-Scope-OrgID.*/, ' on the overview'), kind);
 }
 
-/** The answer to a request, whatever is in it. */
-export async function ask(address: string, options: Ask = {}): Promise<Response> {
+/** Sends a request. Throws an `ApiError` unless the response is a success. */
+export async function request(url: string, options: RequestOptions = {}): Promise<Response> {
   const { signal, method = 'GET', body, form } = options;
   await turn(signal);
   try {
     const credential = sessionStorage.getItem(CREDENTIAL);
-    const response = await fetch(address, {
+    const response = await fetch(url, {
       method,
       headers: headers(options),
       signal: signal ?? null,
@@ -129,15 +130,15 @@ export async function ask(address: string, options: Ask = {}): Promise<Response>
       body: form ?? (body === undefined ? null : JSON.stringify(body)),
     }).catch((error) => {
       signal?.throwIfAborted();
-      throw new ApiError(0, `this node doesn't answer (${error.message})`);
+      throw new ApiError(0, `this node is unreachable (${error.message})`);
     });
-    const foreign = byProxy(response);
+    const foreign = proxyError(response);
     if (foreign) throw foreign;
     if (response.ok) return response;
-    const error = await refusal(response, credential);
-    // Somebody may have logged in meanwhile.
+    const error = await failure(response, credential);
+    // The user may have logged in while the request was running.
     if (error.status === 401 && credential === sessionStorage.getItem(CREDENTIAL))
-      loginWanted.set(error.message);
+      loginPrompt.set(error.message);
     throw error;
   } finally {
     done();
@@ -155,15 +156,15 @@ export function withParams(path: string, params: Params): string {
   return `./api/v1/${path}?${search}`;
 }
 
-export interface Answer<T> {
+export interface ApiResponse<T> {
   data: T;
   warnings?: string[];
   infos?: string[];
 }
 
-/** `data` of Prometheus's API. */
-export async function get<T>(path: string, params: Params = {}, options: Ask = {}): Promise<T> {
-  const response = await ask(withParams(path, params), options);
-  if (response.status === 204) throw new ApiError(204, 'there is nothing to show');
-  return ((await response.json()) as Answer<T>).data;
+/** Returns the `data` field of a response of the Prometheus API. */
+export async function get<T>(path: string, params: Params = {}, options: RequestOptions = {}): Promise<T> {
+  const response = await request(withParams(path, params), options);
+  if (response.status === 204) throw new ApiError(204, 'the response is empty');
+  return ((await response.json()) as ApiResponse<T>).data;
 }

@@ -1,4 +1,4 @@
-// The parts of an expression, as `parse_query` gives them, written as PromQL again.
+// The syntax tree that `parse_query` returns, and how to print it as PromQL.
 
 import { durationText } from './time';
 
@@ -31,8 +31,8 @@ export interface Ast {
   args?: Ast[];
 }
 
-/** What it is made of, in the order in which it is written. */
-export function partsOf(node: Ast): Ast[] {
+/** The subexpressions of a node in source order, without literals. */
+export function childrenOf(node: Ast): Ast[] {
   const all = [node.param, node.expr, node.lhs, node.rhs, ...(node.args ?? [])];
   return all.filter((part): part is Ast => !!part && !/Literal$/.test(part.type));
 }
@@ -59,7 +59,7 @@ function binary(node: Ast): string {
     if (matching.card === 'many-to-one') how += ` group_left (${matching.include.join(', ')})`;
     if (matching.card === 'one-to-many') how += ` group_right (${matching.include.join(', ')})`;
   }
-  return `${lhs ? written(lhs) : ''} ${node.op}${how} ${rhs ? written(rhs) : ''}`;
+  return `${lhs ? toPromql(lhs) : ''} ${node.op}${how} ${rhs ? toPromql(rhs) : ''}`;
 }
 
 function aggregation(node: Ast): string {
@@ -67,12 +67,12 @@ function aggregation(node: Ast): string {
     node.grouping?.length || node.without
       ? ` ${node.without ? 'without' : 'by'} (${(node.grouping ?? []).join(', ')}) `
       : '';
-  const param = node.param ? `${written(node.param)}, ` : '';
-  return `${node.op}${by}(${param}${node.expr ? written(node.expr) : ''})`;
+  const param = node.param ? `${toPromql(node.param)}, ` : '';
+  return `${node.op}${by}(${param}${node.expr ? toPromql(node.expr) : ''})`;
 }
 
-export function written(node: Ast): string {
-  const inner = node.expr ? written(node.expr) : '';
+export function toPromql(node: Ast): string {
+  const inner = node.expr ? toPromql(node.expr) : '';
   switch (node.type) {
     case 'numberLiteral':
       return node.val ?? '';
@@ -89,7 +89,7 @@ export function written(node: Ast): string {
     case 'subquery':
       return `${inner}[${durationText(node.range ?? 0)}:${node.step ? durationText(node.step) : ''}]${when(node)}`;
     case 'call':
-      return `${node.func?.name}(${(node.args ?? []).map(written).join(', ')})`;
+      return `${node.func?.name}(${(node.args ?? []).map(toPromql).join(', ')})`;
     case 'aggregation':
       return aggregation(node);
     case 'binaryExpr':
@@ -99,11 +99,11 @@ export function written(node: Ast): string {
   }
 }
 
-/** An expression that counts the series of a part; undefined where there is nothing to count. */
-export function counting(node: Ast): string | undefined {
+/** A query that counts the series of a subexpression, or undefined for a literal. */
+export function countQuery(node: Ast): string | undefined {
   if (/Literal$/.test(node.type)) return undefined;
-  // A range has as many series as there are in any moment of it.
-  if (node.type === 'matrixSelector') return `count(last_over_time(${written(node)}))`;
-  if (node.type === 'subquery') return `count(last_over_time(${written(node)}))`;
-  return `count(${written(node)})`;
+  // `count` takes no range vector, so reduce each series to one sample first.
+  if (node.type === 'matrixSelector') return `count(last_over_time(${toPromql(node)}))`;
+  if (node.type === 'subquery') return `count(last_over_time(${toPromql(node)}))`;
+  return `count(${toPromql(node)})`;
 }

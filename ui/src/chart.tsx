@@ -3,17 +3,17 @@
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type uPlot from 'uplot';
 import { isDark, styleColourOf } from './colours';
-import { boundText, rowAt } from './heat';
+import { boundText, rowAt } from './heatmap';
 import type { Matrix } from './matrix';
 import { draw } from './plot';
 import { differing, shortened, shortName } from './series';
 import { useStore } from './store';
 import { clockText, dayText, type Span, zoomTo } from './time';
-import { show, type Unit } from './units';
+import { formatValue, type Unit } from './units';
 
-/** Values beside the cursor. More can't be read at once. */
-const MOST_NAMED = 12;
-/** These are drawn in a task of their own, so that the page takes keys and clicks in between. */
+/** The maximum number of series in the tooltip. */
+const MAX_NAMED = 12;
+/** A chart with this many lines is drawn in a separate task, so that input events are handled in between. */
 const MANY_LINES = 50;
 
 export interface ChartProps {
@@ -21,15 +21,15 @@ export interface ChartProps {
   span: Span;
   utc: boolean;
   unit: Unit;
-  /** What it shows, for who can't see it. */
+  /** A description for screen readers. */
   title: string;
   height?: number;
   threshold?: number | undefined;
   markMs?: number | undefined;
   onSelect?: ((span: Span) => void) | undefined;
-  /** A click on a moment, in milliseconds. */
+  /** Called with the time that was clicked, in milliseconds. */
   onPick?: ((ms: number) => void) | undefined;
-  /** Cells instead of lines, if there are any. */
+  /** Draw a heatmap if the result is a histogram. */
   heat?: boolean;
 }
 
@@ -38,7 +38,7 @@ interface Cursor {
   yShare: number;
 }
 
-/** The width of an element, also when that changes. */
+/** Tracks the width of an element. */
 export function useWidth<E extends HTMLElement>() {
   const ref = useRef<E>(null);
   const [width, setWidth] = useState(0);
@@ -46,7 +46,7 @@ export function useWidth<E extends HTMLElement>() {
     const element = ref.current;
     if (!element) return;
     setWidth(element.clientWidth);
-    // What is hidden for a while keeps its chart.
+    // A hidden element has no width; keep the last one so that its chart is not discarded.
     const observer = new ResizeObserver(() => setWidth((before) => element.clientWidth || before));
     observer.observe(element);
     return () => observer.disconnect();
@@ -54,15 +54,30 @@ export function useWidth<E extends HTMLElement>() {
   return [ref, width] as const;
 }
 
-function Values({ matrix, cursor, unit, utc }: { matrix: Matrix; cursor: Cursor; unit: Unit; utc: boolean }) {
+function Tooltip({
+  matrix,
+  cursor,
+  unit,
+  utc,
+}: {
+  matrix: Matrix;
+  cursor: Cursor;
+  unit: Unit;
+  utc: boolean;
+}) {
   const { grid, lines } = matrix;
   const by = useMemo(() => differing(lines.map((line) => line.labels)), [lines]);
-  const here = lines.flatMap((line, place) => {
+  const here = lines.flatMap((line, index) => {
     const value = line.values[cursor.step] ?? null;
-    const odd = line.odd.find(({ at }) => at === cursor.step);
-    if (value === null && !odd) return [];
+    const nonFinite = line.nonFinite.find(({ at }) => at === cursor.step);
+    if (value === null && !nonFinite) return [];
     return [
-      { place, name: shortName(line.labels, by), value, text: odd ? odd.value : show(value ?? 0, unit) },
+      {
+        index,
+        name: shortName(line.labels, by),
+        value,
+        text: nonFinite ? nonFinite.value : formatValue(value ?? 0, unit),
+      },
     ];
   });
   here.sort((a, b) => (b.value ?? 0) - (a.value ?? 0));
@@ -73,20 +88,20 @@ function Values({ matrix, cursor, unit, utc }: { matrix: Matrix; cursor: Cursor;
       <div class="faint">
         {dayText(ms, utc)} {clockText(ms, utc)}
       </div>
-      {here.slice(0, MOST_NAMED).map(({ place, name, text }) => (
-        <div key={place} class="value">
-          <i class="swatch" style={{ background: styleColourOf(place) }} />
+      {here.slice(0, MAX_NAMED).map(({ index, name, text }) => (
+        <div key={index} class="value">
+          <i class="swatch" style={{ background: styleColourOf(index) }} />
           <bdi>{shortened(name, 42)}</bdi>
           <b>{text}</b>
         </div>
       ))}
       {here.length === 0 && <div>no value</div>}
-      {here.length > MOST_NAMED && <div class="faint">and {here.length - MOST_NAMED} lower ones</div>}
+      {here.length > MAX_NAMED && <div class="faint">and {here.length - MAX_NAMED} more</div>}
     </div>
   );
 }
 
-function HeatValue({
+function HeatmapTooltip({
   matrix,
   cursor,
   unit,
@@ -107,14 +122,14 @@ function HeatValue({
         {dayText(ms, utc)} {clockText(ms, utc)}
       </div>
       <div class="value">
-        {boundText(heat, row, unit)} <b>{show(heat.cells[row]?.[cursor.step] ?? 0)}</b>
+        {boundText(heat, row, unit)} <b>{formatValue(heat.cells[row]?.[cursor.step] ?? 0)}</b>
       </div>
     </div>
   );
 }
 
-/** Arrows move the cursor, with Shift they mark a span, Enter zooms into it. */
-function steer(
+/** Arrow keys move the cursor, Shift and arrow keys select a range, and Enter zooms into it. */
+function handleKey(
   event: KeyboardEvent,
   plot: uPlot,
   grid: Matrix['grid'],
@@ -189,7 +204,7 @@ export function Chart(props: ChartProps) {
     return () => clearTimeout(timer);
   }, [matrix, width, height, unit, utc, threshold, markMs, heat, dark]);
   useLayoutEffect(() => () => plot.current?.destroy(), []);
-  const Read = heat && matrix.heat ? HeatValue : Values;
+  const Read = heat && matrix.heat ? HeatmapTooltip : Tooltip;
   return (
     <div
       class="chart"
@@ -197,7 +212,7 @@ export function Chart(props: ChartProps) {
       tabIndex={0}
       aria-label={`Chart: ${title}. Arrow keys read values, T shows a table.`}
       onKeyDown={(event) =>
-        plot.current && steer(event, plot.current, matrix.grid, mark.current, select.current)
+        plot.current && handleKey(event, plot.current, matrix.grid, mark.current, select.current)
       }
       onClick={() => cursor && onPick?.((matrix.grid.start + cursor.step * matrix.grid.step) * 1e3)}
       onPointerEnter={() => setHovered(true)}

@@ -1,7 +1,7 @@
-// How the cluster stands, in words.
+// The cluster status as the API returns it, and the health summary that is derived from it.
 
-import type { State } from './parts';
-import { count, many, show } from './units';
+import type { State } from './components';
+import { count, formatValue, plural } from './units';
 
 export interface ReplicaReport {
   state: string;
@@ -65,37 +65,37 @@ export interface Status {
   groups: Group[];
 }
 
-/** What the API says while the cluster forms. */
+/** The status of a node whose cluster has not formed yet. */
 export type Starting = Pick<Status, 'node' | 'version' | 'waitsFor'> & { nodes?: undefined };
 
-export interface Trouble {
+export interface Issue {
   state: State;
   what: string;
-  /** What to do about it. */
-  cure: string;
-  /** A command that does it. */
+  /** What the operator should do. */
+  advice: string;
+  /** A command that fixes the problem. */
   command?: string;
 }
 
-export interface Verdict {
+export interface Health {
   state: State;
-  /** All in one sentence. */
-  sentence: string;
-  troubles: Trouble[];
+  /** The state in one or two sentences. */
+  summary: string;
+  issues: Issue[];
 }
 
-/** More entries behind than this is a lag that people should know of. */
-const LAG_ENTRIES = 5_000;
+/** A replica that lags by more log entries than this causes a warning. */
+const WARN_LAG_ENTRIES = 5_000;
 
-/** The node that leads a group, by its own word, while a majority follows it. */
+/** The node that reports itself as leader of a group and has a quorum. */
 export function leaderOf(group: Group): number | undefined {
   return group.replicas.find(({ report }) => report?.state === 'leader' && report.hasQuorum)?.node;
 }
 
-/** A few entries are always on their way. */
-export const FEW_ENTRIES = 100;
+/** A few entries are always in flight, so a lag up to this is not shown. */
+export const IN_FLIGHT_ENTRIES = 100;
 
-/** How many entries a replica has to catch up with. */
+/** The number of committed entries that a replica has not applied yet. */
 export function lagOf(group: Group, replica: Replica): number {
   const newest = Math.max(...group.replicas.map(({ report }) => report?.committedIndex ?? 0));
   return replica.report ? Math.max(0, newest - replica.report.appliedIndex) : 0;
@@ -111,142 +111,143 @@ export function lagOfNode(status: Status, node: number): number {
 
 const isOld = (node: Node) => !!node.silent && /older version/.test(node.silent);
 
-/** Whether a node is there, be it that it doesn't tell how it stands. */
-export const answers = (node: Node) => !!node.report || isOld(node);
+/** A node of an older version is up although it sends no report. */
+export const isUp = (node: Node) => !!node.report || isOld(node);
 
 function names(list: (number | string)[]): string {
   const last = list.at(-1);
   return list.length < 2 ? String(last ?? '') : `${list.slice(0, -1).join(', ')} and ${last}`;
 }
 
-export function hostOf(address: string): string {
-  return address.replace(/:\d+$/, '');
+export function hostOf(url: string): string {
+  return url.replace(/:\d+$/, '');
 }
 
-/** Nodes that listen on loopback alone are those of `quorate dev`, as a rule. */
+/** A node that listens on loopback was usually started by `quorate dev`. */
 const restartOf = ({ id, http }: Node) =>
   http.startsWith('127.') ? `quorate dev restart ${id}` : 'systemctl restart quorate';
 
-function silentNodes(status: Status, isCut: boolean): Trouble[] {
+function unreachableNodes(status: Status, lacksLeader: boolean): Issue[] {
   return status.nodes
-    .filter((node) => !answers(node))
+    .filter((node) => !isUp(node))
     .map((node) => ({
-      state: isCut ? 'bad' : 'warn',
-      what: `Node ${node.id} (${hostOf(node.http)}) doesn’t answer: ${node.silent ?? 'it is silent'}.`,
-      cure: 'If it runs, look at its log and at the network. If not, start it again, and it catches up by itself. For example:',
+      state: lacksLeader ? 'bad' : 'warn',
+      what: `Node ${node.id} (${hostOf(node.http)}) is unreachable: ${node.silent ?? 'no response'}.`,
+      advice:
+        'If it is running, check its log and the network. Otherwise restart it, and it catches up automatically:',
       command: restartOf(node),
     }));
 }
 
-function troublesOf(node: Node, status: Status): Trouble[] {
+function issuesOf(node: Node, status: Status): Issue[] {
   const { report } = node;
   if (!report) return [];
-  const found: Trouble[] = [];
-  const note = (state: State, what: string, cure: string, command?: string) =>
-    found.push({ state, what: `Node ${node.id} ${what}`, cure, ...(command ? { command } : {}) });
+  const found: Issue[] = [];
+  const note = (state: State, what: string, advice: string, command?: string) =>
+    found.push({ state, what: `Node ${node.id} ${what}`, advice, ...(command ? { command } : {}) });
   for (const reason of report.waitsFor) {
     note(
       'warn',
       `isn’t ready: ${reason}.`,
-      'It goes on by itself once that is there. Until then, ask other nodes.',
+      'It recovers automatically. Until then, send requests to other nodes.',
     );
   }
   if (report.diskBytes > 0 && report.freeDiskBytes < report.diskReserveBytes) {
-    const free = `${show(report.freeDiskBytes, 'bytes')} free, ${show(report.diskReserveBytes, 'bytes')} wanted`;
+    const free = `${formatValue(report.freeDiskBytes, 'bytes')} free, ${formatValue(report.diskReserveBytes, 'bytes')} required`;
     note(
       'bad',
-      `takes no writes: its disk is full (${free}).`,
-      'Free some space there, or shorten the retention.',
+      `rejects writes: its disk is full (${free}).`,
+      'Free up disk space, or shorten the retention.',
       'quorate cluster limits set retention=7d',
     );
   } else if (report.diskBytes > 0 && report.freeDiskBytes < 2 * report.diskReserveBytes) {
     note(
       'warn',
-      `has only ${show(report.freeDiskBytes, 'bytes')} of disk left.`,
-      'Below disk_reserve_bytes it takes no more writes. Make room before.',
+      `has only ${formatValue(report.freeDiskBytes, 'bytes')} of disk left.`,
+      'Free up disk space. Below disk_reserve_bytes, the node rejects writes.',
     );
   }
   if (report.residentBytes > report.memoryBudgetBytes) {
     note(
       'bad',
-      'refuses writes: its memory is used up.',
-      'See under Cardinality what has the most series, or raise memory.budget_bytes.',
+      'rejects writes: it has exceeded its memory budget.',
+      'Find the metrics with the most series under Cardinality, or raise memory.budget_bytes.',
     );
   }
   if (Math.abs(report.clockSkewMs) > 1_000) {
     note(
       'warn',
-      `has a clock that is ${show(report.clockSkewMs / 1e3, 'seconds')} off.`,
-      'Let its machine keep time, with chrony for example.',
+      `has a clock skew of ${formatValue(report.clockSkewMs / 1e3, 'seconds')}.`,
+      'Synchronise its clock, for example with chrony:',
       'chronyc makestep',
     );
   }
   const lag = lagOfNode(status, node.id);
-  if (lag > LAG_ENTRIES) {
+  if (lag > WARN_LAG_ENTRIES) {
     note(
       'warn',
-      `is ${count(lag)} entries behind.`,
-      'It catches up by itself. If this stays, its disk or its network is too slow.',
+      `is ${count(lag)} log entries behind.`,
+      'It catches up automatically. If the lag persists, its disk or network is too slow.',
     );
   }
   return found;
 }
 
-function upgrade(status: Status): Trouble[] {
+function upgrade(status: Status): Issue[] {
   const versions = [...new Set(status.nodes.map((node) => node.version).filter(Boolean))];
   if (versions.length > 1) {
     const what = `The nodes run different versions: ${names(versions.sort())}.`;
     return [
-      { state: 'warn', what, cure: 'This is right during an upgrade. Then give all of them the newest.' },
+      { state: 'warn', what, advice: 'This is expected during an upgrade. Upgrade the remaining nodes.' },
     ];
   }
   if (status.formatLevel >= status.highestFormatLevel) return [];
-  const what = 'The last upgrade isn’t final yet: you can still go back.';
+  const what = 'The last upgrade isn’t finalized yet, so you can still roll back.';
   return [
     {
       state: 'unknown',
       what,
-      cure: 'It becomes final by itself after a day, or now:',
+      advice: 'It is finalized automatically after a day. To finalize it now:',
       command: 'quorate cluster finalize',
     },
   ];
 }
 
-export function answeringText({ nodes }: Status): string {
-  const there = nodes.filter(answers).length;
-  return `${there} of ${many(nodes.length, 'node')} ${there === 1 ? 'answers' : 'answer'}`;
+export function nodesUpText({ nodes }: Status): string {
+  const there = nodes.filter(isUp).length;
+  return `${there} of ${plural(nodes.length, 'node')} ${there === 1 ? 'is' : 'are'} up`;
 }
 
-/** Of a node that belongs to a cluster. */
-export function judge(status: Status): Verdict {
+/** Summarises the health of a cluster that has formed. */
+export function healthOf(status: Status): Health {
   const shards = status.groups.filter(({ group }) => group !== 0);
   const cut = shards.filter((group) => leaderOf(group) === undefined);
   const all = status.nodes.length;
-  const silent = status.nodes.filter((node) => !answers(node)).map((node) => node.id);
-  const troubles = [
-    ...silentNodes(status, cut.length > 0),
-    ...status.nodes.flatMap((node) => troublesOf(node, status)),
+  const silent = status.nodes.filter((node) => !isUp(node)).map((node) => node.id);
+  const issues = [
+    ...unreachableNodes(status, cut.length > 0),
+    ...status.nodes.flatMap((node) => issuesOf(node, status)),
     ...upgrade(status),
   ];
-  const answering = answeringText(status);
+  const answering = nodesUpText(status);
   if (cut.length > 0) {
-    const sentence =
+    const summary =
       cut.length === shards.length
-        ? `No shard has a leader: only ${answering}. Writes wait, and charts show what this node has.`
-        : `${cut.length} of ${many(shards.length, 'shard')} ${cut.length === 1 ? 'has' : 'have'} no leader: ${answering}. Some writes wait.`;
-    return { state: 'bad', sentence, troubles };
+        ? `No shard has a leader: only ${answering}. Writes are blocked, and charts show this node’s local data.`
+        : `${cut.length} of ${plural(shards.length, 'shard')} ${cut.length === 1 ? 'has' : 'have'} no leader: ${answering}. Some writes are blocked.`;
+    return { state: 'bad', summary, issues };
   }
   const led =
     shards.length === 1 ? 'the shard has a leader' : `all ${count(shards.length)} shards have a leader`;
   if (silent.length > 0) {
     const who =
-      silent.length === 1 ? `Node ${silent[0]} doesn’t answer` : `Nodes ${names(silent)} don’t answer`;
-    return { state: 'warn', sentence: `${who}. Nothing is lost: ${led}.`, troubles };
+      silent.length === 1 ? `Node ${silent[0]} is unreachable` : `Nodes ${names(silent)} are unreachable`;
+    return { state: 'warn', summary: `${who}. The cluster is still available: ${led}.`, issues };
   }
-  const [worst] = [...troubles].sort((a, b) => Number(b.state === 'bad') - Number(a.state === 'bad'));
+  const [worst] = [...issues].sort((a, b) => Number(b.state === 'bad') - Number(a.state === 'bad'));
   if (worst && worst.state !== 'unknown') {
-    return { state: worst.state, sentence: `${worst.what} Otherwise all is well.`, troubles };
+    return { state: worst.state, summary: worst.what, issues };
   }
-  const nodes = all === 1 ? 'the node answers' : answering;
-  return { state: 'good', sentence: `All is well: ${led}, and ${nodes}.`, troubles };
+  const nodes = all === 1 ? 'the node is up' : answering;
+  return { state: 'good', summary: `The cluster is healthy: ${led}, and ${nodes}.`, issues };
 }

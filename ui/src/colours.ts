@@ -1,13 +1,13 @@
-// Colours of series, as the theme has them.
+// The colours of series in the current theme.
 
 import { Store } from './store';
 
 const dark = matchMedia('screen and (prefers-color-scheme: dark)');
 
-/** To ask for a style makes the browser work all of them out. */
+/** Reading a computed style forces the browser to recalculate styles, so the values are cached. */
 const known = new Map<string, string>();
 
-/** Charts are drawn anew when it changes. */
+/** Charts are redrawn when this changes. */
 export const isDark = new Store(dark.matches);
 dark.addEventListener('change', () => {
   known.clear();
@@ -16,15 +16,15 @@ dark.addEventListener('change', () => {
 
 const NAMED = 10;
 
-/** The colour of a series by its place. The first ten are told apart by everybody; further ones have hues of their own. */
-export function colourOf(place: number): string {
-  if (place < NAMED) return variable(`--series-${place}`);
-  const hue = Math.round((place * 137.508) % 360);
+/** The colour of a series by its index. The first ten come from the theme's palette; the others get generated hues. */
+export function colourOf(index: number): string {
+  if (index < NAMED) return variable(`--series-${index}`);
+  const hue = Math.round((index * 137.508) % 360);
   return `hsl(${hue} 55% 50%)`;
 }
 
-/** The same for an element, which follows the theme without being drawn again. */
-export const styleColourOf = (place: number) => (place < NAMED ? `var(--series-${place})` : colourOf(place));
+/** Like `colourOf`, but as a CSS value that follows the theme without a new render. */
+export const styleColourOf = (index: number) => (index < NAMED ? `var(--series-${index})` : colourOf(index));
 
 export function variable(name: string): string {
   const value = known.get(name) || getComputedStyle(document.documentElement).getPropertyValue(name).trim();

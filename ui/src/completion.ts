@@ -1,36 +1,37 @@
-// What the editor completes with. Names are asked by what is typed: there may be tens of thousands.
+// The data source of the editor's autocompletion. The node filters names by the typed text, because there may be tens
+// of thousands.
 
 import { get } from './api';
 import type { PrometheusClient } from './editor';
 
-const MOST_NAMES = 200;
+const MAX_NAMES = 200;
 
 type Matchers = Parameters<PrometheusClient['labelValues']>[2];
 
 const quoted = (text: string) => JSON.stringify(text);
 const escaped = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 
-/** Of matchers for equality. */
+/** Builds a selector from equality matchers. */
 function selectorOf(metric?: string, matchers: Matchers = []): string | undefined {
   const parts = matchers.map(({ name, value }) => `${name}=${quoted(value)}`);
   if (metric) parts.push(`__name__=${quoted(metric)}`);
   return parts.length > 0 ? `{${parts.join(',')}}` : undefined;
 }
 
-/** Nothing to complete is no failure that anybody should hear of. */
-const quietly = <T>(answer: Promise<T>, otherwise: T): Promise<T> => answer.catch(() => otherwise);
+/** A failed request only means that there are no completions, so the error is not shown. */
+const quietly = <T>(response: Promise<T>, otherwise: T): Promise<T> => response.catch(() => otherwise);
 
 export const completionClient: PrometheusClient = {
   labelNames: (metric) =>
-    quietly(get<string[]>('labels', { 'match[]': selectorOf(metric), limit: MOST_NAMES, read: 'local' }), []),
+    quietly(get<string[]>('labels', { 'match[]': selectorOf(metric), limit: MAX_NAMES, read: 'local' }), []),
   labelValues: (label, metric, matchers) => {
-    const params = { 'match[]': selectorOf(metric, matchers), limit: MOST_NAMES, read: 'local' };
+    const params = { 'match[]': selectorOf(metric, matchers), limit: MAX_NAMES, read: 'local' };
     return quietly(get<string[]>(`label/${encodeURIComponent(label)}/values`, params), []);
   },
   metricNames: (typed = '') => {
     const match = typed ? `{__name__=~${quoted(`(?i).*${escaped(typed)}.*`)}}` : undefined;
     return quietly(
-      get<string[]>('label/__name__/values', { 'match[]': match, limit: MOST_NAMES, read: 'local' }),
+      get<string[]>('label/__name__/values', { 'match[]': match, limit: MAX_NAMES, read: 'local' }),
       [],
     );
   },
@@ -39,7 +40,7 @@ export const completionClient: PrometheusClient = {
     const match = selectorOf(metric, matchers);
     if (!match) return [];
     const found = await quietly(
-      get<Record<string, string>[]>('series', { 'match[]': match, limit: MOST_NAMES, read: 'local' }),
+      get<Record<string, string>[]>('series', { 'match[]': match, limit: MAX_NAMES, read: 'local' }),
       [],
     );
     return found.map((labels) => new Map(Object.entries(labels)));

@@ -1,22 +1,26 @@
-// Dashboards that appear by themselves: each begins with a metric that tells that there is something to show.
+// Built-in dashboards. Each one appears as soon as its marker metric exists.
 
 import type { Unit } from './units';
 
-/** A figure of each row. Higher is worse. */
-export interface Figure {
+/** A column of a dashboard's table. Higher values are worse. */
+export interface Indicator {
   title: string;
-  /** By `by` alone. */
+  /** The panel's name in the URL, if that differs from its title. */
+  id?: string | undefined;
+  /** Must be aggregated by exactly the dashboard's `by` labels. */
   query: string;
   unit: Unit;
-  /** What a full bar stands for; without it, the highest value that is seen. */
+  /** The top of the scale. Defaults to the highest value in the column. */
   full?: number;
-  /** From here on people should look. */
+  /** Values at or above this are highlighted. */
   high?: number;
 }
 
 export interface Detail {
   title: string;
-  /** `$` stands for the matchers of the row that is looked at. */
+  /** The panel's name in the URL, if that differs from its title. */
+  id?: string | undefined;
+  /** `$` is replaced by the matchers of the selected row. */
   query: string;
   unit: Unit;
   /** The labels by which it can be split. */
@@ -28,16 +32,16 @@ export interface Dashboard {
   title: string;
   /** It appears if this metric is there. */
   marker: string;
-  /** The labels that make a row. */
+  /** The labels that identify a row. */
   by: string[];
-  figures: Figure[];
+  indicators: Indicator[];
   details: Detail[];
 }
 
-const FILES = 'fstype!~"tmpfs|ramfs|overlay|squashfs|devtmpfs|fuse.*"';
-const WIRES = 'device!~"lo|veth.*|docker.*|br-.*|cni.*"';
+const REAL_FILESYSTEMS = 'fstype!~"tmpfs|ramfs|overlay|squashfs|devtmpfs|fuse.*"';
+const REAL_INTERFACES = 'device!~"lo|veth.*|docker.*|br-.*|cni.*"';
 
-/** Of what was counted: so a host that no longer sends doesn't look busy. */
+/** Divides by the total of all modes, so that a host that stops reporting doesn't look busy. */
 const busyShare = (metric: string) =>
   `sum by (instance) (rate(${metric}{mode!~"idle|iowait"}[5m])) / sum by (instance) (rate(${metric}[5m]))`;
 
@@ -48,7 +52,7 @@ const HOSTS: Dashboard = {
   title: 'Hosts',
   marker: 'node_cpu_seconds_total',
   by: ['instance'],
-  figures: [
+  indicators: [
     {
       title: 'CPU',
       query: HOST_CPU,
@@ -65,14 +69,14 @@ const HOSTS: Dashboard = {
     },
     {
       title: 'Fullest disk',
-      query: `max by (instance) (1 - node_filesystem_avail_bytes{${FILES}} / node_filesystem_size_bytes{${FILES}})`,
+      query: `max by (instance) (1 - node_filesystem_avail_bytes{${REAL_FILESYSTEMS}} / node_filesystem_size_bytes{${REAL_FILESYSTEMS}})`,
       unit: 'ratio',
       full: 1,
       high: 0.85,
     },
     {
       title: 'Network',
-      query: `sum by (instance) (rate(node_network_receive_bytes_total{${WIRES}}[5m]) + rate(node_network_transmit_bytes_total{${WIRES}}[5m]))`,
+      query: `sum by (instance) (rate(node_network_receive_bytes_total{${REAL_INTERFACES}}[5m]) + rate(node_network_transmit_bytes_total{${REAL_INTERFACES}}[5m]))`,
       unit: 'bytes/s',
     },
   ],
@@ -87,7 +91,7 @@ const HOSTS: Dashboard = {
     { title: 'Memory available', query: 'node_memory_MemAvailable_bytes{$}', unit: 'bytes' },
     {
       title: 'Free space',
-      query: `min by (mountpoint) (node_filesystem_avail_bytes{${FILES}, $})`,
+      query: `min by (mountpoint) (node_filesystem_avail_bytes{${REAL_FILESYSTEMS}, $})`,
       unit: 'bytes',
       split: ['mountpoint', 'device', 'fstype'],
     },
@@ -103,12 +107,12 @@ const HOSTS: Dashboard = {
     },
     {
       title: 'Network received',
-      query: `sum by (device) (rate(node_network_receive_bytes_total{${WIRES}, $}[5m]))`,
+      query: `sum by (device) (rate(node_network_receive_bytes_total{${REAL_INTERFACES}, $}[5m]))`,
       unit: 'bytes/s',
     },
     {
       title: 'Network sent',
-      query: `sum by (device) (rate(node_network_transmit_bytes_total{${WIRES}, $}[5m]))`,
+      query: `sum by (device) (rate(node_network_transmit_bytes_total{${REAL_INTERFACES}, $}[5m]))`,
       unit: 'bytes/s',
     },
   ],
@@ -119,7 +123,7 @@ const WINDOWS: Dashboard = {
   title: 'Windows',
   marker: 'windows_cpu_time_total',
   by: ['instance'],
-  figures: [
+  indicators: [
     {
       title: 'CPU',
       query: busyShare('windows_cpu_time_total'),
@@ -153,7 +157,7 @@ const CONTAINERS: Dashboard = {
   title: 'Containers',
   marker: 'container_cpu_usage_seconds_total',
   by: ['namespace', 'pod', 'name'],
-  figures: [
+  indicators: [
     {
       title: 'CPU cores',
       query: 'sum by (namespace, pod, name) (rate(container_cpu_usage_seconds_total[5m]))',
@@ -184,7 +188,8 @@ const CONTAINERS: Dashboard = {
       split: ['container'],
     },
     {
-      title: 'Held back for its CPU limit',
+      title: 'CPU throttling',
+      id: 'Held back for its CPU limit',
       query: 'sum(rate(container_cpu_cfs_throttled_seconds_total{$}[5m]))',
       unit: 'plain',
     },
@@ -202,7 +207,7 @@ const PROCESSES: Dashboard = {
   title: 'Processes',
   marker: 'process_cpu_seconds_total',
   by: ['job', 'instance'],
-  figures: [
+  indicators: [
     {
       title: 'CPU cores',
       query: 'sum by (job, instance) (rate(process_cpu_seconds_total[5m]))',
@@ -221,7 +226,7 @@ const PROCESSES: Dashboard = {
     { title: 'CPU cores', query: 'rate(process_cpu_seconds_total{$}[5m])', unit: 'plain' },
     { title: 'Memory', query: 'process_resident_memory_bytes{$}', unit: 'bytes' },
     { title: 'Open files', query: 'process_open_fds{$}', unit: 'plain' },
-    { title: 'Running for', query: 'time() - process_start_time_seconds{$}', unit: 'seconds' },
+    { title: 'Uptime', id: 'Running for', query: 'time() - process_start_time_seconds{$}', unit: 'seconds' },
   ],
 };
 
@@ -230,10 +235,11 @@ const SERVICES: Dashboard = {
   title: 'Services',
   marker: 'traces_spanmetrics_calls_total',
   by: ['service'],
-  figures: [
+  indicators: [
     { title: 'Requests', query: 'sum by (service) (rate(traces_spanmetrics_calls_total[5m]))', unit: '/s' },
     {
-      title: 'Failing',
+      title: 'Error rate',
+      id: 'Failing',
       query:
         'sum by (service) (rate(traces_spanmetrics_calls_total{status_code="STATUS_CODE_ERROR"}[5m])) / sum by (service) (rate(traces_spanmetrics_calls_total[5m]))',
       unit: 'ratio',
@@ -241,7 +247,8 @@ const SERVICES: Dashboard = {
       high: 0.05,
     },
     {
-      title: 'Slowest 5 %',
+      title: 'Latency, p95',
+      id: 'Slowest 5 %',
       query: 'histogram_quantile(0.95, sum by (service, le) (rate(traces_spanmetrics_latency_bucket[5m])))',
       unit: 'seconds',
     },
@@ -254,7 +261,8 @@ const SERVICES: Dashboard = {
       split: ['span_name', 'span_kind', 'status_code'],
     },
     {
-      title: 'Slowest 5 %',
+      title: 'Latency, p95',
+      id: 'Slowest 5 %',
       query:
         'histogram_quantile(0.95, sum by (span_name, le) (rate(traces_spanmetrics_latency_bucket{$}[5m])))',
       unit: 'seconds',
@@ -267,7 +275,7 @@ const QUORATE: Dashboard = {
   title: 'Quorate nodes',
   marker: 'quorate_build_info',
   by: ['job', 'instance'],
-  figures: [
+  indicators: [
     {
       title: 'Samples',
       query: 'sum by (job, instance) (rate(quorate_received_samples_total[5m]))',
@@ -299,7 +307,8 @@ const QUORATE: Dashboard = {
       split: ['handler'],
     },
     {
-      title: 'Log sync, slowest 1 %',
+      title: 'Log sync latency, p99',
+      id: 'Log sync, slowest 1 %',
       query: 'histogram_quantile(0.99, sum by (le) (rate(quorate_log_sync_seconds_bucket{$}[5m])))',
       unit: 'seconds',
     },
@@ -314,11 +323,11 @@ const QUORATE: Dashboard = {
 
 export const DASHBOARDS = [HOSTS, WINDOWS, CONTAINERS, SERVICES, PROCESSES, QUORATE];
 
-/** The question of a detail for one row, split by another label if one is chosen. */
-export function questionOf(detail: Detail, matchers: string, split?: string): string {
+/** The query of a detail panel for one row, grouped by `split` if that is given. */
+export function detailQuery(detail: Detail, matchers: string, split?: string): string {
   const query = split
     ? detail.query.replace(/^(\w+)(?: by \([^)]*\) )?\(/, `$1 by (${split}) (`)
     : detail.query;
-  // By a function: in a text, a `$` of a label would have a meaning.
+  // A replacement string would give `$` in a label value a special meaning; a function doesn't.
   return query.replaceAll('$', () => matchers);
 }

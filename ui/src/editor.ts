@@ -1,5 +1,5 @@
-// The editor for PromQL: a chunk of its own, loaded when somebody is about to write. It gets what it needs from the page,
-// so that the two share no code that would be a third file.
+// The PromQL editor. It is a separate chunk that is loaded when a query field is focused or hovered. Its dependencies
+// are passed in as options, because shared imports would create a third chunk.
 
 import {
   autocompletion,
@@ -79,11 +79,11 @@ const colours = HighlightStyle.define([
 
 type Matchers = Parameters<PrometheusClient['labelValues']>[2];
 
-/** Only matchers for equality narrow a completion: others are half typed, as a rule. */
+/** Only equality matchers narrow the completions, because regular expressions are usually half typed. */
 const equalities = (matchers: Matchers = []) =>
   matchers.filter(({ type, value }) => type === EqlSingle && value !== '');
 
-/** With 200 names at most, each letter that is typed asks again: more of the list may be out of sight. */
+/** The node returns at most 200 names, so every keystroke sends a new request instead of filtering the last list. */
 function completion(client: PrometheusClient) {
   const remote: PrometheusClient = {
     ...client,
@@ -101,7 +101,7 @@ function completion(client: PrometheusClient) {
 }
 
 export function mount(host: HTMLElement, options: EditorOptions): Editor {
-  // In a shadow root, styles are adopted, which the content security policy allows. `<style>` it doesn't.
+  // The content security policy forbids `<style>` elements but allows the adopted style sheets of a shadow root.
   const root = host.shadowRoot ?? host.attachShadow({ mode: 'open' });
   root.replaceChildren();
   const parent = document.createElement('div');
@@ -126,7 +126,7 @@ export function mount(host: HTMLElement, options: EditorOptions): Editor {
         EditorView.lineWrapping,
         placeholder(options.hint),
         EditorView.contentAttributes.of({ 'aria-label': options.label }),
-        // Enter runs, unless a completion is chosen by it; Shift-Enter begins a line.
+        // Enter executes the query, unless it accepts a completion. Shift-Enter inserts a new line.
         keymap.of(completionKeymap),
         Prec.low(keymap.of([{ key: 'Enter', run }])),
         keymap.of([{ key: 'Mod-Enter', run }, ...closeBracketsKeymap, ...historyKeymap]),

@@ -1,11 +1,11 @@
-// A field for PromQL. It takes text at once; the editor replaces it when somebody is about to write.
+// The input field for PromQL. It starts as a plain text area and is replaced by the editor on first use.
 
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { completionClient } from './completion';
 import type { Editor } from './editor';
 
 export interface ExpressionProps {
-  /** What stands there at first, and when it changes. What is typed is told by `onChange` alone. */
+  /** The text to show. Typing doesn't change this property; it is reported through `onChange`. */
   value: string;
   label: string;
   onChange: (text: string) => void;
@@ -13,11 +13,11 @@ export interface ExpressionProps {
   focused?: boolean;
 }
 
-const HINT = 'A metric, or any PromQL';
+const HINT = 'Enter a metric name or a PromQL query';
 
 let loaded: Promise<typeof import('./editor')> | undefined;
 
-/** Undefined if it can't be had: then the field goes on as it is, and the next visit tries again. */
+/** Loads the editor. If that fails, the plain field stays and the next focus tries again. */
 async function load() {
   loaded ??= import('./editor');
   return loaded.catch(() => {
@@ -36,7 +36,7 @@ function useEditor({ value, label, onChange, onRun }: ExpressionProps) {
     text.current = now;
     onChange(now);
   };
-  // The editor is made once, and these with each drawing.
+  // The editor is created once, but these callbacks change with every render.
   const latest = useRef({ typed, onRun });
   latest.current = { typed, onRun };
   useLayoutEffect(() => {
@@ -73,7 +73,7 @@ export function Expression(props: ExpressionProps) {
     props.onRun();
   };
   return (
-    // biome-ignore lint/a11y/noStaticElementInteractions: hands the focus on to the field in it
+    // biome-ignore lint/a11y/noStaticElementInteractions: forwards the focus to the field inside
     <div
       class="expression"
       data-search
@@ -97,8 +97,8 @@ export function Expression(props: ExpressionProps) {
   );
 }
 
-/** Where the node found a mistake: `1:5: parse error: …`, lines and columns from 1. */
-export function Mistake({ message, expression }: { message: string; expression: string }) {
+/** Shows a parse error at its position. The node reports it as `1:5: parse error: …`, counting from 1. */
+export function ParseError({ message, expression }: { message: string; expression: string }) {
   const found = /(?:^|: )(\d+):(\d+): (.*)$/s.exec(message);
   if (!found) return <bdi>{message}</bdi>;
   const line = expression.split('\n')[Number(found[1]) - 1] ?? '';

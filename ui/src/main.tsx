@@ -1,55 +1,37 @@
 import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
 import './styles/all.css';
-import { Problem } from './parts';
-import { followLinks, usePlace, type View } from './place';
-import { useAnswer } from './query';
-import { Footer, Header, Login, titleOf } from './shell';
-import { Explore } from './views/explore';
-import { Overview } from './views/overview';
-
-type More = typeof import('./more');
-
-/** Views of the other chunk. */
-const LATER: Partial<Record<View, keyof More>> = {
-  hosts: 'Hosts',
-  changes: 'Changes',
-  'metrics-browser': 'MetricsBrowser',
-  cardinality: 'Cardinality',
-  map: 'ZoneMap',
-  alerts: 'Alerts',
-};
-
-function Later({ name }: { name: keyof More }) {
-  const { data: more, error } = useAnswer('more', () => import('./more'));
-  const Shown = more?.[name];
-  if (Shown) return <Shown />;
-  return error ? (
-    <Problem error={error}>
-      <button type="button" onClick={() => location.reload()}>
-        Try again
-      </button>
-    </Problem>
-  ) : null;
-}
+import { Footer, Header, Login } from './layout';
+import { Lazy } from './lazy';
+import { ROUTES, type View } from './routes';
+import { followLinks, useUrlState } from './url_state';
+import Explore from './views/explore';
+import Overview from './views/overview';
 
 function Content({ view }: { view: View }) {
-  const later = LATER[view];
-  if (later) return <Later name={later} />;
-  return view === 'explore' ? <Explore /> : <Overview ofTenant={<Later name="OfTenant" />} />;
+  if (view === 'overview') return <Overview />;
+  if (view === 'explore') return <Explore />;
+  return (
+    <Lazy
+      render={({ componentOf }) => {
+        const Component = componentOf(view);
+        return Component && <Component />;
+      }}
+    />
+  );
 }
 
-function Page() {
-  const { view } = usePlace();
+function App() {
+  const { view } = useUrlState();
   useEffect(() => {
-    document.title = view === '' ? 'Quorate' : `${titleOf(view)} – Quorate`;
+    document.title = view === 'overview' ? 'Quorate' : `${ROUTES[view].title} – Quorate`;
   }, [view]);
   return (
-    // biome-ignore lint/a11y/noStaticElementInteractions: catches clicks on links, which keys make as well
+    // biome-ignore lint/a11y/noStaticElementInteractions: handles clicks on links, which the keyboard triggers too
     // biome-ignore lint/a11y/useKeyWithClickEvents: see above
     <div class="page" onClick={followLinks}>
       <Header />
-      <main id="content" tabIndex={-1} class={`view-${view || 'overview'}`}>
+      <main id="content" tabIndex={-1} class={`view-${view}`}>
         <Content view={view} />
       </main>
       <Footer />
@@ -59,4 +41,4 @@ function Page() {
 }
 
 const root = document.getElementById('page');
-if (root) render(<Page />, root);
+if (root) render(<App />, root);

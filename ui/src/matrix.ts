@@ -1,17 +1,18 @@
-// Makes of a range query's answer what is drawn and listed. Runs in a worker if the answer is large.
+// Converts the response of a range query into the data of a chart and its table. Large responses are converted in a
+// worker.
 
 import type { Labels } from './api';
-import { isDrawn, isListed, type Picked } from './picked';
+import { isDrawn, isListed, type SeriesSelection } from './selection';
 
-/** Steps of a chart: seconds since 1970. */
+/** The steps of a range query, in seconds. */
 export interface Grid {
   start: number;
   step: number;
   count: number;
 }
 
-/** A value that is no number, at its step. */
-export interface Odd {
+/** A value that is not finite, and the index of its step. */
+export interface NonFinite {
   at: number;
   value: 'NaN' | '+Inf' | '-Inf';
 }
@@ -20,22 +21,22 @@ export interface Line {
   labels: Labels;
   /** By step; null where there is no sample, or none that can be drawn. */
   values: (number | null)[];
-  odd: Odd[];
+  nonFinite: NonFinite[];
 }
 
-/** A series in numbers. NaN if it has none. */
+/** The summary statistics of a series. They are NaN if it has no finite value. */
 export interface Row {
   labels: Labels;
   last: number;
   min: number;
   mean: number;
   max: number;
-  /** Its place among the lines, if it is drawn. */
+  /** The series' index in `lines`, if it is drawn. */
   line?: number;
 }
 
-/** How many observations fell between which bounds, at each step. */
-export interface Heat {
+/** The number of observations in each bucket at each step. */
+export interface Heatmap {
   /** Upper bounds of the rows, in order. */
   bounds: number[];
   /** By row, then by step. */
@@ -46,9 +47,9 @@ export interface Matrix {
   grid: Grid;
   lines: Line[];
   rows: Row[];
-  /** What the series that aren't drawn reach from and to. */
+  /** The minimum and maximum of the series that are not drawn. */
   rest?: { min: (number | null)[]; max: (number | null)[] };
-  heat?: Heat;
+  heat?: Heatmap;
   notes: string[];
   /** How far the replicas that were read may be behind their leaders. */
   staleMs?: number;
@@ -70,14 +71,14 @@ interface Full extends Line, Row {
   peak: number;
 }
 
-/** Most points of a chart: beyond it, drawing takes too long to follow a hand. */
-const MOST_POINTS = 100_000;
+/** With more points than this, a chart redraws too slowly to follow the pointer. */
+const MAX_POINTS = 100_000;
 
 function read(series: Series, grid: Grid): Full {
   const values: (number | null)[] = new Array(grid.count).fill(null);
-  const odd: Odd[] = [];
+  const nonFinite: NonFinite[] = [];
   let [min, max, sum, numbers, last] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, 0, 0, Number.NaN];
-  // As a line and in a table, a native histogram is its count.
+  // Lines and tables show the count of a native histogram.
   const counts = (series.histograms ?? []).map(([time, { count }]): Sample => [time, count]);
   for (const [time, text] of series.values ?? counts) {
     const at = Math.round((time - grid.start) / grid.step);
@@ -86,7 +87,7 @@ function read(series: Series, grid: Grid): Full {
       text === '+Inf' ? Number.POSITIVE_INFINITY : text === '-Inf' ? Number.NEGATIVE_INFINITY : Number(text);
     last = value;
     if (!Number.isFinite(value)) {
-      odd.push({ at, value: Number.isNaN(value) ? 'NaN' : value > 0 ? '+Inf' : '-Inf' });
+      nonFinite.push({ at, value: Number.isNaN(value) ? 'NaN' : value > 0 ? '+Inf' : '-Inf' });
       continue;
     }
     values[at] = value;
@@ -99,7 +100,7 @@ function read(series: Series, grid: Grid): Full {
   return {
     labels: series.metric,
     values,
-    odd,
+    nonFinite,
     last,
     min: known ? min : Number.NaN,
     mean: known ? sum / numbers : Number.NaN,
@@ -124,8 +125,8 @@ function band(lines: Line[], count: number): NonNullable<Matrix['rest']> {
   return { min, max };
 }
 
-/** Cumulative buckets of one histogram: series that differ in `le` alone. */
-function classicHeat(lines: Line[], count: number): Heat | undefined {
+/** Builds a heatmap from a classic histogram: cumulative series that differ only in `le`. */
+function classicHeatmap(lines: Line[], count: number): Heatmap | undefined {
   if (lines.length < 3) return undefined;
   const rest = ({ le: _, ...others }: Labels) => JSON.stringify(Object.entries(others).sort());
   const first = rest(lines[0]?.labels ?? {});
@@ -144,8 +145,8 @@ function classicHeat(lines: Line[], count: number): Heat | undefined {
   return { bounds: sorted.map(bound), cells };
 }
 
-/** Native histograms, all series together. */
-function nativeHeat(all: Series[], grid: Grid): Heat | undefined {
+/** Builds a heatmap from the sum of all native histograms. */
+function nativeHeatmap(all: Series[], grid: Grid): Heatmap | undefined {
   const rows = new Map<number, (number | null)[]>();
   for (const series of all) {
     for (const [time, { buckets }] of series.histograms ?? []) {
@@ -164,24 +165,24 @@ function nativeHeat(all: Series[], grid: Grid): Heat | undefined {
   return { bounds: sorted.map(([bound]) => bound), cells: sorted.map(([, row]) => row) };
 }
 
-export interface Wanted extends Picked {
-  /** How many series are drawn. Those with the highest peaks are. */
-  most: number;
+export interface MatrixOptions extends SeriesSelection {
+  /** The maximum number of series to draw. Those with the highest peaks are chosen. */
+  max: number;
 }
 
-function reduce(result: Series[], grid: Grid, notes: string[], wanted: Wanted): Matrix {
+function reduce(result: Series[], grid: Grid, notes: string[], wanted: MatrixOptions): Matrix {
   const listed = result.filter(({ metric }) => isListed(metric, wanted));
   const all = listed.map((series) => read(series, grid));
   const heat =
-    nativeHeat(
+    nativeHeatmap(
       listed.filter(({ metric }) => isDrawn(metric, wanted)),
       grid,
-    ) ?? classicHeat(all, grid.count);
-  const drawable = Math.max(1, Math.min(wanted.most, Math.floor(MOST_POINTS / grid.count)));
+    ) ?? classicHeatmap(all, grid.count);
+  const drawable = Math.max(1, Math.min(wanted.max, Math.floor(MAX_POINTS / grid.count)));
   if (all.length > drawable) all.sort((a, b) => b.peak - a.peak);
-  const picked = all.filter(({ labels }) => isDrawn(labels, wanted));
-  const drawn = new Set(picked.slice(0, drawable));
-  // Lines that are left out keep their places, and so the others their colours.
+  const selection = all.filter(({ labels }) => isDrawn(labels, wanted));
+  const drawn = new Set(selection.slice(0, drawable));
+  // Hidden lines keep their index, so that the others keep their colours.
   const lines = all.filter((line, at) => at < drawable || drawn.has(line));
   const rows = all.map((line): Row => {
     const { labels, last, min, mean, max } = line;
@@ -189,21 +190,26 @@ function reduce(result: Series[], grid: Grid, notes: string[], wanted: Wanted): 
   });
   return {
     grid,
-    lines: lines.map((line) => (drawn.has(line) ? line : { labels: line.labels, values: [], odd: [] })),
+    lines: lines.map((line) => (drawn.has(line) ? line : { labels: line.labels, values: [], nonFinite: [] })),
     rows,
     notes,
-    ...(picked.length > drawable ? { rest: band(picked.slice(drawable), grid.count) } : {}),
+    ...(selection.length > drawable ? { rest: band(selection.slice(drawable), grid.count) } : {}),
     ...(heat ? { heat } : {}),
   };
 }
 
-interface RangeAnswer {
+interface RangeResponse {
   data: { result: Series[] };
   warnings?: string[];
   infos?: string[];
 }
 
-export function fromText(text: string, grid: Grid, wanted: Wanted): Matrix {
-  const answer = JSON.parse(text) as RangeAnswer;
-  return reduce(answer.data.result, grid, [...(answer.warnings ?? []), ...(answer.infos ?? [])], wanted);
+export function fromText(text: string, grid: Grid, wanted: MatrixOptions): Matrix {
+  const response = JSON.parse(text) as RangeResponse;
+  return reduce(
+    response.data.result,
+    grid,
+    [...(response.warnings ?? []), ...(response.infos ?? [])],
+    wanted,
+  );
 }

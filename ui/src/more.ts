@@ -1,9 +1,15 @@
-// The views that few open first: a chunk of its own, so that the first look comes sooner.
+// The chunk with everything that the first load doesn't need.
 
-export { Alerts } from './views/alerts';
-export { Cardinality } from './views/cardinality';
-export { Changes } from './views/changes';
-export { Hosts } from './views/hosts';
-export { ZoneMap } from './views/map';
-export { MetricsBrowser } from './views/metrics';
-export { OfTenant } from './views/tenant';
+import type { FunctionComponent } from 'preact';
+import type { View } from './routes';
+
+export { Explain } from './views/explore/explain';
+export { TenantOverview } from './views/overview/tenant';
+
+const files = import.meta.glob<FunctionComponent>(
+  ['./views/*.tsx', '!./views/overview.tsx', '!./views/explore.tsx'],
+  { eager: true, import: 'default' },
+);
+
+/** The component of a view. The build checks that every view has its file. */
+export const componentOf = (view: View) => files[`./views/${view}.tsx`];

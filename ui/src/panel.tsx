@@ -1,31 +1,41 @@
-// A question, drawn: chart or table, with a way to see more of it.
+// A panel shows the result of one query as a chart or a table.
 
 import type { ComponentChildren, RefObject } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { Labels, Params } from './api';
 import { Chart, useWidth } from './chart';
 import { styleColourOf } from './colours';
+import {
+  Empty,
+  ErrorMessage,
+  Icon,
+  IconButton,
+  isShortcut,
+  Placeholder,
+  StatusIcon,
+  useVisible,
+} from './components';
+import { LabelList } from './labels';
 import type { Matrix, Row } from './matrix';
-import { LabelList } from './names';
-import { Empty, Icon, IconButton, isShortcut, Placeholder, Problem, Sign, useSeen } from './parts';
-import { addressOf, change, toggled, usePlace } from './place';
-import { gridOf, queryRange, useAnswer } from './query';
+import { gridOf, queryRange, useRequest } from './query';
 import { differing, shortened, shortName } from './series';
 import { type Column, Table } from './table';
 import type { Span, TimeRange } from './time';
-import { show, type Unit, unitOf } from './units';
+import { formatValue, type Unit, unitOf } from './units';
+import { setParams, toggled, urlOf, useUrlState } from './url_state';
 
 const HEIGHT_PX = 170;
-/** Series named under a chart; the table has all. */
-const MOST_NAMED = 8;
-/** In so small a chart; the others are the grey band. */
-const MOST_LINES = 30;
+/** The maximum number of series in the legend. The table lists all of them. */
+const MAX_NAMED = 8;
+/** The maximum number of lines. The remaining series are drawn as a grey band. */
+const MAX_LINES = 30;
 
-/** Columns of series in numbers. */
+/** The table columns with the summary statistics of a series. */
 export function seriesColumns(unit: Unit): Column<Row>[] {
   const figure = (title: string, of: (row: Row) => number, wide = false): Column<Row> => ({
     title,
-    cell: (row) => show(of(row), unit),
+    // The tooltip has the exact value.
+    cell: (row) => <span title={String(of(row))}>{formatValue(of(row), unit)}</span>,
     by: of,
     figures: true,
     wide,
@@ -57,14 +67,14 @@ export function Legend({ matrix, unit, onMore }: { matrix: Matrix; unit: Unit; o
     const [only = 'last', ...more] = Object.values(labels);
     return more.length === 0 ? only : 'last';
   };
-  const named = matrix.rows.slice(0, MOST_NAMED);
+  const named = matrix.rows.slice(0, MAX_NAMED);
   const rest = matrix.rows.length - named.length;
   return (
     <ul class="legend">
-      {named.map((row, place) => (
-        <li key={place}>
-          <i class="swatch" style={{ background: styleColourOf(row.line ?? place) }} />
-          <bdi>{shortened(nameOf(row.labels), 40)}</bdi> <b>{show(row.last, unit)}</b>
+      {named.map((row, index) => (
+        <li key={index}>
+          <i class="swatch" style={{ background: styleColourOf(row.line ?? index) }} />
+          <bdi>{shortened(nameOf(row.labels), 40)}</bdi> <b>{formatValue(row.last, unit)}</b>
         </li>
       ))}
       {rest > 0 && (
@@ -80,10 +90,12 @@ export function Legend({ matrix, unit, onMore }: { matrix: Matrix; unit: Unit; o
 
 export interface PanelProps {
   title: string;
+  /** The panel's name in the URL, if that differs from its title. */
+  id?: string | undefined;
   query: string;
   time: TimeRange;
   unit?: Unit;
-  /** Why there may be nothing. */
+  /** The text to show if the query returns no data. */
   empty?: string;
   with?: Params;
   tenant?: string;
@@ -91,51 +103,49 @@ export interface PanelProps {
   threshold?: number;
   markMs?: number;
   onSelect?: (span: Span) => void;
-  /** A click on a moment, in milliseconds. */
+  /** Called with the time that was clicked, in milliseconds. */
   onPick?: (ms: number) => void;
   /** Names for values of the label `instance`, in the order of their colours. */
   instances?: [string, string][] | undefined;
-  /** Only series that agree with these labels. */
+  /** Shows only the series that don't contradict these labels. */
   like?: Labels;
-  /** Without a legend. */
-  quiet?: boolean;
-  /** Below the chart, once that is there. */
+  /** Hides the legend. */
+  noLegend?: boolean;
+  /** Shown below the chart once it has loaded. */
   children?: ComponentChildren;
 }
 
-/** With names in place of addresses. */
+/** Replaces the addresses in the `instance` label with node names. */
 function renamed(matrix: Matrix, instances: [string, string][]): Matrix {
-  const places = matrix.rows.map(({ labels }) =>
-    instances.findIndex(([address]) => address === labels['instance']),
-  );
-  if (matrix.rest || places.includes(-1)) return matrix;
-  const lines = instances.map(([, instance], place) => ({
+  const indexes = matrix.rows.map(({ labels }) => instances.findIndex(([url]) => url === labels['instance']));
+  if (matrix.rest || indexes.includes(-1)) return matrix;
+  const lines = instances.map(([, instance], index) => ({
     values: [],
-    odd: [],
-    ...matrix.lines[places.indexOf(place)],
+    nonFinite: [],
+    ...matrix.lines[indexes.indexOf(index)],
     labels: { instance },
   }));
   const rows = lines.flatMap(({ labels }, line) => {
-    const row = matrix.rows[places.indexOf(line)];
+    const row = matrix.rows[indexes.indexOf(line)];
     return row ? [{ ...row, labels, line }] : [];
   });
   return { ...matrix, lines, rows };
 }
 
-/** A follower hears of its leader more often than this. */
+/** A healthy follower hears from its leader more often than this. */
 const STALE_MS = 5_000;
 
 export function Staleness({ matrix: { staleMs = 0 } }: { matrix: Matrix }) {
   if (staleMs < STALE_MS) return null;
   return (
     <p class="help faint">
-      <Sign state="warn" /> What this node has: the last {show(Math.round(staleMs / 1e3), 'seconds')} may be
-      missing.
+      <StatusIcon state="warn" /> Local data only: the last{' '}
+      {formatValue(Math.round(staleMs / 1e3), 'seconds')} may be missing.
     </p>
   );
 }
 
-/** The keys T and F for the element around a chart. */
+/** Handles the keys T (table) and F (full screen) for the element around a chart. */
 export function useChartKeys(frame: RefObject<HTMLElement | null>, onTable: () => void) {
   const [isFull, setFull] = useState(false);
   const full = () => {
@@ -145,7 +155,7 @@ export function useChartKeys(frame: RefObject<HTMLElement | null>, onTable: () =
   const onKeyDown = (event: KeyboardEvent) => {
     if (!isShortcut(event)) return;
     if (event.key === 't') {
-      // What has the focus goes away, and the next T must still arrive.
+      // The focused element is about to be removed, and the next T must still reach the frame.
       frame.current?.focus();
       onTable();
     } else if (event.key === 'f') full();
@@ -157,17 +167,17 @@ export function useChartKeys(frame: RefObject<HTMLElement | null>, onTable: () =
 }
 
 function usePanelMatrix(props: PanelProps, width: number, seen: boolean) {
-  const { params } = usePlace();
+  const { params } = useUrlState();
   const { query, time } = props;
-  // More than a point for two pixels isn't seen.
+  // One point for every two pixels is enough.
   const grid = useMemo(() => gridOf(time, width / 2, 5), [time.fromMs, time.toMs, width]);
   const tenant = props.tenant ?? params.get('tenant') ?? '';
   const key = seen && width > 0 ? JSON.stringify([query, grid, tenant, props.with]) : undefined;
-  return useAnswer(key, (signal) =>
+  return useRequest(key, (signal) =>
     queryRange(query, grid, {
       signal,
-      most: MOST_LINES,
-      picked: { like: props.like },
+      max: MAX_LINES,
+      selection: { like: props.like },
       with: props.with ?? {},
       ...(tenant ? { tenant } : {}),
     }),
@@ -185,7 +195,7 @@ interface ShownProps {
 function Shown({ props, matrix, isTable, isFull, onMore }: ShownProps) {
   const { title, time, height = HEIGHT_PX, threshold, markMs, onSelect, onPick } = props;
   const unit = props.unit ?? unitOf(props.query, matrix);
-  if (matrix.rows.length === 0) return <Empty>{props.empty ?? 'No data in this time.'}</Empty>;
+  if (matrix.rows.length === 0) return <Empty>{props.empty ?? 'No data in this time range.'}</Empty>;
   if (isTable) {
     const maxHeight = isFull ? innerHeight - 100 : height + 60;
     const columns = seriesColumns(unit);
@@ -199,17 +209,17 @@ function Shown({ props, matrix, isTable, isFull, onMore }: ShownProps) {
         utc={time.utc}
         height={isFull ? Math.max(200, innerHeight - 160) : height}
       />
-      {!props.quiet && <Legend matrix={matrix} unit={unit} onMore={onMore} />}
+      {!props.noLegend && <Legend matrix={matrix} unit={unit} onMore={onMore} />}
     </>
   );
 }
 
 export function Panel(props: PanelProps) {
-  const { title, query, instances, height = HEIGHT_PX } = props;
-  const [ref, seen] = useSeen<HTMLElement>();
+  const { title, id = title, query, instances, height = HEIGHT_PX } = props;
+  const [ref, seen] = useVisible<HTMLElement>();
   const [box, width] = useWidth<HTMLDivElement>();
-  const isTable = usePlace().params.getAll('table').includes(title);
-  const flip = () => change(toggled('table', title), { replace: true });
+  const isTable = useUrlState().params.getAll('table').includes(id);
+  const flip = () => setParams(toggled('table', id), { replace: true });
   const { isFull, full, keys } = useChartKeys(ref, flip);
   const { data, error, loading } = usePanelMatrix(props, width, seen);
   const matrix = useMemo(
@@ -224,18 +234,18 @@ export function Panel(props: PanelProps) {
       <header>
         <h3 title={title}>{title}</h3>
         <IconButton {...other} onClick={flip} />
-        <IconButton icon="full" label={isFull ? 'Leave full size' : 'Full size'} onClick={full} />
+        <IconButton icon="full" label={isFull ? 'Exit full screen' : 'Full screen'} onClick={full} />
         <a
           class="button plain"
-          href={addressOf('explore', { q: query, ...(props.tenant ? { tenant: undefined } : {}) })}
-          title="Explore"
+          href={urlOf('explore', { q: query, ...(props.tenant ? { tenant: undefined } : {}) })}
+          title="Open in Explore"
           aria-label={`Explore ${title}`}
         >
           <Icon name="open" />
         </a>
       </header>
       <div ref={box} class="body">
-        {error && <Problem error={error} />}
+        {error && <ErrorMessage error={error} />}
         {!matrix && !error && <Placeholder height={height} />}
         {matrix && <Shown {...{ props, matrix, isTable, isFull }} onMore={flip} />}
         {matrix && <Staleness matrix={matrix} />}

@@ -2,10 +2,10 @@
 
 import uPlot from 'uplot';
 import { colourOf, variable } from './colours';
-import { drawHeat } from './heat';
-import type { Heat, Matrix } from './matrix';
+import { drawHeatmap } from './heatmap';
+import type { Heatmap, Matrix } from './matrix';
 import { clockText, dayText, type Span } from './time';
-import { show, type Unit } from './units';
+import { formatValue, type Unit } from './units';
 
 export interface Drawing {
   matrix: Matrix;
@@ -14,9 +14,9 @@ export interface Drawing {
   utc: boolean;
   width: number;
   height: number;
-  /** A line across the chart. */
+  /** Drawn as a horizontal line. */
   threshold?: number | undefined;
-  /** A line from top to bottom, in milliseconds. */
+  /** Drawn as a vertical line. */
   markMs?: number | undefined;
   heat: boolean;
   onCursor: (step: number | null, yShare: number) => void;
@@ -24,11 +24,11 @@ export interface Drawing {
 }
 
 const FONT = '12px system-ui, sans-serif';
-/** Above it, lines are one pixel of the screen wide, which browsers draw many times as fast. */
+/** Above this, lines are one device pixel wide, which browsers draw much faster. */
 const MANY_POINTS = 10_000;
 
 /** Points that have no neighbour would be invisible in a line. */
-function lonely(values: ArrayLike<number | null | undefined>): number[] {
+function isolatedPoints(values: ArrayLike<number | null | undefined>): number[] {
   const found: number[] = [];
   for (let at = 0; at < values.length; at++) {
     const alone = (values[at - 1] ?? null) === null && (values[at + 1] ?? null) === null;
@@ -37,14 +37,14 @@ function lonely(values: ArrayLike<number | null | undefined>): number[] {
   return found;
 }
 
-/** From zero, as rates and times have to be compared; levels may be looked at closely instead. */
+/** The range of the y axis. It starts at zero for rates and durations, but may zoom in on plain values and bytes. */
 function rangeOf(low: number | null, high: number | null, unit: Unit, threshold?: number): [number, number] {
   if (low === null || high === null) return [0, 1];
   let [min, max] = [low, high];
   if (threshold !== undefined) [min, max] = [Math.min(min, threshold), Math.max(max, threshold)];
-  // Errors of rounding are no change.
+  // Treat rounding errors as a constant value.
   const size = max - min > Math.abs(max) * 1e-10 ? max - min : 0;
-  // 1970 is no zero that anybody compares with.
+  // An axis of timestamps should not start at 1970.
   if (unit === 'time') return [min - size * 0.08 - 60, max + size * 0.08 + 60];
   const room = size > 0 ? size * 0.08 : Math.abs(max) * 0.1 || 1;
   const isAmount = unit !== 'plain' && unit !== 'bytes';
@@ -76,7 +76,7 @@ function valueAxis(unit: Unit, colour: string, grid: string): uPlot.Axis {
     ticks: { show: false },
     gap: 6,
     size: (_, labels) => Math.max(...(labels ?? []).map((label) => String(label ?? '').length), 2) * 7 + 14,
-    values: (_, splits) => splits.map((value) => show(value, unit)),
+    values: (_, splits) => splits.map((value) => formatValue(value, unit)),
     space: 28,
     ...(unit === 'bytes' || unit === 'bytes/s' ? { splits: binarySplits } : {}),
   };
@@ -90,16 +90,16 @@ function binarySplits(_: uPlot, _axis: number, min: number, max: number, step: n
   return splits;
 }
 
-/** Marks of values that are no numbers: infinite ones at the edge where they went, others on the bottom. */
-function drawOdd(plot: uPlot, matrix: Matrix) {
+/** Marks values that are not finite: +Inf at the top, -Inf and NaN at the bottom. */
+function drawNonFinite(plot: uPlot, matrix: Matrix) {
   const { ctx, bbox } = plot;
   const size = 5 * devicePixelRatio;
   ctx.save();
-  for (const [place, line] of matrix.lines.entries()) {
-    ctx.fillStyle = ctx.strokeStyle = colourOf(place);
+  for (const [index, line] of matrix.lines.entries()) {
+    ctx.fillStyle = ctx.strokeStyle = colourOf(index);
     ctx.lineWidth = 1.5 * devicePixelRatio;
     const free = { NaN: 0, '+Inf': 0, '-Inf': 0 };
-    for (const { at, value } of line.odd) {
+    for (const { at, value } of line.nonFinite) {
       const x = plot.valToPos(matrix.grid.start + at * matrix.grid.step, 'x', true);
       // Marks that touch can't be told apart.
       if (x < free[value]) continue;
@@ -154,7 +154,7 @@ function drawRules(plot: uPlot, threshold: number | undefined, markMs: number | 
 function seriesOf(matrix: Matrix): Pick<uPlot.Options, 'series' | 'bands'> & { data: uPlot.AlignedData } {
   const { grid, lines, rest } = matrix;
   const times = Array.from({ length: grid.count }, (_, at) => grid.start + at * grid.step);
-  const points = { size: 5, filter: (plot: uPlot, at: number) => lonely(plot.data[at] ?? []) };
+  const points = { size: 5, filter: (plot: uPlot, at: number) => isolatedPoints(plot.data[at] ?? []) };
   const series: uPlot.Series[] = [{}];
   const data: (number | null)[][] = [];
   const bands: uPlot.Band[] = [];
@@ -166,27 +166,27 @@ function seriesOf(matrix: Matrix): Pick<uPlot.Options, 'series' | 'bands'> & { d
     data.push(rest.max, rest.min);
     bands.push({ series: [1, 2], fill: variable('--band') });
   }
-  for (const [place, line] of lines.entries()) {
-    const stroke = colourOf(place);
+  for (const [index, line] of lines.entries()) {
+    const stroke = colourOf(index);
     series.push({ stroke, width, points: { ...points, fill: stroke, stroke } });
     data.push(line.values);
   }
   return { series, bands, data: [times, ...data] as uPlot.AlignedData };
 }
 
-/** One line without values: cells are drawn by hand. */
+/** A heatmap draws its own cells, so uPlot gets one empty line. */
 function cellsOf({ rest: _, ...matrix }: Matrix): Matrix {
-  return { ...matrix, lines: [{ labels: {}, values: [], odd: [] }] };
+  return { ...matrix, lines: [{ labels: {}, values: [], nonFinite: [] }] };
 }
 
-/** Rows stand at equal heights, whatever their bounds; the bounds are written at their upper edges. */
-function heatAxis(axis: uPlot.Axis, heat: Heat, unit: Unit): uPlot.Axis {
+/** All rows have the same height. Each bucket's bound is written at its upper edge. */
+function heatAxis(axis: uPlot.Axis, heat: Heatmap, unit: Unit): uPlot.Axis {
   const every = Math.ceil(heat.bounds.length / 10);
   const at = heat.bounds.flatMap((_, row) => (row % every === every - 1 ? [row + 1] : []));
   return {
     ...axis,
     splits: () => at,
-    values: (_, splits) => splits.map((edge) => show(heat.bounds[edge - 1] ?? 0, unit)),
+    values: (_, splits) => splits.map((edge) => formatValue(heat.bounds[edge - 1] ?? 0, unit)),
     grid: { show: false },
   };
 }
@@ -214,7 +214,7 @@ export function draw(into: HTMLElement, drawing: Drawing): uPlot {
     series,
     bands: bands ?? [],
     legend: { show: false },
-    // Half of the last time stands beyond the end; with seconds it is longer.
+    // Leave room for half of the last axis label, which is wider if it shows seconds.
     padding: [8, (span.toMs - span.fromMs) / width < 1_000 ? 28 : 18, 0, 0],
     tzDate: (second) => (utc ? uPlot.tzDate(new Date(second * 1e3), 'Etc/UTC') : new Date(second * 1e3)),
     scales: {
@@ -223,7 +223,7 @@ export function draw(into: HTMLElement, drawing: Drawing): uPlot {
     },
     axes: [time, heat ? heatAxis(values, heat, unit) : values],
     cursor: {
-      // A line at the same moment in all charts. Only one of them zooms, or Back would be needed for each.
+      // All charts share the cursor, but only one handles the zoom. Otherwise each would add a history entry.
       sync: { key: 'page', filters: { pub: (type) => type !== 'mousedown' && type !== 'mouseup' } },
       drag: { x: true, y: false, setScale: false },
       points: { show: false },
@@ -247,8 +247,8 @@ export function draw(into: HTMLElement, drawing: Drawing): uPlot {
       ],
       draw: [
         (plot) => {
-          if (heat) drawHeat(plot, matrix, heat);
-          else drawOdd(plot, matrix);
+          if (heat) drawHeatmap(plot, matrix, heat);
+          else drawNonFinite(plot, matrix);
           drawRules(plot, threshold, markMs);
         },
       ],

@@ -1,4 +1,4 @@
-// Where a place of the earth is on the map, by Miller's projection.
+// Miller's projection from latitude and longitude to map coordinates.
 
 export type XY = [number, number];
 
@@ -10,7 +10,7 @@ const UNITS_A_DEGREE = 10;
 const RADIAN = Math.PI / 180;
 const up = (latitude: number) => (1.25 * Math.asinh(Math.tan(0.8 * latitude * RADIAN))) / RADIAN;
 
-/** Places nearer to a pole than the map reaches are at its edge. */
+/** Latitudes beyond the map are clamped to its edge. */
 export function project(latitude: number, longitude: number): XY {
   const down = up(NORTH) - up(Math.min(NORTH, Math.max(SOUTH, latitude)));
   return [((longitude - WEST + 360) % 360) * UNITS_A_DEGREE, down * UNITS_A_DEGREE];

@@ -1,29 +1,38 @@
-// Questions in PromQL, and components that show their answers.
+// PromQL queries, and the hook that loads data for components.
 
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { ApiError, type Ask, ask, get, type Labels, type Params, round, withParams } from './api';
-import { fromText, type Grid, type Matrix, type Wanted } from './matrix';
-import type { Picked } from './picked';
+import {
+  ApiError,
+  get,
+  type Labels,
+  type Params,
+  type RequestOptions,
+  refreshCount,
+  request,
+  withParams,
+} from './api';
+import { fromText, type Grid, type Matrix, type MatrixOptions } from './matrix';
+import type { SeriesSelection } from './selection';
 import { useStore } from './store';
 import type { Span } from './time';
 import type { Job } from './worker';
 
-/** Answers above this size are read by the worker. */
+/** Larger responses are parsed in the worker. */
 const LARGE_BYTES = 512 << 10;
-/** Above it, a question is sent as a form. */
-const LONG_ADDRESS = 4_000;
-const MOST_STEPS = 1_000;
+/** A query with a longer URL is sent as a POST form. */
+const MAX_URL_LENGTH = 4_000;
+const MAX_STEPS = 1_000;
 const STEPS_S = [
   1, 2, 5, 10, 15, 20, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 43_200, 86_400,
 ];
 
 /**
- * Steps for a chart so many pixels wide. They are multiples of the step, so that a later question has the same ones and
- * the node needn't work them out again.
+ * Chooses the steps for a chart of the given width. They are aligned to multiples of the step, so that the node can
+ * serve a later query from its query cache.
  */
-export function gridOf({ fromMs, toMs }: Span, widthPx: number, leastStepS = 1): Grid {
+export function gridOf({ fromMs, toMs }: Span, widthPx: number, minStepS = 1): Grid {
   const [from, to] = [fromMs / 1e3, toMs / 1e3];
-  const least = Math.max(leastStepS, (to - from) / Math.max(60, Math.min(MOST_STEPS - 1, widthPx)));
+  const least = Math.max(minStepS, (to - from) / Math.max(60, Math.min(MAX_STEPS - 1, widthPx)));
   const step = STEPS_S.find((size) => size >= least) ?? Math.ceil(least / 86_400) * 86_400;
   const start = Math.ceil(from / step) * step;
   return { start, step, count: Math.max(1, Math.floor((to - start) / step) + 1) };
@@ -33,7 +42,7 @@ let worker: Worker | undefined;
 let jobs = 0;
 const pending = new Map<number, { resolve: (matrix: Matrix) => void; reject: (error: Error) => void }>();
 
-function byWorker(bytes: ArrayBuffer, grid: Grid, wanted: Wanted): Promise<Matrix> {
+function byWorker(bytes: ArrayBuffer, grid: Grid, wanted: MatrixOptions): Promise<Matrix> {
   if (!worker) {
     worker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
     worker.onmessage = ({ data }: MessageEvent<{ id: number; matrix: Matrix; error?: string }>) => {
@@ -55,26 +64,26 @@ function byWorker(bytes: ArrayBuffer, grid: Grid, wanted: Wanted): Promise<Matri
   return new Promise((resolve, reject) => pending.set(id, { resolve, reject }));
 }
 
-/** How fresh the answers are that charts get: those of this node, also while there is no majority. */
+/** Charts read from the local replicas, so that they keep working without a quorum. */
 export const LOCAL = { read: 'local' };
 
-export interface RangeOptions extends Ask {
+export interface RangeOptions extends RequestOptions {
   /** More parameters. */
   with?: Params;
-  picked?: Picked;
-  /** How many series have all their values; others have figures alone. */
-  most?: number;
+  selection?: SeriesSelection;
+  /** The maximum number of series that keep all their values. The others keep only summary statistics. */
+  max?: number;
 }
 
 /** More lines can't be told apart. */
-const MOST_LINES = 100;
+const MAX_LINES = 100;
 
 export async function queryRange(query: string, grid: Grid, options: RangeOptions = {}): Promise<Matrix> {
   const { start, step, count } = grid;
   const params = { query, start, end: start + step * (count - 1), step, ...options.with };
-  const response = await askLong('query_range', params, options);
+  const response = await requestQuery('query_range', params, options);
   const bytes = await response.arrayBuffer();
-  const wanted = { most: options.most ?? MOST_LINES, ...options.picked };
+  const wanted = { max: options.max ?? MAX_LINES, ...options.selection };
   const matrix =
     bytes.byteLength > LARGE_BYTES
       ? await byWorker(bytes, grid, wanted)
@@ -89,12 +98,12 @@ function staleMsOf({ headers }: Response): number {
   return Math.max(0, ...(report.shards ?? []).map((shard) => shard.staleness_ms ?? 0));
 }
 
-/** Addresses have a bound, also in proxies. */
-function askLong(path: string, params: Params, options: Ask): Promise<Response> {
-  const address = withParams(path, params);
-  if (address.length < LONG_ADDRESS) return ask(address, options);
-  const form = new URLSearchParams(address.slice(address.indexOf('?')));
-  return ask(`./api/v1/${path}`, { ...options, method: 'POST', form });
+/** Servers and proxies limit the length of URLs, so long queries are sent by POST. */
+function requestQuery(path: string, params: Params, options: RequestOptions): Promise<Response> {
+  const url = withParams(path, params);
+  if (url.length < MAX_URL_LENGTH) return request(url, options);
+  const form = new URLSearchParams(url.slice(url.indexOf('?')));
+  return request(`./api/v1/${path}`, { ...options, method: 'POST', form });
 }
 
 export interface Point {
@@ -109,36 +118,39 @@ interface Instant {
 
 const number = (text: string) => Number(text.replace('Inf', 'Infinity'));
 
-/** An expression's values at one moment. */
+/** Runs an instant query. */
 export async function query(
   expression: string,
   timeMs: number,
   options: RangeOptions = {},
 ): Promise<Point[]> {
   const params = { query: expression, time: timeMs / 1e3, ...options.with };
-  const answer = await get<Instant>('query', params, options);
-  if (answer.resultType === 'scalar') {
-    const [, value] = answer.result as [number, string];
+  const response = await get<Instant>('query', params, options);
+  if (response.resultType === 'scalar') {
+    const [, value] = response.result as [number, string];
     return [{ labels: {}, value: number(value) }];
   }
-  const series = answer.result as { metric: Labels; value?: [number, string] }[];
+  const series = response.result as { metric: Labels; value?: [number, string] }[];
   return series.flatMap(({ metric, value }) => (value ? [{ labels: metric, value: number(value[1]) }] : []));
 }
 
 export interface Loaded<T> {
-  /** The last answer; it stays while the next one is on its way. */
+  /** The last result. It is kept while the next request is running. */
   data?: T;
   error?: ApiError;
   loading: boolean;
 }
 
-/** Asks when `key` changes, and stops asking when the component goes. An undefined key asks nothing. */
-export function useAnswer<T>(key: string | undefined, fetch: (signal: AbortSignal) => Promise<T>): Loaded<T> {
+/** Calls `fetch` whenever `key` changes, and aborts it on unmount. An undefined key fetches nothing. */
+export function useRequest<T>(
+  key: string | undefined,
+  fetch: (signal: AbortSignal) => Promise<T>,
+): Loaded<T> {
   const [state, setState] = useState<Loaded<T>>({ loading: key !== undefined });
-  const asked = useStore(round);
+  const requested = useStore(refreshCount);
   const latest = useRef(fetch);
   latest.current = fetch;
-  // At once: the node works while the browser paints.
+  // A layout effect sends the request before the browser paints.
   useLayoutEffect(() => {
     if (key === undefined) return setState({ loading: false });
     const stop = new AbortController();
@@ -150,11 +162,11 @@ export function useAnswer<T>(key: string | undefined, fetch: (signal: AbortSigna
       (error) => {
         if (stop.signal.aborted) return;
         const known = error instanceof ApiError ? error : new ApiError(0, String(error?.message ?? error));
-        // What was there stays on screen, next to the error.
+        // Keep the previous result on screen next to the error.
         setState((before) => ({ ...before, error: known, loading: false }));
       },
     );
     return () => stop.abort();
-  }, [key, asked]);
+  }, [key, requested]);
   return state;
 }

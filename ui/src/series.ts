@@ -1,4 +1,4 @@
-// Series by what tells them apart.
+// Names of series for legends and tables.
 
 import type { Labels } from './api';
 
@@ -15,7 +15,7 @@ export function differing(all: Labels[]): string[] {
   return [...found].sort((a, b) => Number(b === '__name__') - Number(a === '__name__') || (a < b ? -1 : 1));
 }
 
-/** In a few words: the value of the one label that differs, or `a=1 b=2`. */
+/** A short name: the value of the only label that differs, or `a=1 b=2`. */
 export function shortName(labels: Labels, by: string[]): string {
   const [only] = by;
   if (only === undefined)
@@ -23,19 +23,19 @@ export function shortName(labels: Labels, by: string[]): string {
   if (by.length === 1) return labels[only] ?? `no ${only}`;
   const name = labels['__name__'] && by.includes('__name__') ? [labels['__name__']] : [];
   const rest = by.filter((label) => label !== '__name__' && labels[label] !== undefined);
-  return [...name, ...rest.map((label) => `${label}=${labels[label]}`)].join(' ') || 'the rest';
+  return [...name, ...rest.map((label) => `${label}=${labels[label]}`)].join(' ') || 'other';
 }
 
-/** As PromQL writes it. */
+/** The series in PromQL notation. */
 export function fullName(labels: Labels): string {
   const { __name__: metric = '', ...rest } = labels;
   const pairs = Object.entries(rest).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
   return pairs.length > 0 || !metric ? `${metric}{${pairs.join(', ')}}` : metric;
 }
 
-/** Cuts what is too long to be read; the middle says least. */
-export function shortened(text: string, most: number): string {
-  if (text.length <= most) return text;
-  const half = Math.floor((most - 1) / 2);
+/** Shortens a long text in the middle, which usually says least. */
+export function shortened(text: string, max: number): string {
+  if (text.length <= max) return text;
+  const half = Math.floor((max - 1) / 2);
   return `${text.slice(0, half)}…${text.slice(-half)}`;
 }

@@ -1,22 +1,22 @@
-// Labels below a chart; a click splits the chart by one. The address keeps which.
+// The labels below a chart. Clicking one splits the chart by it, and the choice is stored in the URL.
 
-import { change, usePlace } from './place';
+import { setParams, useUrlState } from './url_state';
 
-/** The label that the chart of this title is split by. */
-export const useSplit = (title: string) => usePlace().params.get(`by.${title}`) ?? undefined;
+/** The label by which the chart with this title is split. */
+export const useSplit = (title: string) => useUrlState().params.get(`by.${title}`) ?? undefined;
 
 export function Split({ title, labels, by }: { title: string; labels: string[]; by: string | undefined }) {
   if (labels.length === 0) return null;
   return (
     <p class="split faint">
-      split by
+      Split by
       {labels.map((label) => (
         <button
           key={label}
           type="button"
           class="link"
           aria-pressed={label === by}
-          onClick={() => change({ [`by.${title}`]: label === by ? undefined : label })}
+          onClick={() => setParams({ [`by.${title}`]: label === by ? undefined : label })}
         >
           {label}
         </button>

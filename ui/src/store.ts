@@ -1,13 +1,13 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
 
-/** Draws again when a value outside of components has changed. */
+/** Renders the component again when a value outside of it changes. */
 export function useSyncExternalStore<T>(listeners: Set<() => void>, value: () => T): T {
   const [, draw] = useState({});
   const drawn = value();
   useLayoutEffect(() => {
     const listener = () => draw({});
     listeners.add(listener);
-    // It may have changed between drawing and here.
+    // The value may have changed between the render and this effect.
     if (!Object.is(value(), drawn)) listener();
     return () => {
       listeners.delete(listener);

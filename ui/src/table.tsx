@@ -1,21 +1,21 @@
-// Tables that stay quick with tens of thousands of rows: only what is seen is in the document.
+// A sortable table that stays fast with tens of thousands of rows, because it renders only the visible ones.
 
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 
-/** As the styles have it. */
+/** Must match the row height in the styles. */
 const ROW_PX = 34;
-/** Rows beyond both edges, so that scrolling shows no holes. */
-const SPARE = 6;
+/** Extra rows above and below the visible ones, so that scrolling shows no gaps. */
+const OVERSCAN_ROWS = 6;
 
 export interface Column<Row> {
   title: string;
   cell: (row: Row) => ComponentChildren;
-  /** What the column is sorted by; without it, it isn't. */
+  /** The sort key. A column without one can't be sorted. */
   by?: (row: Row) => number | string;
-  /** Figures stand on the right. */
+  /** Numeric columns are aligned to the right. */
   figures?: boolean;
-  /** Left out where there is no room. */
+  /** Hidden on narrow screens. */
   wide?: boolean;
 }
 
@@ -23,7 +23,7 @@ export interface TableProps<Row> {
   caption: string;
   columns: Column<Row>[];
   rows: Row[];
-  /** The column that it is sorted by at first, and whether the highest come first. */
+  /** The initial sort column, and whether the order is descending. */
   sorted?: { column: number; down: boolean };
   onRow?: (row: Row, event: MouseEvent | KeyboardEvent) => void;
   isMarked?: (row: Row) => boolean;
@@ -33,7 +33,7 @@ export interface TableProps<Row> {
 function compare(a: number | string, b: number | string): number {
   if (typeof a === 'string' || typeof b === 'string')
     return String(a).localeCompare(String(b), 'en', { numeric: true });
-  // What is no number stands last, however it is sorted.
+  // NaN sorts below every number.
   if (Number.isNaN(a) || Number.isNaN(b))
     return Number.isNaN(a) && Number.isNaN(b) ? 0 : Number.isNaN(a) ? -1 : 1;
   return a < b ? -1 : a > b ? 1 : 0;
@@ -58,8 +58,8 @@ function Heading<Row>(props: {
   );
 }
 
-/** Arrows go from row to row, so that Tab needn't pass them all. Enter chooses one. */
-function steer(event: KeyboardEvent, choose: () => void) {
+/** Arrow keys move between rows, so that Tab can skip the table. Enter selects a row. */
+function handleKey(event: KeyboardEvent, choose: () => void) {
   const row = event.currentTarget as HTMLElement;
   if (event.key === 'Enter' || event.key === ' ') choose();
   else if (event.key === 'ArrowDown') (row.nextElementSibling as HTMLElement | null)?.focus();
@@ -77,11 +77,11 @@ export function Table<Row>(props: TableProps<Row>) {
     if (!by) return rows;
     const sign = sorted.down ? -1 : 1;
     return [...rows].sort((a, b) => sign * compare(by(a), by(b)));
-    // Columns are made anew with each drawing, and mean the same.
+    // `columns` is not a dependency: every render creates an equivalent array.
   }, [rows, sorted]);
   const isLong = rows.length > 60;
-  const first = isLong ? Math.max(0, Math.min(rows.length, Math.floor(top / ROW_PX)) - SPARE) : 0;
-  const shown = isLong ? Math.ceil(maxHeight / ROW_PX) + 2 * SPARE : rows.length;
+  const first = isLong ? Math.max(0, Math.min(rows.length, Math.floor(top / ROW_PX)) - OVERSCAN_ROWS) : 0;
+  const shown = isLong ? Math.ceil(maxHeight / ROW_PX) + 2 * OVERSCAN_ROWS : rows.length;
   const below = Math.max(0, rows.length - first - shown);
   const sort = (column: number) =>
     setSorted((before) => ({
@@ -119,7 +119,7 @@ export function Table<Row>(props: TableProps<Row>) {
               aria-current={isMarked?.(row) || undefined}
               tabIndex={onRow && (at === 0 ? 0 : -1)}
               onClick={(event) => onRow?.(row, event)}
-              onKeyDown={onRow && ((event) => steer(event, () => onRow(row, event)))}
+              onKeyDown={onRow && ((event) => handleKey(event, () => onRow(row, event)))}
             >
               {columns.map(({ title, cell, figures, wide }) => (
                 <td key={title} class={`${figures ? 'figures' : ''} ${wide ? 'wide' : ''}`}>

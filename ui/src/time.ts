@@ -1,7 +1,8 @@
-// Times as people write them and read them: relative or absolute, 24 hours, in the browser's zone or UTC.
+// Parsing and formatting of times and durations. Times are relative or absolute, in the browser's time zone or UTC.
 
-import { change, now, usePlace } from './place';
+import { ROUTES } from './routes';
 import { useStore } from './store';
+import { now, setParams, useUrlState } from './url_state';
 
 const UNITS: Record<string, number> = {
   ms: 1,
@@ -13,7 +14,7 @@ const UNITS: Record<string, number> = {
   y: 365 * 86_400e3,
 };
 
-/** `1h30m` in milliseconds; undefined if it is no duration. */
+/** Parses a duration such as `1h30m` into milliseconds, or returns undefined. */
 export function durationMs(text: string): number | undefined {
   if (!/^(\d+(\.\d+)?(ms|[smhdwy]))+$/.test(text)) return undefined;
   let total = 0;
@@ -37,7 +38,7 @@ export function durationText(ms: number): string {
   return text;
 }
 
-/** `now`, `now-6h`, `2026-12-21 14:05`, `14:05`, or one of them with a duration taken off or added. */
+/** Parses `now`, `2026-12-21 14:05` or `14:05`, optionally plus or minus a duration, as in `now-6h`. */
 export function timeMs(text: string, nowMs: number, utc: boolean): number | undefined {
   const trimmed = text.trim();
   const moved = /^(.+?)\s*([+-])\s*((?:\d+(?:\.\d+)?(?:ms|[smhdwy]))+)$/.exec(trimmed);
@@ -59,7 +60,7 @@ export function timeMs(text: string, nowMs: number, utc: boolean): number | unde
   const whole = iso.length === 10 ? `${iso}T00:00` : iso;
   const parsed = Date.parse(zoned || !utc ? whole : `${whole}Z`);
   if (Number.isNaN(parsed)) return undefined;
-  // A time of today that is yet to come was yesterday.
+  // A time of day that is still in the future means yesterday.
   return clock && parsed > nowMs ? parsed - 86_400e3 : parsed;
 }
 
@@ -68,7 +69,7 @@ export interface Span {
   toMs: number;
 }
 
-/** `now-6h to now`; undefined if it can't be read. */
+/** Parses a time range, or returns undefined if it is invalid or empty. */
 export function spanOf(from: string, to: string, nowMs: number, utc: boolean): Span | undefined {
   const toMs = timeMs(to, nowMs, utc);
   const fromMs = timeMs(from, nowMs, utc);
@@ -96,7 +97,7 @@ export function clockText(ms: number, utc: boolean): string {
   return `${minute}:${second}`;
 }
 
-/** As it can be typed again. */
+/** Formats a time so that `timeMs` can parse it again. */
 export function timeText(ms: number, utc: boolean): string {
   const { day, minute, second } = parts(ms, utc);
   return `${day} ${minute}${second === '00' ? '' : `:${second}`}`;
@@ -116,27 +117,27 @@ export function lengthText(ms: number): string {
 }
 
 export interface TimeRange extends Span {
-  /** As it stands in the address. */
+  /** The start as it is written in the URL. */
   from: string;
   to: string;
   utc: boolean;
 }
 
-/** The time that all charts of the view show. */
+/** The time range of all charts in the view. */
 export function useTimeRange(): TimeRange {
-  const { view, params } = usePlace();
+  const { view, params } = useUrlState();
   const nowMs = useStore(now);
   const utc = params.get('tz') === 'utc';
-  const from = params.get('from') ?? (view === 'changes' ? 'now-6h' : 'now-1h');
+  const from = params.get('from') ?? ROUTES[view].from ?? 'now-1h';
   const to = params.get('to') ?? 'now';
   const span = spanOf(from, to, nowMs, utc) ?? { fromMs: nowMs - 3_600e3, toMs: nowMs };
   return { ...span, from, to, utc };
 }
 
-/** Shows another span. Each is an entry of the history, so Back undoes it. */
+/** Changes the time range. This adds a history entry, so the Back button undoes it. */
 export function zoomTo({ fromMs, toMs }: Span) {
-  // At least 10 s: charts are for people.
+  // Zoom in no further than 10 s.
   const grow = Math.max(0, (10e3 - (toMs - fromMs)) / 2);
   const iso = (ms: number) => new Date(Math.round(ms / 1e3) * 1e3).toISOString().replace('.000', '');
-  change({ from: iso(fromMs - grow), to: iso(toMs + grow) });
+  setParams({ from: iso(fromMs - grow), to: iso(toMs + grow) });
 }

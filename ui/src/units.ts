@@ -5,10 +5,10 @@ export type Unit = 'plain' | 'bytes' | 'bytes/s' | 'seconds' | 'ratio' | '/s' | 
 const LARGE = ['', 'k', 'M', 'G', 'T', 'P', 'E'];
 const BINARY = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'];
 
-/** Three significant digits, without zeros at the end. */
+/** Formats with three significant digits and no trailing zeros. */
 function digits(value: number): string {
-  const places = Math.max(0, 2 - Math.floor(Math.log10(Math.max(1, Math.abs(value)))));
-  const text = value.toFixed(places);
+  const indexes = Math.max(0, 2 - Math.floor(Math.log10(Math.max(1, Math.abs(value)))));
+  const text = value.toFixed(indexes);
   return text.includes('.') ? text.replace(/\.?0+$/, '') : text;
 }
 
@@ -36,8 +36,8 @@ function seconds(value: number): string {
   return `${digits(value / 86_400)} d`;
 }
 
-/** A value for people. What is no number is named. */
-export function show(value: number, unit: Unit = 'plain'): string {
+/** Formats a value with its unit. */
+export function formatValue(value: number, unit: Unit = 'plain'): string {
   if (Number.isNaN(value)) return 'NaN';
   if (!Number.isFinite(value)) return value > 0 ? '+Inf' : '−Inf';
   const text = shown(value, unit);
@@ -57,29 +57,31 @@ function shown(value: number, unit: Unit): string {
     case '/s':
       return value === 0 ? '0/s' : `${scaled(value, 1000, LARGE, '')}/s`;
     case 'time':
-      // Null beyond the dates that there are.
+      // `toJSON` returns null for a date that is out of range.
       return new Date(value * 1e3).toJSON()?.slice(0, 16).replace('T', ' ') ?? shown(value, 'plain');
     default:
       return value === 0 ? '0' : scaled(value, 1000, LARGE, '');
   }
 }
 
-/** What an expression's values are measured in, as far as the names in it tell. */
-export function unitOf(expression: string, answer: { heat?: unknown } = {}): Unit {
+/** Guesses the unit of a query's values from the metric names in it. */
+export function unitOf(expression: string, response: { heat?: unknown; rows: { max: number }[] }): Unit {
   const isRate = /\b(i?rate|deriv)\s*\(/.test(expression);
   // A histogram's name tells the unit of its bounds; its values are counts.
-  if (answer.heat) return isRate ? '/s' : 'plain';
+  if (response.heat) return isRate ? '/s' : 'plain';
   const isCount = /^\s*(count|group|absent|changes|resets)\b/.test(expression);
   if (isCount || /[*/]/.test(expression.replace(/"[^"]*"|\[[^\]]*\]/g, ''))) return 'plain';
   if (/histogram_quantile/.test(expression)) return /_seconds/.test(expression) ? 'seconds' : 'plain';
   if (/_bytes(_total|_sum|_bucket)?\b/.test(expression)) return isRate ? 'bytes/s' : 'bytes';
   if (/_ratio\b/.test(expression)) return 'ratio';
-  if (/_timestamp_seconds|_time_seconds\b/.test(expression)) return 'time';
+  if (/_timestamp_seconds/.test(expression)) return 'time';
+  // A boot time is a timestamp, but a response time is a duration. Only the values tell them apart.
+  if (/_time_seconds\b/.test(expression) && response.rows.some(({ max }) => max > 1e8)) return 'time';
   if (/_seconds(_total|_sum)?\b/.test(expression)) return isRate ? 'plain' : 'seconds';
   return isRate ? '/s' : 'plain';
 }
 
-/** What the bounds of a histogram's buckets are measured in. */
+/** Guesses the unit of a histogram's bucket bounds. */
 export function boundUnitOf(expression: string): Unit {
   if (/_seconds/.test(expression)) return 'seconds';
   return /_bytes/.test(expression) ? 'bytes' : 'plain';
@@ -91,6 +93,6 @@ export function count(value: number): string {
 }
 
 /** `1 node`, `2 nodes`. */
-export function many(value: number, one: string, more = `${one}s`): string {
+export function plural(value: number, one: string, more = `${one}s`): string {
   return `${count(value)} ${value === 1 ? one : more}`;
 }

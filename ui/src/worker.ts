@@ -1,12 +1,12 @@
-// Reads large answers, so that the page can be used meanwhile.
+// Parses large responses off the main thread, so that the web UI stays responsive.
 
-import { fromText, type Grid, type Wanted } from './matrix';
+import { fromText, type Grid, type MatrixOptions } from './matrix';
 
 export interface Job {
   id: number;
   bytes: ArrayBuffer;
   grid: Grid;
-  wanted: Wanted;
+  wanted: MatrixOptions;
 }
 
 self.onmessage = ({ data }: MessageEvent<Job>) => {

@@ -3,17 +3,17 @@
 import { COUNTRIES, OUTLINE } from 'virtual:atlas';
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { useWidth } from './chart';
-import { LOCATION_LABELS, locationOf } from './located';
+import { IconButton } from './components';
+import { LOCATION_LABELS, locationOf } from './location';
 import type { Row } from './matrix';
-import { IconButton } from './parts';
-import { useSettling } from './place';
 import { project, WORLD, type XY } from './projection';
 import { differing, shortened, shortName } from './series';
 import { type Column, Table } from './table';
-import { count, show, type Unit } from './units';
+import { count, formatValue, type Unit } from './units';
+import { useDebouncedParam } from './url_state';
 
-const MOST_DOTS = 1_000;
-const MOST_ZOOM = 16;
+const MAX_DOTS = 1_000;
+const MAX_ZOOM = 16;
 const ARROWS_PX: Record<string, XY> = {
   ArrowLeft: [-40, 0],
   ArrowRight: [40, 0],
@@ -24,7 +24,7 @@ const ARROWS_PX: Record<string, XY> = {
 export interface WorldProps {
   rows: Row[];
   unit: Unit;
-  /** The parameter of the address that keeps which part of the world is seen. */
+  /** The URL parameter that stores the zoom and the centre of the map. */
   param: string;
 }
 
@@ -36,7 +36,7 @@ interface Dot {
 
 const sizeOf = ({ value }: Dot) => (Number.isFinite(value) ? Math.abs(value) : 0);
 
-/** The largest first, so that they cover no others. */
+/** Sorts the largest dots first, so that they don't cover smaller ones. */
 function dotsOf(rows: Row[]): Dot[] {
   const countries = new Intl.DisplayNames('en', { type: 'region' });
   const by = differing(rows.map(({ labels }) => labels)).filter((label) => !LOCATION_LABELS.includes(label));
@@ -45,57 +45,57 @@ function dotsOf(rows: Row[]): Dot[] {
     const own = by.some((label) => label in labels) ? shortName(labels, by) : '';
     if (Array.isArray(location)) return { name: own || location.join(', '), value, at: project(...location) };
     const country = location ? countries.of(location) : labels['country'];
-    const name = [country, own].filter(Boolean).join(' · ') || 'the rest';
+    const name = [country, own].filter(Boolean).join(' · ') || 'other';
     return { name, value, at: COUNTRIES[location ?? ''] };
   });
   return dots.sort((a, b) => sizeOf(b) - sizeOf(a));
 }
 
-/** The zoom, and the point of the map that is in the middle. */
-type Sight = [number, number, number];
+/** The zoom factor and the centre of the map. */
+type Viewport = [number, number, number];
 
-/** Never beyond the edges, whatever the address says. */
-function bounded([wanted, x, y]: number[]): Sight {
-  const zoom = Math.min(MOST_ZOOM, Math.max(1, wanted || 1));
+/** Clamps the viewport to the map, whatever the URL contains. */
+function bounded([wanted, x, y]: number[]): Viewport {
+  const zoom = Math.min(MAX_ZOOM, Math.max(1, wanted || 1));
   const within = (size: number, at = 0) =>
     Math.min(size - size / zoom / 2, Math.max(size / zoom / 2, at || 0));
   return [zoom, within(WORLD.width, x), within(WORLD.height, y)];
 }
 
-function useSight(param: string) {
-  const [text, setText] = useSettling(param);
-  const look = (wanted: Sight) => {
-    const sight = bounded(wanted);
-    setText(sight[0] === 1 ? '' : sight.map((part) => Number(part.toFixed(2))).join('_'));
+function useViewport(param: string) {
+  const [text, setText] = useDebouncedParam(param);
+  const setViewport = (wanted: Viewport) => {
+    const viewport = bounded(wanted);
+    setText(viewport[0] === 1 ? '' : viewport.map((part) => Number(part.toFixed(2))).join('_'));
   };
-  return [bounded(text.split('_').map(Number)), look] as const;
+  return [bounded(text.split('_').map(Number)), setViewport] as const;
 }
 
 interface EarthProps {
   dots: Dot[];
   unit: Unit;
-  sight: Sight;
-  look: (sight: Sight) => void;
+  viewport: Viewport;
+  setViewport: (viewport: Viewport) => void;
   marked: Dot | undefined;
   mark: (dot: Dot | undefined) => void;
 }
 
-function Earth({ dots, unit, sight: [zoom, x, y], look, marked, mark }: EarthProps) {
+function Earth({ dots, unit, viewport: [zoom, x, y], setViewport, marked, mark }: EarthProps) {
   const [box, widthPx] = useWidth<HTMLDivElement>();
   const held = useRef<XY>([0, 0]);
   const [width, height] = [WORLD.width / zoom, WORLD.height / zoom];
   const pixel = width / (widthPx || 1);
   const largest = Math.max(0, ...dots.map(sizeOf)) || 1;
   const radius = (dot: Dot) => pixel * Math.max(3, (6 + widthPx / 60) * Math.sqrt(sizeOf(dot) / largest));
-  /** What is so many pixels from the middle stays where it is. */
+  /** Zooms around a point, given in pixels from the centre. */
   const zoomBy = (factor: number, [right, down]: XY = [0, 0]) => {
     const [next] = bounded([zoom * factor]);
     const shift = pixel * (1 - zoom / next);
-    look([next, x + right * shift, y + down * shift]);
+    setViewport([next, x + right * shift, y + down * shift]);
   };
   const wheel = (event: WheelEvent) => {
     const edges = box.current?.getBoundingClientRect();
-    // With the whole world in sight, the wheel scrolls on.
+    // When the map is fully zoomed out, the wheel scrolls the view instead.
     if (!edges || (zoom === 1 && event.deltaY >= 0)) return;
     event.preventDefault();
     zoomBy(2 ** (-event.deltaY / 300), [
@@ -106,7 +106,7 @@ function Earth({ dots, unit, sight: [zoom, x, y], look, marked, mark }: EarthPro
   const keys = (event: KeyboardEvent) => {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
     const arrow = ARROWS_PX[event.key];
-    if (arrow) look([zoom, x + arrow[0] * pixel, y + arrow[1] * pixel]);
+    if (arrow) setViewport([zoom, x + arrow[0] * pixel, y + arrow[1] * pixel]);
     else if (['+', '=', '-'].includes(event.key)) zoomBy(event.key === '-' ? 0.5 : 2);
     else return;
     event.preventDefault();
@@ -130,7 +130,7 @@ function Earth({ dots, unit, sight: [zoom, x, y], look, marked, mark }: EarthPro
         }}
         onPointerMove={(event) => {
           if (event.currentTarget.hasPointerCapture(event.pointerId))
-            look([zoom, held.current[0] - event.x * pixel, held.current[1] - event.y * pixel]);
+            setViewport([zoom, held.current[0] - event.x * pixel, held.current[1] - event.y * pixel]);
         }}
       >
         <path d={OUTLINE} />
@@ -151,7 +151,7 @@ function Earth({ dots, unit, sight: [zoom, x, y], look, marked, mark }: EarthPro
       </div>
       {marked && (
         <div class="values value on-right" role="status">
-          <bdi>{shortened(marked.name, 60)}</bdi> <b>{show(marked.value, unit)}</b>
+          <bdi>{shortened(marked.name, 60)}</bdi> <b>{formatValue(marked.value, unit)}</b>
         </div>
       )}
     </div>
@@ -161,12 +161,12 @@ function Earth({ dots, unit, sight: [zoom, x, y], look, marked, mark }: EarthPro
 export function World({ rows, unit, param }: WorldProps) {
   const all = useMemo(() => dotsOf(rows), [rows]);
   const placed = useMemo(() => all.filter(({ at }) => at), [all]);
-  const [sight, look] = useSight(param);
+  const [viewport, setViewport] = useViewport(param);
   const [chosen, mark] = useState<Dot>();
   const marked = all.find((dot) => dot === chosen);
   const columns: Column<Dot>[] = [
     {
-      title: 'Place',
+      title: 'Location',
       by: ({ name }) => name,
       cell: ({ name, at }) => (
         <>
@@ -175,25 +175,25 @@ export function World({ rows, unit, param }: WorldProps) {
         </>
       ),
     },
-    { title: 'Last', figures: true, by: ({ value }) => value, cell: ({ value }) => show(value, unit) },
+    { title: 'Last', figures: true, by: ({ value }) => value, cell: ({ value }) => formatValue(value, unit) },
   ];
   const visit = (dot: Dot) => {
     mark(dot);
-    if (dot.at) look([Math.max(3, sight[0]), ...dot.at]);
+    if (dot.at) setViewport([Math.max(3, viewport[0]), ...dot.at]);
   };
   return (
     <div class="world">
       <div>
-        <Earth dots={placed.slice(0, MOST_DOTS)} {...{ unit, sight, look, marked, mark }} />
+        <Earth dots={placed.slice(0, MAX_DOTS)} {...{ unit, viewport, setViewport, marked, mark }} />
         <p class="help faint">
-          The area of a dot is its last value.
-          {placed.length > MOST_DOTS &&
-            ` The largest ${count(MOST_DOTS)} of ${count(placed.length)} are drawn.`}
+          The area of a dot is proportional to its last value.
+          {placed.length > MAX_DOTS &&
+            ` The largest ${count(MAX_DOTS)} of ${count(placed.length)} are drawn.`}
           {' Outlines: Natural Earth.'}
         </p>
       </div>
       <Table
-        caption="Places"
+        caption="Locations"
         columns={columns}
         rows={all}
         onRow={visit}

@@ -1,4 +1,4 @@
-// Who may see and change what through a browser.
+// Access control as a browser sees it.
 
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
@@ -14,7 +14,7 @@ before(async () => {
     Cluster.start(1, { QUORATE_ENABLE_ADMIN_API: 'true', QUORATE_OWN_METRICS_INTERVAL: '0' }),
     launch(),
   ]);
-  // Charts end with a whole step, so what is new may not be in them yet.
+  // Charts end at a whole step, so a sample of this very moment might not be shown yet.
   cluster.write(`kept 1 ${Date.now() - 60e3}\n`);
 });
 
@@ -23,7 +23,7 @@ after(async () => {
   await cluster?.stop();
 });
 
-/** A page of another origin, on this machine too. */
+/** Serves a page from another origin on this machine. */
 async function foreignPage(test) {
   const server = createServer((_, response) => {
     response.setHeader('content-type', 'text/html');
@@ -38,7 +38,7 @@ async function foreignPage(test) {
   return { origins: [`http://127.0.0.1:${port}`, `http://localhost:${port}`] };
 }
 
-/** What a page can try: status and text, as far as the browser lets it see them. */
+/** Sends a request from a page, and returns as much of the response as the browser exposes. */
 const tries = (page, address, options) =>
   page.evaluate(
     ([to, how]) =>
@@ -57,7 +57,7 @@ const SILENCE = {
   comment: 'quiet',
 };
 
-/** Deletions, writes, silences and rules, as simple requests that browsers send unasked, and as others. */
+/** Tries deletions, writes, silences and rules, both with and without a CORS preflight. */
 async function changesNothing(page, node) {
   const form = { 'Content-Type': 'application/x-www-form-urlencoded' };
   for (const [path, options] of [
@@ -72,12 +72,12 @@ async function changesNothing(page, node) {
     ['/alertmanager/api/v1/alerts', { method: 'POST', body: 'alertmanager_config: a' }],
   ]) {
     const answer = await tries(page, node + path, options);
-    // 0 is an answer that the page may not see.
+    // Status 0 is an opaque response.
     assert.ok(answer.error || [0, 401, 403].includes(answer.status), `${path}: ${JSON.stringify(answer)}`);
   }
 }
 
-/** What a page sees of another one in a frame. */
+/** Returns what a page can read of another page in a frame. */
 const framed = (page, address) =>
   page.evaluate(
     (source) =>
@@ -105,7 +105,7 @@ const kept =
     return answer.data.result.length === 1;
   };
 
-test('a foreign page changes nothing where nobody has to log in', async (t) => {
+test('a foreign page changes nothing when access control is off', async (t) => {
   const { origins } = await foreignPage(t);
   const { page, context } = await open(browser);
   for (const origin of origins) {
@@ -116,9 +116,9 @@ test('a foreign page changes nothing where nobody has to log in', async (t) => {
   await context.close();
 });
 
-test('who has a token logs in; a foreign page reads and changes nothing', async (t) => {
+test('a token logs in, and a foreign page reads and changes nothing', async (t) => {
   const token = cluster.token('test', 'admin@*');
-  const { page, context, troubles } = await open(browser);
+  const { page, context, errors } = await open(browser);
   await until(
     'access control',
     async () => (await fetch(`${cluster.url()}/api/v1/query?query=kept`)).status === 401,
@@ -129,14 +129,14 @@ test('who has a token logs in; a foreign page reads and changes nothing', async 
   await dialog.getByRole('button', { name: 'Log in' }).click();
   await dialog.getByRole('textbox', { name: 'Token' }).waitFor();
   await until(
-    'another question',
+    'another login prompt',
     async () => (await dialog.getByRole('textbox', { name: 'Token' }).inputValue()) === '',
   );
   await dialog.getByRole('textbox', { name: 'Token' }).fill(token);
   await dialog.getByRole('button', { name: 'Log in' }).click();
-  await page.getByRole('heading', { name: /All is well/ }).waitFor();
+  await page.getByRole('heading', { name: /The cluster is healthy/ }).waitFor();
 
-  // As a password it counts too.
+  // The token also works as a password.
   const second = await open(browser);
   await second.page.goto(`${cluster.url()}/explore?q=kept`);
   await second.page.getByRole('button', { name: 'User and password' }).click();
@@ -146,7 +146,8 @@ test('who has a token logs in; a foreign page reads and changes nothing', async 
   await settled(second.page);
   assert.match(await second.page.locator('.facts').innerText(), /^1 series/);
 
-  // In the same browser, beside the tab that is logged in. The browser also knows a password, which it adds by itself.
+  // The foreign page shares the browser with the tab that is logged in. The browser has also cached a password, which
+  // it sends automatically.
   const { origins } = await foreignPage(t);
   const foreign = await context.newPage();
   await foreign.goto(`http://anybody:${token}@${cluster.nodes[0].http}/api/v1/labels`);
@@ -166,10 +167,10 @@ test('who has a token logs in; a foreign page reads and changes nothing', async 
       }
     }
     await changesNothing(foreign, cluster.url());
-    // It can't look into the page either.
+    // It can't read the web UI through a frame either.
     assert.equal(await framed(foreign, cluster.url()), '');
   }
   assert.ok(await kept({ authorization: `Bearer ${token}` })());
-  assert.deepEqual(troubles, []);
+  assert.deepEqual(errors, []);
   await Promise.all([context.close(), second.context.close()]);
 });

@@ -1,24 +1,26 @@
-// Alerts and silences, from three nodes that evaluate rules and tell a receiver.
+// Alerts and silences, against three nodes that evaluate rules and notify a receiver.
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { alarm } from './alarm.mjs';
+import { assertAccessible } from './accessibility.mjs';
+import { raiseAlerts } from './alert_fixture.mjs';
 import { launch, open, settled } from './browser.mjs';
 import { Cluster, QUIET, until } from './cluster.mjs';
-import { assertAccessible } from './looks.mjs';
 
 let browser;
 let cluster;
 let page;
-let troubles;
+let errors;
 
 before(async () => {
   [cluster, browser] = await Promise.all([Cluster.start(3, QUIET), launch()]);
-  await alarm(cluster);
-  ({ page, troubles } = await open(browser));
+  await raiseAlerts(cluster);
+  ({ page, errors } = await open(browser));
   await page.goto(`${cluster.url()}/alerts`);
   await page
-    .getByRole('heading', { name: '2 alerts fire. Notifications of 1 alert fail. 1 rule fails.' })
+    .getByRole('heading', {
+      name: '2 alerts are firing. Notifications are failing for 1 alert. 1 rule is failing.',
+    })
     .waitFor();
   await settled(page);
 });
@@ -35,7 +37,7 @@ async function silence(name) {
   await card(name).getByRole('button', { name: '8h' }).click();
 }
 
-test('what fires stands first, the critical on top, with how each notification stands', async () => {
+test('firing alerts come first, critical ones on top, with the state of each notification', async () => {
   assert.deepEqual(await page.locator('.alert > header h3').allInnerTexts(), [
     'DiskFull',
     'BackupLate',
@@ -43,16 +45,16 @@ test('what fires stands first, the critical on top, with how each notification s
   ]);
   assert.match(
     await card('DiskFull').innerText(),
-    /critical\s*firing for[\s\S]*\/data of db-1:9100 is nearly full[\s\S]*on-call by webhook: delivered/,
+    /critical\s*firing for[\s\S]*\/data of db-1:9100 is nearly full[\s\S]*on-call via webhook: delivered/,
   );
   assert.match(
     await card('BackupLate').innerText(),
-    /firing for 3 hours[\s\S]*tickets by webhook: retrying \(.*400/,
+    /firing for 3 hours[\s\S]*tickets via webhook: retrying \(.*400/,
   );
   assert.match(await card('HighLoad').innerText(), /pending for/);
 });
 
-test('the chart has what is measured, and the threshold as a line across it', async () => {
+test('the chart shows the measured series, and the threshold as a line', async () => {
   const link = await card('DiskFull')
     .getByRole('link', { name: /^Explore/ })
     .getAttribute('href');
@@ -70,9 +72,9 @@ test('the chart has what is measured, and the threshold as a line across it', as
   assert.ok(redShare > 0.4, `${redShare} of the width is red`);
 });
 
-test('a rule that fails says why, at the top and among all rules', async () => {
+test('a failing rule shows its error, at the top and among all rules', async () => {
   assert.match(
-    await page.getByRole('region', { name: 'Rules that fail' }).innerText(),
+    await page.getByRole('region', { name: 'Failing rules' }).innerText(),
     /job:up:wrong in group hosts[\s\S]*duplicate series/,
   );
   await page.getByText('All rules (3)').click();
@@ -82,7 +84,7 @@ test('a rule that fails says why, at the top and among all rules', async () => {
     .waitFor();
 });
 
-test('two clicks silence an alert, and one ends that', async () => {
+test('two clicks silence an alert, and one expires the silence', async () => {
   await silence('DiskFull');
   await card('DiskFull')
     .getByText(/silenced · firing/)
@@ -94,17 +96,19 @@ test('two clicks silence an alert, and one ends that', async () => {
   );
   assert.equal(Math.round((Date.parse(made.endsAt) - Date.parse(made.startsAt)) / 3_600e3), 8);
   await assertAccessible(page, 'alerts');
-  await page.getByRole('button', { name: 'End' }).click();
-  await page.getByText('Nothing is silenced.').waitFor();
+  await page.getByRole('button', { name: 'Expire' }).click();
+  await page.getByText('No active silences.').waitFor();
 });
 
-test('the overview names what is wrong with alerts', async () => {
+test('the overview reports problems with alerts', async () => {
   await page.getByRole('link', { name: 'Overview', exact: true }).click();
   await page
-    .getByRole('heading', { name: '1 critical alert fires. Notifications of 1 alert fail. 1 rule fails.' })
+    .getByRole('heading', {
+      name: '1 critical alert is firing. Notifications are failing for 1 alert. 1 rule is failing.',
+    })
     .waitFor();
-  await assertAccessible(page, 'overview with alarms');
-  await page.getByRole('link', { name: 'See the alerts' }).click();
+  await assertAccessible(page, 'overview with alerts');
+  await page.getByRole('link', { name: 'View alerts' }).click();
   await card('DiskFull').waitFor();
 });
 
@@ -119,7 +123,7 @@ async function post(tenant, labelSets) {
 
 test('links of notifications keep their tenant, their receiver and their matchers', async () => {
   await page.goto(`${cluster.url()}/#/alerts?receiver=tickets`);
-  await page.getByText('1 alert for the receiver tickets').waitFor();
+  await page.getByText('1 alert for receiver tickets').waitFor();
   assert.deepEqual(await page.locator('.alert > header h3').allInnerTexts(), ['BackupLate']);
 
   await page.goto(`${cluster.url()}/tenants/team-a/graph?g0.expr=up`);
@@ -129,7 +133,7 @@ test('links of notifications keep their tenant, their receiver and their matcher
   const link = (filter) =>
     `${cluster.url()}/tenants/team-a/#/silences/new?filter=${encodeURIComponent(filter)}`;
   await page.goto(link('{alertname="OvenCold", oven}'));
-  await page.getByText(/no matchers that can be read/).waitFor();
+  await page.getByText(/no valid matchers/).waitFor();
   await page.goto(link('{alertname=~Oven.*, oven="a, \\"b\\""}'));
   await page.getByRole('region', { name: 'New silence' }).getByRole('button', { name: '1h' }).click();
   await card('OvenCold')
@@ -138,23 +142,23 @@ test('links of notifications keep their tenant, their receiver and their matcher
   assert.equal(await page.getByRole('region', { name: 'New silence' }).count(), 0);
 });
 
-test('a storm hides no critical alert, and a Watchdog is no trouble', async () => {
+test('a storm hides no critical alert, and a Watchdog is not a problem', async () => {
   await post('storm', [{ alertname: 'Watchdog', severity: 'none' }]);
   await page.goto(`${cluster.url()}/?tenant=storm`);
-  await page.getByRole('heading', { name: /^All is well/ }).waitFor();
+  await page.getByRole('heading', { name: /^The cluster is healthy.* No critical alerts\.$/ }).waitFor();
   await post(
     'storm',
     Array.from({ length: 500 }, (_, pod) => ({ alertname: 'PodRestarts', pod: `p${pod}` })),
   );
   await post('storm', [{ alertname: 'DatabaseDown', severity: 'critical' }]);
   await page.goto(`${cluster.url()}/alerts?tenant=storm`);
-  await page.getByText('The 100 most urgent of 502 alerts.').waitFor();
+  await page.getByText('Showing the 100 most urgent of 502 alerts.').waitFor();
   assert.equal(await page.locator('.alert > header h3').first().innerText(), 'DatabaseDown');
   await page.getByRole('searchbox').fill('pod=p499');
   await until('the search', async () => (await page.locator('.alert').count()) === 1);
 });
 
-test('who may only read is asked for another credential, and the silence is made with it', async () => {
+test('a read-only user is asked to log in again, and the silence is then created', async () => {
   const admin = cluster.token('admin', 'admin@*');
   const reader = cluster.token('reader', 'read@*', admin);
   const status = async (token) =>
@@ -174,5 +178,5 @@ test('who may only read is asked for another credential, and the silence is made
   await card('DiskFull')
     .getByText(/silenced · firing/)
     .waitFor();
-  assert.deepEqual(troubles, []);
+  assert.deepEqual(errors, []);
 });

@@ -3,7 +3,7 @@
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { chromium } from 'playwright-core';
-import { PATIENCE_MS } from './cluster.mjs';
+import { TIMEOUT_MS } from './cluster.mjs';
 
 function onPath(...names) {
   for (const name of names) {
@@ -19,14 +19,14 @@ function onPath(...names) {
   throw new Error(`none of ${names.join(', ')} is on PATH; scripts/setup.sh test installs it`);
 }
 
-/** The shell is the same engine without a window's tabs and bars, which take longer to open than the page. */
+/** Prefers the headless shell: it has the same engine and starts much faster. */
 export function launch(flags = []) {
   return chromium.launch({
     executablePath:
       process.env.CHROMIUM ??
       onPath('chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome'),
     args: [
-      // Without a graphics card, the processor would have to act as one.
+      // Without a graphics card, the CPU would have to emulate one.
       '--disable-gpu',
       '--disable-quic',
       '--disable-background-networking',
@@ -37,7 +37,7 @@ export function launch(flags = []) {
   });
 }
 
-/** Asks everything anew, and waits for the answers: a second click would stop the questions of the first. */
+/** Refreshes and waits for the responses, because a second click would abort the requests of the first. */
 export async function refresh(page) {
   await page.getByRole('button', { name: 'Refresh now' }).click();
   await page.waitForFunction(() => !document.querySelector('.loading'));
@@ -46,11 +46,11 @@ export async function refresh(page) {
 const DIST = new URL('../dist/', import.meta.url);
 
 /**
- * With QUORATE_PAGE=dist, the page comes from ui/dist and not from the program, whose headers it keeps: after a change of
- * the page alone, the program needn't be built again.
+ * With QUORATE_UI=dist, files come from ui/dist instead of the binary, but with the binary's headers. A change of the
+ * web UI can then be tested without building the binary again.
  */
 async function fromDist(context) {
-  if (process.env.QUORATE_PAGE !== 'dist') return;
+  if (process.env.QUORATE_UI !== 'dist') return;
   await context.route(
     ({ pathname }) => !/^\/(api|-|alertmanager|metrics$)/.test(pathname),
     async (route) => {
@@ -63,28 +63,28 @@ async function fromDist(context) {
   );
 }
 
-/** A page that keeps what went wrong in it, and every other origin that it asked. */
+/** Opens a page, and records its errors and the origins of its requests. */
 export async function open(browser, { width = 1_024, height = 900, scheme = 'light', ...options } = {}) {
   const context = await browser.newContext({ viewport: { width, height }, colorScheme: scheme, ...options });
-  context.setDefaultTimeout(PATIENCE_MS);
+  context.setDefaultTimeout(TIMEOUT_MS);
   await fromDist(context);
   const page = await context.newPage();
-  const troubles = [];
-  const asked = new Set();
-  page.on('pageerror', (error) => troubles.push(String(error)));
+  const errors = [];
+  const origins = new Set();
+  page.on('pageerror', (error) => errors.push(String(error)));
   page.on('console', (message) => {
-    // The browser notes refused requests by itself; what they mean for the page is looked at there.
+    // The browser logs every failed request. The tests check how the web UI shows those.
     if (message.type() === 'error' && !/Failed to load resource/.test(message.text()))
-      troubles.push(message.text());
+      errors.push(message.text());
   });
-  page.on('request', (request) => asked.add(new URL(request.url()).origin));
-  return { page, context, troubles, asked };
+  page.on('request', (request) => origins.add(new URL(request.url()).origin));
+  return { page, context, errors, origins };
 }
 
-/** Waits until every question is answered and drawn, also those further down, which are asked when they are near. */
+/** Waits until all requests have finished and are rendered. Scrolls to panels that load only when they are visible. */
 export async function settled(page) {
-  await page.evaluate(async (patienceMs) => {
-    const deadline = performance.now() + patienceMs;
+  await page.evaluate(async (timeoutMs) => {
+    const deadline = performance.now() + timeoutMs;
     // Two frames in a row, since a new width is known only after the first.
     for (let calm = 0; calm < 2; ) {
       await new Promise(requestAnimationFrame);
@@ -94,5 +94,5 @@ export async function settled(page) {
       if (performance.now() > deadline) throw new Error(`still waiting for ${waiting?.outerHTML}`);
     }
     scrollTo(0, 0);
-  }, PATIENCE_MS);
+  }, TIMEOUT_MS);
 }

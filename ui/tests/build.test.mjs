@@ -1,4 +1,4 @@
-// What is built: small, the same for everybody, and committed.
+// The build output is small, reproducible and committed.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -16,7 +16,7 @@ const KB = 1_000;
 const compressed = (names) =>
   names.reduce((sum, name) => sum + gzipSync(readFileSync(join(dist, name)), { level: 9 }).length, 0);
 
-test('the first look and the whole page are small', () => {
+test('the first load and the whole web UI are small', () => {
   const first = compressed(['index.html', 'app.js', 'style.css', 'icon.svg']);
   const all = compressed(readdirSync(dist));
   console.log(`first load ${(first / KB).toFixed(1)} kB, everything ${(all / KB).toFixed(1)} kB, compressed`);
@@ -33,14 +33,14 @@ test('dist is what the sources build', () => {
     assert.deepEqual(readdirSync(dist).sort(), readdirSync(out).sort());
     for (const name of readdirSync(out)) {
       const isSame = readFileSync(join(dist, name)).equals(readFileSync(join(out, name)));
-      assert.ok(isSame, `dist/${name} is another one: run \`npm run build\` in ui/ and commit it`);
+      assert.ok(isSame, `dist/${name} is out of date: run \`npm run build\` in ui/ and commit it`);
     }
   } finally {
     rmSync(out, { recursive: true });
   }
 });
 
-test('the licences of what is bundled are beside it', () => {
+test('the licences of bundled packages are listed', () => {
   const text = readFileSync(join(dist, 'licences.txt'), 'utf8');
   for (const name of [
     'preact',

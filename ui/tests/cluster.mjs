@@ -1,4 +1,4 @@
-// Real nodes for tests: `quorate dev` with a folder of its own, on free ports. They end with the test.
+// Real nodes for tests: `quorate dev` in a temporary directory, on free ports.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -8,18 +8,18 @@ import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 
-/** How long anything may take on a machine that is busy. */
-export const PATIENCE_MS = 120_000;
+/** The timeout of every wait, long enough for a busy machine. */
+export const TIMEOUT_MS = 120_000;
 
 const target = process.env.CARGO_TARGET_DIR ?? join(homedir(), '.cache/quorate/target');
 export const QUORATE = process.env.QUORATE_BIN ?? join(target, 'debug/quorate');
 
-/** Settings of a cluster that stores nothing by itself. */
+/** Settings for a cluster that writes no series of its own. */
 export const QUIET = { QUORATE_OWN_METRICS_INTERVAL: '0', QUORATE_ALERTING_RULE_FILES: '' };
 
-/** Waits until `look` finds something. */
+/** Waits until `look` returns a truthy value. */
 export async function until(what, look) {
-  const deadline = Date.now() + PATIENCE_MS;
+  const deadline = Date.now() + TIMEOUT_MS;
   let last = '';
   while (Date.now() < deadline) {
     try {
@@ -30,7 +30,7 @@ export async function until(what, look) {
     }
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
-  throw new Error(`${what} took more than ${PATIENCE_MS / 1e3} s${last}`);
+  throw new Error(`${what} took more than ${TIMEOUT_MS / 1e3} s${last}`);
 }
 
 /** Addresses that stay free if nothing else listens at `host`. */
@@ -46,7 +46,7 @@ export class Cluster {
   /** Settings are environment variables. */
   static async start(nodes, settings = {}) {
     if (!existsSync(QUORATE)) throw new Error(`${QUORATE} is missing; build it with \`make build\``);
-    const dir = await mkdtemp(join(tmpdir(), 'quorate-page-'));
+    const dir = await mkdtemp(join(tmpdir(), 'quorate-ui-'));
     const args = ['dev', '--no-collector', '--json', '--nodes', String(nodes), '--dir', dir];
     const env = { ...process.env, QUORATE_DISK_RESERVE_BYTES: '1MiB', ...settings };
     const child = spawn(QUORATE, args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
@@ -79,14 +79,14 @@ export class Cluster {
     return (await fetch(this.url() + path)).json();
   }
 
-  /** Makes a token. The first one turns access control on, and is needed for more. */
+  /** Creates a token. The first one turns access control on, and is needed to create more. */
   token(name, role, admin) {
-    const said = this.run(
+    const output = this.run(
       ['access', 'token', 'create', name, '--role', role],
       '',
       admin ? { QUORATE_TOKEN: admin } : {},
     );
-    return said.trim().split(/\s+/).at(-1);
+    return output.trim().split(/\s+/).at(-1);
   }
 
   /** Stores lines of Prometheus's text format. */

@@ -1,8 +1,8 @@
-// Series to look at: three hosts of which one is busy, and what hurts.
+// Test series: three hosts of which one is busy, and edge cases.
 
 const STEP_S = 15;
 
-/** Labels that somebody else has chosen. */
+/** Label values that could break the layout or inject markup. */
 export const HTML = '<img src=x onerror="window.harmed=true">';
 export const LONG = 'x'.repeat(2_000);
 export const ARABIC = 'خادم قاعدة البيانات';
@@ -12,7 +12,7 @@ function* times(endMs, minutes) {
   for (let at = end - minutes * 60; at <= end; at += STEP_S) yield at;
 }
 
-/** Always the same, and different for every place. */
+/** A deterministic wave with a different phase for each index. */
 const wave = (at, place, minutes) => Math.sin((at / 60 / minutes) * 2 * Math.PI + place * 1.7);
 
 /**
@@ -61,10 +61,10 @@ export function hosts(endMs, minutes = 60) {
   return `${lines.join('\n')}\n`;
 }
 
-/** Gaps, what is no number, resets, one sample alone, and labels that could do harm. */
-export function hurting(endMs) {
+/** Gaps, values that are not finite, resets, a single sample, and hostile labels. */
+export function edgeCases(endMs) {
   const lines = [];
-  const put = (labels, value, at) => lines.push(`hurting{${labels}} ${value} ${at * 1e3}`);
+  const put = (labels, value, at) => lines.push(`edge_cases{${labels}} ${value} ${at * 1e3}`);
   for (const at of times(endMs, 40)) {
     const minute = Math.floor(at / 60);
     if (minute % 20 < 10) put('kind="gaps"', 3, at);
@@ -86,8 +86,8 @@ export function hurting(endMs) {
   return `${lines.join('\n')}\n`;
 }
 
-/** So many series over 20 minutes. */
-export function crowd(endMs, series = 1_000) {
+/** Many series over 20 minutes. */
+export function manySeries(endMs, series = 1_000) {
   const lines = [];
   for (const at of times(endMs, 20)) {
     if (at % 60 !== 0) continue;
@@ -97,7 +97,7 @@ export function crowd(endMs, series = 1_000) {
   return `${lines.join('\n')}\n`;
 }
 
-/** Series with places in all three ways, and two whose places don't exist. */
+/** Series with all three kinds of location labels, and two with invalid locations. */
 export function located(endMs) {
   const series = {
     'visitors{country="US"}': 900,
@@ -117,8 +117,8 @@ export function located(endMs) {
     .join('');
 }
 
-/** An hour of what the overview draws, as if three more nodes had stored what `metrics` has. */
-export function ownPast(endMs, metrics) {
+/** An hour of history for the overview's charts, as if three more nodes had stored the counters in `metrics`. */
+export function ownHistory(endMs, metrics) {
   const drawn =
     /^(quorate_(?:received_samples_total|(?:log_sync|http_request_duration)_seconds_bucket))\{(.*)\} (\d+)$/gm;
   const lines = [];

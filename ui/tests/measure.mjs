@@ -1,15 +1,15 @@
-// How quick the page is, with the bounds that it should keep on an idle machine: npm run measure
+// Measures the speed of the web UI against the limits that it should keep on an idle machine: npm run measure
 
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { launch, open, settled } from './browser.mjs';
 import { Cluster } from './cluster.mjs';
-import { crowd, hosts, ownPast } from './data.mjs';
+import { hosts, manySeries, ownHistory } from './data.mjs';
 
 const ROUNDS = 5;
 /** One refresh of the overview's charts. */
 const WATCH_MS = 30_000;
-/** By the name of its link, what a view has when it shows data. */
+/** For the title of each view, a selector that matches once it shows data. */
 const SHOWN = {
   Hosts: '.view-hosts td .sparkline',
   Changes: '.view-changes canvas',
@@ -17,14 +17,14 @@ const SHOWN = {
   Cardinality: '.bars',
   Map: '.spots',
   Alerts: '.view-alerts h1',
-  Explore: '.questions .faint',
+  Explore: '.queries .faint',
   Overview: '.view-overview:has(.card) canvas',
 };
 let missed = 0;
 
 const median = (values) => [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)];
 
-function tell(what, value, bound, unit = 'ms') {
+function report(what, value, bound, unit = 'ms') {
   const isKept = value <= bound;
   if (!isKept) missed++;
   console.log(
@@ -32,7 +32,10 @@ function tell(what, value, bound, unit = 'ms') {
   );
 }
 
-/** In the page: milliseconds from the navigation, or from a click on a link, to the frame after something is there. */
+/**
+ * Runs in the browser. Returns the milliseconds from the navigation, or from a click on `link`, until `selector` is
+ * painted.
+ */
 async function drawn([selector, link]) {
   const deadline = performance.now() + 10_000;
   const begun = link ? performance.now() : 0;
@@ -44,7 +47,7 @@ async function drawn([selector, link]) {
 }
 
 /** Each round has a new profile: nothing is cached or compiled, and each view is seen for the first time. */
-async function firstLooks(browser, cluster) {
+async function firstLoads(browser, cluster) {
   const first = [];
   const changes = Object.entries(SHOWN).map(([link, selector]) => ({ link, selector, times: [] }));
   for (let round = 0; round < ROUNDS; round++) {
@@ -57,33 +60,33 @@ async function firstLooks(browser, cluster) {
     }
     await context.close();
   }
-  tell('first chart, cold', median(first), 1_000);
-  for (const { link, times } of changes) tell(`change of view to ${link}`, median(times), 300);
+  report('first chart, cold', median(first), 1_000);
+  for (const { link, times } of changes) report(`change of view to ${link}`, median(times), 300);
 }
 
-async function largeAnswer(browser, cluster, endMs) {
+async function largeResult(browser, cluster, endMs) {
   const { page, context } = await open(browser, { width: 1_920 });
   await page.addInitScript(() => {
-    // Browsers don't tell of shorter tasks.
+    // Browsers don't report shorter tasks.
     window.longest = 50;
     new PerformanceObserver((list) => {
       for (const { duration } of list.getEntries()) window.longest = Math.max(window.longest, duration);
     }).observe({ type: 'longtask', buffered: true });
   });
   const to = Math.floor(endMs / 1e3);
-  // Values that differ at every step are more work than a stair.
+  // Values that change at every step are more work to draw than flat lines.
   const query = encodeURIComponent('crowd + 3 * sin(crowd * time())');
   await page.goto(`${cluster.url()}/explore?q=${query}&from=${to - 999}&to=${to}`);
   await settled(page);
-  assert.match(await page.locator('.facts').innerText(), /of 1\s000 series.* every 1s/);
+  assert.match(await page.locator('.facts').innerText(), /of 1\s000 series.* step 1s/);
   await page.evaluate(drawn, ['.chart canvas']);
   const chart = await page.locator('.u-over').boundingBox();
   const begun = performance.now();
   // Each move waits for its frame.
   for (let at = 0; at < 40; at++) await page.mouse.move(chart.x + 20 + at * 30, chart.y + 60);
   const moveMs = (performance.now() - begun) / 40;
-  tell('longest task with 1,000 series of 1,000 steps', await page.evaluate(() => window.longest), 200);
-  tell('a move of the mouse over them', moveMs, 50);
+  report('longest task with 1,000 series of 1,000 steps', await page.evaluate(() => window.longest), 200);
+  report('a move of the mouse over them', moveMs, 50);
   await context.close();
 }
 
@@ -97,25 +100,26 @@ async function watching(browser, cluster) {
     await sleep(WATCH_MS);
     return (((await used()) - before) / (WATCH_MS / 1e3)) * 100;
   };
-  // For so long after a query, a node asks leaders more often how fresh it is. That counts as the page's cost.
+  // After a query, a node checks its freshness with the leaders more often for a while. Wait for that to end, so that
+  // it counts as a cost of the web UI.
   await sleep(10_000);
   const idle = await percent();
   const { page } = await open(browser, { height: 1_200 });
   await page.goto(cluster.url());
   await settled(page);
-  tell(
+  report(
     `an open overview, beyond the node's own ${idle.toFixed(2)} %`,
     (await percent()) - idle,
     1,
     '% of a core',
   );
-  // The worst moment: the page has just asked.
+  // The worst case: the status has just been polled.
   await page.waitForResponse(/status\/cluster/);
   const begun = performance.now();
   cluster.kill(1);
   cluster.kill(2);
-  await page.evaluate(drawn, ['.verdict.bad']);
-  tell('the overview says that two of three nodes are killed', performance.now() - begun, 5_000);
+  await page.evaluate(drawn, ['.health.bad']);
+  report('the overview says that two of three nodes are killed', performance.now() - begun, 5_000);
 }
 
 // Without rules, which would run in one of the two times that are compared and not in the other.
@@ -123,12 +127,12 @@ const cluster = await Cluster.start(3, { QUORATE_ALERTING_RULE_FILES: '' });
 const browser = await launch();
 try {
   const endMs = Date.now();
-  cluster.write(hosts(endMs) + crowd(endMs));
+  cluster.write(hosts(endMs) + manySeries(endMs));
   await cluster.json('/api/v1/query?query=up');
   await cluster.json('/api/v1/query_range?query=up&start=0&end=1&step=1');
-  cluster.write(ownPast(endMs, await (await fetch(`${cluster.url()}/metrics`)).text()));
-  await firstLooks(browser, cluster);
-  await largeAnswer(browser, cluster, endMs);
+  cluster.write(ownHistory(endMs, await (await fetch(`${cluster.url()}/metrics`)).text()));
+  await firstLoads(browser, cluster);
+  await largeResult(browser, cluster, endMs);
   await watching(browser, cluster);
 } finally {
   await browser.close();

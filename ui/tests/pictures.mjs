@@ -1,18 +1,18 @@
-// Takes the picture of the README, from three nodes that get samples: npm run pictures
+// Takes the screenshot for the README, from three nodes under load: npm run pictures
 
 import { fileURLToPath } from 'node:url';
 import { launch, open, settled } from './browser.mjs';
 import { Cluster, until } from './cluster.mjs';
 
 const FILE = fileURLToPath(new URL('../../docs/images/ui.png', import.meta.url));
-/** So long nodes write down how they are, so that charts have a past. */
+/** How long the nodes record their metrics before the screenshot, so that the charts have a history. */
 const PAST_S = 90;
 
 const cluster = await Cluster.start(3, { QUORATE_OWN_METRICS_INTERVAL: '1s' });
 const browser = await launch();
 try {
   const begun = Date.now();
-  // Somebody sends, more and less.
+  // Write at a varying rate.
   for (let round = 0; Date.now() - begun < PAST_S * 1e3; round++) {
     const series = 300 + Math.round(200 * Math.sin(round / 25));
     cluster.write(Array.from({ length: series }, (_, n) => `traffic{n="${n}"} ${round}\n`).join(''));

@@ -1,4 +1,4 @@
-// The page behind nginx, which keeps the prefix of the path or strips it.
+// The web UI behind nginx, which either keeps or strips the path prefix.
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -63,11 +63,11 @@ const NEW_SILENCE = `#/silences/new?filter=${encodeURIComponent('{a="b"}')}`;
 
 for (const prefix of ['/kept', '/stripped']) {
   test(`views, links and silences work below ${prefix}`, async () => {
-    const { page, context, troubles } = await open(browser);
+    const { page, context, errors } = await open(browser);
     const outside = [];
     page.on('request', (request) => request.url().startsWith(origin + prefix) || outside.push(request.url()));
     await page.goto(origin + prefix);
-    await page.getByRole('heading', { name: /All is well/ }).waitFor();
+    await page.getByRole('heading', { name: /The cluster is healthy/ }).waitFor();
     assert.equal(await page.locator('.card').count(), 3);
     assert.equal(await page.locator('.card a').count(), 0, 'no link leads past the proxy');
     for (const path of [
@@ -81,9 +81,9 @@ for (const prefix of ['/kept', '/stripped']) {
     }
     await page.goto(`${origin}${prefix}/alertmanager/${NEW_SILENCE}`);
     await page.getByRole('button', { name: '1h' }).click();
-    await page.getByRole('button', { name: 'End' }).click();
-    await page.getByText('Nothing is silenced.').waitFor();
-    assert.deepEqual([outside, troubles], [[], []]);
+    await page.getByRole('button', { name: 'Expire' }).click();
+    await page.getByText('No active silences.').waitFor();
+    assert.deepEqual([outside, errors], [[], []]);
     await context.close();
   });
 }
@@ -95,15 +95,15 @@ test('without a proxy, nodes link to each other', async () => {
   await context.close();
 });
 
-test("the proxy's own answers are put into words", async () => {
+test("the proxy's own error responses are explained", async () => {
   for (const [value, words] of [
-    ['down', /gets no answer from the node \(502\)/],
-    ['redirect', /wants a login\. Reload/],
-    ['unauthorized', /wants a login\. Reload/],
+    ['down', /can’t reach the node \(502\)/],
+    ['redirect', /requires a login\. Reload/],
+    ['unauthorized', /requires a login\. Reload/],
   ]) {
     const { page, context } = await open(browser);
     await page.goto(`${origin}/kept/`);
-    await page.getByRole('heading', { name: /All is well/ }).waitFor();
+    await page.getByRole('heading', { name: /The cluster is healthy/ }).waitFor();
     await context.addCookies([{ name: 'trouble', value, url: origin }]);
     await page.getByRole('alert').getByText(words).waitFor();
     assert.equal(await page.getByRole('dialog').count(), 0);
@@ -114,8 +114,8 @@ test("the proxy's own answers are put into words", async () => {
 test("a tenant's reader logs in, sees no error and no totals, and silences in its own name", async () => {
   const admin = cluster.token('admin', 'admin@*');
   const roles = ['--role', 'read@team-a', '--role', 'rules@team-a'];
-  const said = cluster.run(['access', 'token', 'create', 'alice', ...roles], '', { QUORATE_TOKEN: admin });
-  const token = said.trim().split(/\s+/).at(-1);
+  const output = cluster.run(['access', 'token', 'create', 'alice', ...roles], '', { QUORATE_TOKEN: admin });
+  const token = output.trim().split(/\s+/).at(-1);
   const headers = { authorization: `Bearer ${token}` };
   await until('the token', async () => (await fetch(`${cluster.url()}/metrics`, { headers })).status === 403);
   const { page, context } = await open(browser);
@@ -124,7 +124,7 @@ test("a tenant's reader logs in, sees no error and no totals, and silences in it
   assert.doesNotMatch(await dialog.innerText(), /Bearer|`/);
   await dialog.getByRole('textbox', { name: 'Token' }).fill(token);
   await dialog.getByRole('button', { name: 'Log in' }).click();
-  await page.getByRole('heading', { name: 'No alert fires.' }).waitFor();
+  await page.getByRole('heading', { name: 'No alerts are firing.' }).waitFor();
   assert.equal(await page.getByRole('alert').count(), 0);
 
   await page.getByRole('link', { name: 'Cardinality' }).click();

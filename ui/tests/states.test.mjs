@@ -1,4 +1,4 @@
-// Nodes that wait, are empty, or lost the others.
+// Nodes that are starting, empty, or cut off from the others.
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -6,9 +6,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { assertAccessible } from './accessibility.mjs';
 import { launch, open, refresh, settled } from './browser.mjs';
 import { Cluster, freeAddresses, QUIET, QUORATE, until } from './cluster.mjs';
-import { assertAccessible } from './looks.mjs';
 
 let browser;
 before(async () => {
@@ -21,7 +21,7 @@ const HOST = '127.0.0.18';
 
 /** Three nodes in three zones, which are started one by one and end with the test. */
 async function zoned(t) {
-  const dir = await mkdtemp(join(tmpdir(), 'quorate-page-'));
+  const dir = await mkdtemp(join(tmpdir(), 'quorate-ui-'));
   const addresses = await freeAddresses(HOST, 6);
   const [nodes, ends] = [[], []];
   const start = (at) => {
@@ -51,22 +51,22 @@ async function zoned(t) {
 test('an empty database says what to do next', async () => {
   const cluster = await Cluster.start(1, QUIET);
   try {
-    const { page, context, troubles } = await open(browser);
+    const { page, context, errors } = await open(browser);
     for (const [view, text] of [
-      ['', /Nothing is stored yet/],
+      ['', /No data yet/],
       ['hosts', /No hosts yet/],
-      ['explore?q=up', /Nothing matches in this time/],
-      ['metrics-browser', /No metric is stored yet/],
-      ['cardinality', /No series got a sample/],
+      ['explore?q=up', /No data in this time range/],
+      ['metrics-browser', /No metrics are stored yet/],
+      ['cardinality', /No series received a sample/],
       ['map', /A world map appears here/],
-      ['changes', /No host sent its CPU/],
+      ['changes', /No host CPU metrics/],
       ['alerts', /No alerts yet/],
     ]) {
       await page.goto(`${cluster.url()}/${view}`);
       await settled(page);
       assert.match(await page.locator('main').innerText(), text, `/${view}`);
     }
-    assert.deepEqual(troubles, []);
+    assert.deepEqual(errors, []);
     await context.close();
   } finally {
     await cluster.stop();
@@ -75,11 +75,11 @@ test('an empty database says what to do next', async () => {
 
 test('a cluster forms, and loses one node after the other', async (t) => {
   const { url, start, kill } = await zoned(t);
-  const { page, troubles } = await open(browser);
+  const { page, errors } = await open(browser);
   const says = (name) => page.getByRole('heading', { level: 1, name }).waitFor();
   const received = page.getByRole('region', { name: 'Samples received' });
 
-  await t.test('a node that waits says for whom', async () => {
+  await t.test('a starting node says what it is waiting for', async () => {
     start(0);
     await until('the node to listen', () => fetch(`${url}/-/healthy`));
     await page.goto(`${url}/?from=now-10m`);
@@ -90,10 +90,10 @@ test('a cluster forms, and loses one node after the other', async (t) => {
       .waitFor();
   });
 
-  await t.test('the page goes on by itself, with nodes by zone', async () => {
+  await t.test('the overview updates automatically, with nodes by zone', async () => {
     start(1);
     start(2);
-    await says(/^All is well/);
+    await says(/^The cluster is healthy/);
     assert.deepEqual(await page.locator('.zone h2').allInnerTexts(), [
       'Zone dublin',
       'Zone frankfurt',
@@ -105,12 +105,12 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     });
   });
 
-  await t.test('the ill node is named without a click, and the map has its zone', async () => {
+  await t.test('the unreachable node is named without a click, and the map has its zone', async () => {
     kill(2);
-    await says(/^Node 3 doesn’t answer\. Nothing is lost/);
+    await says(/^Node 3 is unreachable\. The cluster is still available/);
     await page.getByRole('link', { name: 'Map' }).click();
     await page
-      .getByRole('row', { name: /paris \d+ silent/ })
+      .getByRole('row', { name: /paris \d+ unreachable/ })
       .first()
       .waitFor();
     assert.ok((await page.locator('.map > svg .bad').count()) > 0, 'no line is marked');
@@ -119,13 +119,13 @@ test('a cluster forms, and loses one node after the other', async (t) => {
 
   await t.test('the last node says that it is alone, and its charts go on', async () => {
     kill(1);
-    await says(/^No shard has a leader: only 1 of 3 nodes answers\./);
+    await says(/^No shard has a leader: only 1 of 3 nodes is up\./);
     assert.match(
-      await page.locator('.troubles').innerText(),
-      /Node 2 .*doesn’t answer[\s\S]*Node 3 .*doesn’t answer/,
+      await page.locator('.issues').innerText(),
+      /Node 2 .*is unreachable[\s\S]*Node 3 .*is unreachable/,
     );
     await assertAccessible(page, 'alone');
-    // What can't be stored meanwhile is counted.
+    // Samples that can't be stored without a quorum are counted.
     await until('lost samples', async () =>
       /^quorate_own_metrics_lost_samples_total [1-9]/m.test(await (await fetch(`${url}/metrics`)).text()),
     );
@@ -137,10 +137,10 @@ test('a cluster forms, and loses one node after the other', async (t) => {
     assert.equal(await received.getByRole('alert').count(), 0);
   });
 
-  await t.test('a query that needs a majority offers what this node has', async () => {
+  await t.test('a query that needs a majority offers local data', async () => {
     await received.getByRole('link', { name: /^Explore/ }).click();
-    await page.getByRole('button', { name: 'Show what this node has' }).click();
+    await page.getByRole('button', { name: 'Query local data' }).click();
     await page.locator('.result canvas').waitFor();
   });
-  assert.deepEqual(troubles, []);
+  assert.deepEqual(errors, []);
 });

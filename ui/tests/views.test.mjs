@@ -3,16 +3,16 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, afterEach, before, test } from 'node:test';
+import { assertAccessible } from './accessibility.mjs';
 import { launch, open, refresh, settled } from './browser.mjs';
 import { Cluster, until } from './cluster.mjs';
-import { ARABIC, crowd, HTML, hosts, hurting, LONG, located } from './data.mjs';
+import { ARABIC, edgeCases, HTML, hosts, LONG, located, manySeries } from './data.mjs';
 import { writeNativeHistogram } from './histogram.mjs';
-import { assertAccessible } from './looks.mjs';
 
-/** Alerts are looked at where some fire. */
+/** The Alerts view is checked in alerts.test.mjs, where alerts fire. */
 const VIEWS = {
   explore: 'explore?',
-  hurting: 'explore?q=hurting',
+  edgeCases: 'explore?q=edge_cases',
   heatmap: 'explore?q=rate(waiting_seconds_bucket[5m])&q=rate(up[5m)',
   hosts: 'hosts?',
   host: 'hosts?l.instance=db-1:9100',
@@ -26,8 +26,8 @@ let cluster;
 let browser;
 /** One tab for all tests: a new one takes longer than most of them. */
 let page;
-let troubles;
-let asked;
+let errors;
+let origins;
 /** The newest sample of all. */
 let endMs;
 
@@ -37,9 +37,9 @@ before(async () => {
     launch(),
   ]);
   endMs = Date.now();
-  for (const text of [hosts(endMs), hurting(endMs), crowd(endMs), located(endMs)]) cluster.write(text);
+  for (const text of [hosts(endMs), edgeCases(endMs), manySeries(endMs), located(endMs)]) cluster.write(text);
   await writeNativeHistogram(cluster.url(), endMs - 600e3);
-  ({ page, troubles, asked } = await open(browser));
+  ({ page, errors, origins } = await open(browser));
 });
 
 after(async () => {
@@ -48,17 +48,17 @@ after(async () => {
 });
 
 afterEach(() => {
-  assert.deepEqual(troubles.splice(0), []);
+  assert.deepEqual(errors.splice(0), []);
   assert.deepEqual(
-    [...asked].filter((origin) => origin !== cluster.url()),
+    [...origins].filter((origin) => origin !== cluster.url()),
     [],
-    'other origins were asked',
+    'other origins got requests',
   );
 });
 
 const at = (view, node) => `${cluster.url(node)}/${view}`;
 
-/** The time up to the newest sample, however long ago that is by now. */
+/** A time range that ends at the newest sample, however long ago that was. */
 const during = (minutes) => {
   const iso = (ms) => new Date(ms).toISOString();
   return `from=${iso(endMs - minutes * 60e3)}&to=${iso(endMs)}`;
@@ -85,7 +85,7 @@ async function tabTo(selector) {
 
 const facts = () => page.locator('.facts').innerText();
 
-test('the node serves this page', async () => {
+test('the node serves this build', async () => {
   const served = await (await fetch(at('app.js'))).text();
   const built = readFileSync(new URL('../dist/app.js', import.meta.url), 'utf8');
   assert.ok(served === built, 'the program was built from another ui/dist; build it again');
@@ -98,11 +98,13 @@ for (const [name, view] of Object.entries(VIEWS)) {
   });
 }
 
-test('the overview says that all is well, and draws what nodes store of themselves', async () => {
+test('the overview reports a healthy cluster, and charts the metrics of its nodes', async () => {
   await visit('?from=now-10m');
   const sentence = page.getByRole('heading', { level: 1 });
   await until('the sentence', async () =>
-    /All is well: all 8 shards have a leader, and 3 of 3 nodes answer\./.test(await sentence.innerText()),
+    /The cluster is healthy: all 8 shards have a leader, and 3 of 3 nodes are up\./.test(
+      await sentence.innerText(),
+    ),
   );
   assert.equal(await page.locator('.card').count(), 3);
   await until('a leader in each group', async () => (await page.locator('.grid .leads').count()) === 9);
@@ -115,21 +117,45 @@ test('the overview says that all is well, and draws what nodes store of themselv
   await assertAccessible(page, 'overview');
 });
 
-test('what hurts is shown as what it is', async () => {
-  await visit(`explore?q=hurting&${during(45)}`);
+test('edge cases and hostile labels are shown faithfully', async () => {
+  await visit(`explore?q=edge_cases&${during(45)}`);
   const table = await page.getByRole('table').innerText();
   for (const text of [HTML, ARABIC, 'kind=once', 'kind=gaps'])
     assert.ok(table.includes(text), `${text} isn't in ${table}`);
   assert.ok(!table.includes(LONG), 'a long label is cut');
   assert.match(await page.locator('.result').innerText(), /× NaN, ▲ \+Inf, ▼ −Inf/);
   assert.equal(await page.evaluate(() => window.harmed), undefined);
-  // All of it for who wants it.
+  // Selecting the series shows the whole label.
   await page.getByRole('row', { name: /kind=long/ }).click();
   await settled(page);
   assert.ok((await page.locator('.only').innerText()).includes(LONG));
 });
 
-test('a mistake is marked at its place', async () => {
+test('a table has exact values as tooltips, and tells durations from timestamps', async () => {
+  cluster.write(`response_time_seconds 0.123456 ${endMs - 120e3}\n`);
+  await visit(`explore?q=response_time_seconds&shape=table&${during(10)}`);
+  assert.equal(await page.getByTitle('0.123456').first().innerText(), '123 ms');
+  await visit(`explore?q=node_boot_time_seconds&shape=table&${during(10)}`);
+  assert.match(await page.getByRole('table').innerText(), /2023-11-14/);
+});
+
+test('a host that has stopped reporting is marked', async () => {
+  await visit(`hosts?${during(50)}`);
+  assert.equal(await page.getByText(/no recent data/).count(), 0);
+  const later = (minutes) => new Date(endMs + minutes * 60e3).toISOString();
+  await visit(`hosts?from=${later(-30)}&to=${later(20)}`);
+  assert.equal(await page.getByText(/no recent data/).count(), 3);
+});
+
+test('a query is explained by the series of its subexpressions', async () => {
+  await visit(`explore?q=sum(node_load1)&${during(10)}`);
+  await page.getByText('Explain query').click();
+  await until('the counts', async () =>
+    /sum\(node_load1\) 1 series\s*node_load1 3 series/.test(await page.locator('.tree').innerText()),
+  );
+});
+
+test('a parse error is marked at its position', async () => {
   await visit('explore?q=rate(up[5m)');
   assert.equal(await page.locator('.note mark').innerText(), ')');
 });
@@ -139,7 +165,7 @@ test('of a thousand series a hundred are drawn and all are listed', async () => 
   assert.match(await facts(), /100 of 1 000 series drawn/);
   assert.equal(await page.getByRole('table').getAttribute('aria-rowcount'), '1001');
   assert.ok((await page.getByRole('row').count()) < 100, 'rows out of sight are in the document');
-  // One that isn't drawn is drawn when it is wanted.
+  // A series that is not drawn appears when it is selected.
   await page.getByRole('button', { name: 'Highest' }).click();
   await page.getByRole('button', { name: 'Highest' }).click();
   await page.getByRole('row').nth(1).click();
@@ -150,7 +176,7 @@ test('of a thousand series a hundred are drawn and all are listed', async () => 
   await page.getByText(/^11 series/).waitFor();
 });
 
-test('dragging zooms, Back returns, and a copied address shows the same', async () => {
+test('dragging zooms, Back returns, and a copied URL shows the same', async () => {
   await visit(`explore?q=node_load1&${during(50)}`);
   const whole = page.url();
   const chart = await page.locator('.u-over').boundingBox();
@@ -175,7 +201,7 @@ test('dragging zooms, Back returns, and a copied address shows the same', async 
   await other.context.close();
 });
 
-test('by keys alone: ask, read values, zoom, Back, pick a series, table, full size, help', async () => {
+test('by keyboard alone: execute, read values, zoom, Back, pick a series, table, full screen, help', async () => {
   await visit(`explore?q=up&${during(50)}`);
   await press('/');
   await page.waitForFunction(() => document.querySelector('textarea').hidden);
@@ -203,10 +229,10 @@ test('by keys alone: ask, read values, zoom, Back, pick a series, table, full si
     await page.locator('.result:fullscreen').waitFor({ state });
   }
   await press('?');
-  await page.getByRole('dialog', { name: 'Keys' }).waitFor();
+  await page.getByRole('dialog', { name: 'Keyboard shortcuts' }).waitFor();
 });
 
-test('a click on a label splits a chart, T gives its table, and the address keeps both', async () => {
+test('a click on a label splits a chart, T gives its table, and the URL keeps both', async () => {
   for (const [view, name] of [
     ['hosts?l.instance=db-1:9100', 'CPU cores'],
     ['metrics-browser?search=node_cpu', 'node_cpu_seconds_total'],
@@ -232,7 +258,7 @@ test('a zoom into one of many charts is one step for Back', async () => {
   assert.equal(page.url(), whole);
 });
 
-test('the nodes have a dashboard that appears by itself', async () => {
+test('the nodes have a dashboard that appears automatically', async () => {
   await visit(`hosts?kind=quorate&l.job=quorate&l.instance=${cluster.nodes[0].http}&from=now-10m`);
   await until('all four charts', async () => {
     await refresh(page);
@@ -259,7 +285,7 @@ test('histograms are heatmaps, classic and native ones, and percentiles among th
   );
 });
 
-test('series with places are dots on the world, which can be zoomed and moved', async () => {
+test('series with locations are dots on the world, which can be zoomed and moved', async () => {
   const dots = () =>
     page.locator('.earth circle').evaluateAll((all) =>
       all.map(({ cx, cy, r }) => {
@@ -272,7 +298,7 @@ test('series with places are dots on the world, which can be zoomed and moved', 
         };
       }),
     );
-  const list = () => page.getByRole('table', { name: 'Places', exact: true }).innerText();
+  const list = () => page.getByRole('table', { name: 'Locations', exact: true }).innerText();
   await visit(`map?${during(20)}`);
   assert.match(
     await list(),
@@ -310,11 +336,11 @@ test('series with places are dots on the world, which can be zoomed and moved', 
   assert.ok(Number((await sight()).split(' ')[2]) <= 1_800, 'the address has lost the zoom');
 });
 
-test('on paper the page is light and has no buttons', async () => {
+test('a printed view is light and has no buttons', async () => {
   await visit(`hosts?l.instance=db-1:9100&${during(50)}`);
   await page.emulateMedia({ media: 'print', colorScheme: 'dark' });
   const back = await page.evaluate(() => getComputedStyle(document.body).backgroundColor);
-  const buttons = await page.getByRole('button', { name: /Full size|Refresh/ }).count();
+  const buttons = await page.getByRole('button', { name: /Full screen|Refresh/ }).count();
   await page.emulateMedia({ media: null, colorScheme: 'light' });
   assert.deepEqual([back, buttons], ['rgb(255, 255, 255)', 0]);
 });

@@ -21,7 +21,6 @@ mod heads;
 mod json;
 mod origins;
 mod overview;
-mod page;
 mod params;
 mod paths;
 mod proxy;
@@ -33,6 +32,7 @@ mod server;
 mod status;
 mod targets;
 mod tenant_links;
+mod ui;
 mod write;
 
 #[cfg(test)]
@@ -295,7 +295,7 @@ impl App {
 
     /// What pages and clients ask about a Prometheus before they trust it.
     fn about_the_node(&self) -> Routes {
-        let free = page::routes(admin::FRONT_PAGE).merge(tenant_links::routes());
+        let free = ui::routes(admin::FRONT_PAGE).merge(tenant_links::routes());
         let about_the_program = Router::new()
             .route("/api/v1/status/buildinfo", get(admin::build_info))
             .route("/api/v1/features", get(features::features));

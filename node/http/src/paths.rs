@@ -8,8 +8,8 @@ use http::header::LOCATION;
 use http::uri::PathAndQuery;
 use http::{Extensions, Method, StatusCode, Uri};
 
-use super::page::{MOVED, VIEWS, wants_html};
 use super::proxy::Proxy;
+use super::ui::{MOVED, VIEWS, wants_html};
 
 /// What proxies keep away from most people, by its path.
 const GUARDED: &str = "/api/v1/admin/";

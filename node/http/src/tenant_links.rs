@@ -11,7 +11,7 @@ use quorate_api::{ApiError, check_tenant};
 use quorate_proto::ErrorCode;
 use serde::Deserialize;
 
-use super::page::VIEWS;
+use super::ui::VIEWS;
 use super::{App, heads, paths, query};
 
 #[derive(Deserialize)]

@@ -6,11 +6,11 @@ mod connections;
 mod endpoints;
 #[path = "../../api/tests/support/fake.rs"]
 mod fake;
-mod page;
 mod prefix;
 mod pushes;
 mod queries;
 mod raw;
+mod ui;
 mod writes;
 
 use std::io::{Read, Write};

@@ -1,23 +1,23 @@
-// What fires, since when, and how its notifications stand; rules that fail; and silences.
+// The Alerts view: alerts with the state of their notifications, failing rules, and silences.
 
 import { useEffect, useState } from 'preact/hooks';
-import { failingText, firingText, retryingText } from '../alarms';
+import { failingText, firingText, retryingText } from '../alert_status';
 import * as api from '../alerts';
-import { ApiError, loginWanted, round } from '../api';
-import { LabelList } from '../names';
+import { ApiError, loginPrompt, refreshCount } from '../api';
+import { Empty, ErrorMessage, Placeholder, Search, type State, StatusIcon } from '../components';
+import { LabelList } from '../labels';
 import { Panel } from '../panel';
-import { Empty, Placeholder, Problem, Search, Sign, type State } from '../parts';
-import { addressOf, change, go, now, usePlace } from '../place';
+import { usePolled } from '../polling';
 import { LOCAL } from '../query';
 import { useStore } from '../store';
 import { durationText, lengthText, type Span, timeText, useTimeRange } from '../time';
-import { count, many, show } from '../units';
-import { usePolled } from './overview';
-import { type Act, NewSilence, SilenceButtons, SilenceList } from './silences';
+import { count, formatValue, plural } from '../units';
+import { navigate, now, setParams, urlOf, useUrlState } from '../url_state';
+import { NewSilence, type RunAction, SilenceButtons, SilenceList } from './alerts/silences';
 
-const ASK_MS = 10_000;
+const POLL_MS = 10_000;
 /** More would push the alerts off the screen; the list of all rules has the others. */
-const MOST_FAILING_SHOWN = 5;
+const MAX_FAILING_SHOWN = 5;
 
 const URGENCY: Record<api.Alert['urgency'], State> = {
   critical: 'bad',
@@ -49,7 +49,7 @@ function Deliveries({ routing }: { routing: api.Routing }) {
   if (!isConfigured)
     return (
       <p class="faint">
-        Nobody is notified. Name receivers with <code>quorate alerts config apply</code>.
+        No receivers are configured. Add them with <code>quorate alerts config apply</code>.
       </p>
     );
   // A node of an older version names only the receivers.
@@ -58,8 +58,8 @@ function Deliveries({ routing }: { routing: api.Routing }) {
     <ul class="faint">
       {routing.deliveries.map((delivery, at) => (
         <li key={at}>
-          <Sign state={DELIVERY[delivery.state]} /> {delivery.receiver}
-          {delivery.integration && ` by ${delivery.integration}`}: <bdi>{deliveryText(delivery)}</bdi>
+          <StatusIcon state={DELIVERY[delivery.state]} /> {delivery.receiver}
+          {delivery.integration && ` via ${delivery.integration}`}: <bdi>{deliveryText(delivery)}</bdi>
         </li>
       ))}
     </ul>
@@ -94,7 +94,7 @@ function Annotations({ annotations }: { annotations: api.Alert['annotations'] })
   );
 }
 
-/** The alert's own series, from an hour before it began, but at most for a week. */
+/** Charts the alert's series from an hour before it became active, but for at most a week. */
 function AlertChart({ alert, rule }: { alert: api.Alert; rule: NonNullable<api.Alert['rule']> }) {
   const [markMs, toMs] = [Date.parse(alert.activeAt), useStore(now)];
   const time = {
@@ -105,8 +105,8 @@ function AlertChart({ alert, rule }: { alert: api.Alert; rule: NonNullable<api.A
   const drawn = api.thresholdOf(rule.query);
   const own = Object.entries(alert.labels).filter(([name]) => name !== 'alertname' && !rule.labels[name]);
   const explore = (span: Span) =>
-    go(
-      addressOf('explore', {
+    navigate(
+      urlOf('explore', {
         q: drawn.query,
         from: new Date(span.fromMs).toISOString(),
         to: new Date(span.toMs).toISOString(),
@@ -126,12 +126,12 @@ function AlertChart({ alert, rule }: { alert: api.Alert; rule: NonNullable<api.A
 
 interface AlertCardProps {
   alert: api.Alert;
-  act: Act;
-  /** What burns most is seen at once. */
+  runAction: RunAction;
+  /** Whether the chart starts expanded, as it does for the most urgent alerts. */
   isFirst: boolean;
 }
 
-function AlertCard({ alert, act, isFirst }: AlertCardProps) {
+function AlertCard({ alert, runAction, isFirst }: AlertCardProps) {
   const { rule, routing, urgency } = alert;
   const time = useTimeRange();
   const [open, setOpen] = useState(isFirst);
@@ -140,25 +140,27 @@ function AlertCard({ alert, act, isFirst }: AlertCardProps) {
   return (
     <li class={`alert ${URGENCY[urgency]}`}>
       <header>
-        <Sign state={URGENCY[urgency]} />
+        <StatusIcon state={URGENCY[urgency]} />
         <h3>
-          <bdi>{alertname ?? 'without a name'}</bdi>
+          <bdi>{alertname ?? 'unnamed'}</bdi>
         </h3>
         {severity && urgency !== 'expected' && <span class="word">{severity}</span>}
         <span class="faint" title={timeText(since, time.utc)}>
           {routing?.silenced && 'silenced · '}
           {routing?.inhibited && 'inhibited · '}
-          {urgency === 'expected' && 'meant to fire · '}
+          {urgency === 'expected' && 'expected to fire · '}
           {urgency === 'pending' ? 'pending' : 'firing'} for {lengthText(Date.now() - since)}
         </span>
-        {!routing?.silenced && <SilenceButtons alert={alert} act={act} />}
+        {!routing?.silenced && <SilenceButtons alert={alert} runAction={runAction} />}
       </header>
       <Annotations annotations={alert.annotations} />
       {(rule || Object.keys(labels).length > 0) && (
         <p>
           {Object.keys(labels).length > 0 && <LabelList labels={labels} />}{' '}
           {rule && (
-            <span class="label faint">value {show(Number(rule.value.replace('Inf', 'Infinity')))}</span>
+            <span class="label faint">
+              value {formatValue(Number(rule.value.replace('Inf', 'Infinity')))}
+            </span>
           )}
         </p>
       )}
@@ -176,12 +178,12 @@ function AlertCard({ alert, act, isFirst }: AlertCardProps) {
 function FailingRules({ summary: { counts, failingRules } }: { summary: api.Summary }) {
   if (counts.failingRules === 0) return null;
   return (
-    <section class="troubles failing" aria-label="Rules that fail">
-      <h2>Rules that fail</h2>
+    <section class="issues failing" aria-label="Failing rules">
+      <h2>Failing rules</h2>
       <ul>
-        {failingRules.slice(0, MOST_FAILING_SHOWN).map(({ name, group, file, lastError }, at) => (
+        {failingRules.slice(0, MAX_FAILING_SHOWN).map(({ name, group, file, lastError }, at) => (
           <li key={at}>
-            <Sign state="bad" />
+            <StatusIcon state="bad" />
             <div>
               <b>{name}</b>{' '}
               <span class="faint">
@@ -193,9 +195,9 @@ function FailingRules({ summary: { counts, failingRules } }: { summary: api.Summ
             </div>
           </li>
         ))}
-        {counts.failingRules > MOST_FAILING_SHOWN && (
+        {counts.failingRules > MAX_FAILING_SHOWN && (
           <li class="faint">
-            And {count(counts.failingRules - MOST_FAILING_SHOWN)} more: see “All rules” below.
+            And {count(counts.failingRules - MAX_FAILING_SHOWN)} more: see “All rules” below.
           </li>
         )}
       </ul>
@@ -204,8 +206,8 @@ function FailingRules({ summary: { counts, failingRules } }: { summary: api.Summ
 }
 
 function RuleGroups() {
-  const { data, error } = usePolled(ASK_MS, 'rules', api.ruleGroups);
-  if (error) return <Problem error={error} />;
+  const { data, error } = usePolled(POLL_MS, 'rules', api.fetchRuleGroups);
+  if (error) return <ErrorMessage error={error} />;
   return (
     <>
       {data?.groups.map(({ name, file, interval, rules }) => (
@@ -216,7 +218,7 @@ function RuleGroups() {
           <ul>
             {rules.map((rule, at) => (
               <li key={at}>
-                <Sign
+                <StatusIcon
                   state={rule.health === 'err' ? 'bad' : rule.health === 'ok' ? 'good' : 'unknown'}
                   label={rule.health}
                 />
@@ -233,7 +235,7 @@ function RuleGroups() {
   );
 }
 
-/** There can be thousands, so they are fetched only while the list is open. */
+/** There can be thousands of rules, so they are fetched only while the list is open. */
 function Rules({ all }: { all: number }) {
   const [open, setOpen] = useState(false);
   if (all === 0) return null;
@@ -245,7 +247,7 @@ function Rules({ all }: { all: number }) {
   );
 }
 
-function Verdict({ counts }: { counts: api.Counts }) {
+function Health({ counts }: { counts: api.Counts }) {
   const { firing, retrying, failingRules, rules } = counts;
   const state = firing + retrying + failingRules > 0 ? 'bad' : 'good';
   if (rules === 0 && state === 'good') {
@@ -253,14 +255,14 @@ function Verdict({ counts }: { counts: api.Counts }) {
       <Empty>
         <h1>No alerts yet</h1>
         <p>
-          There are no rules that could fire. Add some with <code>quorate rules apply FILE</code>.
+          No rules are configured. Add them with <code>quorate rules apply FILE</code>.
         </p>
       </Empty>
     );
   }
   return (
-    <section class={`verdict ${state}`} role="status">
-      <Sign state={state} />
+    <section class={`health ${state}`} role="status">
+      <StatusIcon state={state} />
       <h1>
         {firingText(counts)}
         {retrying > 0 && ` ${retryingText(counts)}`}
@@ -270,8 +272,8 @@ function Verdict({ counts }: { counts: api.Counts }) {
   );
 }
 
-/** What a link from a notification has narrowed the list to. */
-function Narrowed({
+/** Shows the filters that a link from a notification has set. */
+function ActiveFilters({
   receiver,
   filter,
   matched,
@@ -283,11 +285,11 @@ function Narrowed({
   if (!receiver && !filter) return null;
   return (
     <p class="faint">
-      {matched === undefined ? 'Alerts' : many(matched, 'alert')}
+      {matched === undefined ? 'Alerts' : plural(matched, 'alert')}
       {receiver && (
         <>
           {' '}
-          for the receiver <b>{receiver}</b>
+          for receiver <b>{receiver}</b>
         </>
       )}
       {filter && (
@@ -297,18 +299,22 @@ function Narrowed({
         </>
       )}
       .{' '}
-      <button type="button" class="link" onClick={() => change({ receiver: undefined, filter: undefined })}>
+      <button
+        type="button"
+        class="link"
+        onClick={() => setParams({ receiver: undefined, filter: undefined })}
+      >
         Show all
       </button>
     </p>
   );
 }
 
-/** Changes something. If that needs another credential, it asks for one and goes on after the login. */
-function useAct() {
+/** Runs a change. If it needs other credentials, this opens the login dialog and retries after the login. */
+function useAction() {
   const [done, setDone] = useState(0);
   const [failed, setFailed] = useState<{ error: ApiError; what: () => Promise<void> }>();
-  const act: Act = async (what) => {
+  const runAction: RunAction = async (what) => {
     setFailed(undefined);
     try {
       await what();
@@ -316,34 +322,34 @@ function useAct() {
     } catch (reason) {
       const error = reason instanceof ApiError ? reason : new ApiError(0, String(reason));
       setFailed({ error, what });
-      if (error.wantsLogin) loginWanted.set(error.message);
+      if (error.needsLogin) loginPrompt.set(error.message);
     }
   };
-  const logins = useStore(round);
+  const logins = useStore(refreshCount);
   useEffect(() => {
-    if (failed?.error.wantsLogin) act(failed.what);
+    if (failed?.error.needsLogin) runAction(failed.what);
   }, [logins]);
-  return { act, done, refusal: failed?.error };
+  return { runAction, done, failure: failed?.error };
 }
 
-export function Alerts() {
-  const { params } = usePlace();
+export default function Alerts() {
+  const { params } = useUrlState();
   const [search = '', receiver = '', filter = ''] = ['search', 'receiver', 'filter'].map(
     (name) => params.get(name) ?? '',
   );
   const newSilence = params.get('silence');
-  const { act, done, refusal } = useAct();
+  const { runAction, done, failure } = useAction();
   const filters = { search, receiver, filter };
-  const { data, error } = usePolled(ASK_MS, `alerts ${done} ${JSON.stringify(filters)}`, (signal) =>
-    api.everything(filters, signal),
+  const { data, error } = usePolled(POLL_MS, `alerts ${done} ${JSON.stringify(filters)}`, (signal) =>
+    api.fetchAlerts(filters, signal),
   );
-  const narrowed = <Narrowed {...{ receiver, filter }} matched={data?.summary.matched} />;
+  const activeFilters = <ActiveFilters {...{ receiver, filter }} matched={data?.summary.matched} />;
   if (!data) {
-    if (!error) return <Placeholder height={120}>Asking for alerts…</Placeholder>;
+    if (!error) return <Placeholder height={120}>Loading alerts…</Placeholder>;
     return (
       <>
-        <Problem error={error} />
-        {narrowed}
+        <ErrorMessage error={error} />
+        {activeFilters}
       </>
     );
   }
@@ -351,31 +357,32 @@ export function Alerts() {
   const { counts, alerts, matched } = summary;
   return (
     <>
-      {error ? <Problem error={error} /> : <Verdict counts={counts} />}
-      {refusal && <Problem error={refusal} />}
+      {error ? <ErrorMessage error={error} /> : <Health counts={counts} />}
+      {failure && <ErrorMessage error={failure} />}
       {newSilence !== null && (
-        <NewSilence filter={newSilence} comment={params.get('comment') ?? ''} act={act} />
+        <NewSilence filter={newSilence} comment={params.get('comment') ?? ''} runAction={runAction} />
       )}
       <FailingRules summary={summary} />
-      {narrowed}
+      {activeFilters}
       {(counts.firing + counts.pending > 8 || search) && <Search param="search" label="Search alerts" />}
       <ul class="alerts">
-        {alerts.map((alert, place) => (
+        {alerts.map((alert, index) => (
           <AlertCard
             key={api.keyOf(alert.labels)}
-            {...{ alert, act }}
-            isFirst={place < 3 && alert.urgency !== 'pending' && alert.urgency !== 'expected'}
+            {...{ alert, runAction }}
+            isFirst={index < 3 && alert.urgency !== 'pending' && alert.urgency !== 'expected'}
           />
         ))}
       </ul>
       {matched > alerts.length && (
         <p class="faint">
-          The {alerts.length} most urgent of {many(matched, 'alert')}. Search for the others.
+          Showing the {alerts.length} most urgent of {plural(matched, 'alert')}. Use the search to find
+          others.
         </p>
       )}
       <section class="sheet">
         <h2>Silences</h2>
-        <SilenceList list={silences} act={act} />
+        <SilenceList list={silences} runAction={runAction} />
       </section>
       <Rules all={counts.rules} />
     </>

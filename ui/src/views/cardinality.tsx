@@ -1,13 +1,13 @@
-// What costs most, and what comes and goes.
+// The Cardinality view: which metrics and labels have the most series and the most churn.
 
 import { get } from '../api';
-import { Empty, Placeholder, Problem } from '../parts';
-import { addressOf, usePlace } from '../place';
-import { useAnswer } from '../query';
-import { firstQuestion } from '../questions';
+import { Empty, ErrorMessage, Placeholder } from '../components';
+import { defaultQuery } from '../default_query';
+import { useRequest } from '../query';
 import { shortened } from '../series';
 import { clockText, lengthText } from '../time';
-import { count, many, show } from '../units';
+import { count, formatValue, plural } from '../units';
+import { urlOf, useUrlState } from '../url_state';
 
 interface Entry {
   name: string;
@@ -20,7 +20,7 @@ interface Lists {
   seriesCountByLabelValuePair: Entry[];
 }
 
-interface Answer {
+interface ApiResponse {
   shards: number;
   registeredSeries: number;
   head: Lists & { headStats: { numSeries: number; numLabelPairs: number } };
@@ -28,7 +28,7 @@ interface Answer {
     series: number;
     spans: { startTime: number; active: number; began: number; ended: number }[];
   };
-  /** Whether the figures below, which are of all tenants, are shown to this login. */
+  /** Whether this login may see the totals below, which cover all tenants. */
   hasTotals: boolean;
   memoryInBytes: Record<string, number>;
   headSamples: number;
@@ -53,7 +53,7 @@ function Bars(props: {
 }) {
   const { title, about, entries, all, link } = props;
   if (entries.length === 0) return null;
-  const most = Math.max(...entries.map(({ value }) => value));
+  const max = Math.max(...entries.map(({ value }) => value));
   return (
     <section class="bars sheet">
       <h2>{title}</h2>
@@ -61,7 +61,7 @@ function Bars(props: {
       <ol>
         {entries.map(({ name, value }) => (
           <li key={name}>
-            <a href={addressOf('explore', { q: link(name) })}>
+            <a href={urlOf('explore', { q: link(name) })}>
               <bdi>{shortened(name, 80)}</bdi>
             </a>
             <span>
@@ -70,7 +70,7 @@ function Bars(props: {
                 <span class="faint"> · {((value / all) * 100).toFixed(value / all < 0.1 ? 1 : 0)} %</span>
               )}
             </span>
-            <div class="length" style={{ width: `${(value / most) * 100}%` }} />
+            <div class="length" style={{ width: `${(value / max) * 100}%` }} />
           </li>
         ))}
       </ol>
@@ -78,19 +78,23 @@ function Bars(props: {
   );
 }
 
-function Summary({ data }: { data: Answer }) {
+function Summary({ data }: { data: ApiResponse }) {
   const memory = Object.values(data.memoryInBytes).reduce((sum, bytes) => sum + bytes, 0);
   const perSample =
     data.flushedSamples > 0 ? `, ${(data.flushedBytes / data.flushedSamples).toFixed(1)} B each` : '';
   const figures: [string, string, string][] = [
     ['Active series', count(data.head.headStats.numSeries), 'in the last hour'],
-    ['All series', count(data.registeredSeries), 'without those that have ended'],
-    ['Came or went', count(data.churn.series), 'in the last day'],
+    ['All series', count(data.registeredSeries), 'excluding ended series'],
+    ['Series churn', count(data.churn.series), 'in the last day'],
   ];
   if (data.hasTotals) {
     figures.push(
-      ['Memory for series', show(memory, 'bytes'), 'of all tenants'],
-      ['Stored samples', show(data.headSamples + data.flushedSamples), `of all tenants${perSample}`],
+      ['Memory for series', formatValue(memory, 'bytes'), 'across all tenants'],
+      [
+        'Stored samples',
+        formatValue(data.headSamples + data.flushedSamples),
+        `across all tenants${perSample}`,
+      ],
     );
   }
   return (
@@ -108,18 +112,18 @@ function Summary({ data }: { data: Answer }) {
   );
 }
 
-function Spans({ spans, utc }: { spans: Answer['churn']['spans']; utc: boolean }) {
+function Spans({ spans, utc }: { spans: ApiResponse['churn']['spans']; utc: boolean }) {
   if (spans.length < 2) return null;
   return (
     <details>
-      <summary>Series by time</summary>
+      <summary>Series over time</summary>
       <div class="scroll">
         <table>
           <thead>
             <tr>
               <th>Since</th>
               <th class="figures">Active</th>
-              <th class="figures">Began</th>
+              <th class="figures">Started</th>
               <th class="figures">Ended</th>
             </tr>
           </thead>
@@ -142,52 +146,51 @@ function Spans({ spans, utc }: { spans: Answer['churn']['spans']; utc: boolean }
   );
 }
 
-export function Cardinality() {
-  const { params } = usePlace();
+export default function Cardinality() {
+  const { params } = useUrlState();
   const tenant = params.get('tenant') ?? '';
-  const { data, error } = useAnswer(`cardinality ${tenant}`, (signal) =>
-    get<Answer>('status/cardinality', { limit: LIMIT }, { signal }),
+  const { data, error } = useRequest(`cardinality ${tenant}`, (signal) =>
+    get<ApiResponse>('status/cardinality', { limit: LIMIT }, { signal }),
   );
-  if (error) return <Problem error={error} />;
-  if (!data)
-    return <Placeholder height={120}>Counting series. With millions of them this takes seconds.</Placeholder>;
+  if (error) return <ErrorMessage error={error} />;
+  if (!data) return <Placeholder height={120}>Counting series… This can take a few seconds.</Placeholder>;
   const all = data.head.headStats.numSeries;
-  const ofMetric = (name: string) => firstQuestion(name);
+  const ofMetric = (name: string) => defaultQuery(name);
   const ofLabel = (name: string) => `topk(20, count by (${name}) ({${name}!=""}))`;
   return (
     <>
       <h1>Cardinality</h1>
       <p class="faint">
-        Of {many(data.shards, 'shard')} on this node. Each series costs memory, whether somebody looks at it
-        or not.
+        Covers the {plural(data.shards, 'shard')} on this node. Every active series uses memory, even if it is
+        never queried.
       </p>
       <Summary data={data} />
-      {all === 0 && <Empty>No series got a sample in the last hour.</Empty>}
+      {all === 0 && <Empty>No series received a sample in the last hour.</Empty>}
       <div class="columns">
         <Bars
           title="Metrics"
-          about="by their series"
+          about="by number of series"
           entries={data.head.seriesCountByMetricName}
           all={all}
           link={ofMetric}
         />
         <Bars
           title="Labels"
-          about="by their values; look for ids and addresses"
+          about="by number of values; watch for IDs and addresses"
           entries={data.head.labelValueCountByLabelName}
           all={0}
           link={ofLabel}
         />
         <Bars
-          title="Pairs"
-          about="by the series that have them"
+          title="Label pairs"
+          about="by number of series"
           entries={data.head.seriesCountByLabelValuePair}
           all={all}
           link={pairSelector}
         />
         <Bars
-          title="Came and went"
-          about="series that began or ended in the last day"
+          title="Churn"
+          about="series that started or ended in the last day"
           entries={data.churn.seriesCountByMetricName}
           all={data.churn.series}
           link={ofMetric}

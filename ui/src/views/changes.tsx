@@ -1,26 +1,26 @@
-// What changed at 14:05? Compares what was before a moment with what came after it.
+// The Changes view: compares the minutes before and after a point in time.
 
 import { useMemo, useState } from 'preact/hooks';
+import { compare, type Difference, eventsAround } from '../change_detection';
 import { Sparkline } from '../chart';
+import { Empty, ErrorMessage, Placeholder, StatusIcon } from '../components';
 import { HOST_CPU } from '../dashboards';
-import { compare, type Difference, eventsAround } from '../differences';
 import { Panel } from '../panel';
-import { Empty, Placeholder, Problem, Sign } from '../parts';
-import { addressOf, change, usePlace } from '../place';
-import { LOCAL, useAnswer } from '../query';
+import { LOCAL, useRequest } from '../query';
 import { clockText, type TimeRange, timeMs, timeText, useTimeRange } from '../time';
-import { show } from '../units';
+import { formatValue } from '../units';
+import { setParams, urlOf, useUrlState } from '../url_state';
 
 const AROUND_MS = 10 * 60e3;
 
-function Moment({ atMs, time }: { atMs: number | undefined; time: TimeRange }) {
-  const [wrong, setWrong] = useState(false);
+function TimeForm({ atMs, time }: { atMs: number | undefined; time: TimeRange }) {
+  const [invalid, setInvalid] = useState(false);
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
     const text = String(new FormData(event.currentTarget as HTMLFormElement).get('at') ?? '');
     const ms = timeMs(text, Date.now(), time.utc);
-    setWrong(ms === undefined);
-    if (ms !== undefined) change({ at: new Date(ms).toISOString() });
+    setInvalid(ms === undefined);
+    if (ms !== undefined) setParams({ at: new Date(ms).toISOString() });
   };
   return (
     <form class="moment" onSubmit={submit}>
@@ -34,13 +34,13 @@ function Moment({ atMs, time }: { atMs: number | undefined; time: TimeRange }) {
         key={atMs}
         defaultValue={atMs === undefined ? '' : timeText(atMs, time.utc)}
         placeholder="14:05"
-        aria-invalid={wrong}
+        aria-invalid={invalid}
         required
       />
       <button type="submit" class="main">
         Show
       </button>
-      {wrong && <p role="alert">Write a time like 14:05 or 2026-01-31 14:05.</p>}
+      {invalid && <p role="alert">Enter a time such as 14:05 or 2026-01-31 14:05.</p>}
     </form>
   );
 }
@@ -50,7 +50,7 @@ function Found({ difference, utc }: { difference: Difference; utc: boolean }) {
   const up = after > before;
   return (
     <li>
-      <a href={addressOf('hosts', link)}>
+      <a href={urlOf('hosts', link)}>
         <span class="what">
           <b>
             <bdi>{name}</bdi>
@@ -64,8 +64,8 @@ function Found({ difference, utc }: { difference: Difference; utc: boolean }) {
           label={`${title} around ${utc ? 'that time, in UTC' : 'that time'}`}
         />
         <span class="from-to">
-          {show(before, unit)} <span aria-hidden="true">→</span>
-          <span class="unseen">to</span> <b>{show(after, unit)}</b>
+          {formatValue(before, unit)} <span aria-hidden="true">→</span>
+          <span class="unseen">to</span> <b>{formatValue(after, unit)}</b>
         </span>
       </a>
     </li>
@@ -74,21 +74,21 @@ function Found({ difference, utc }: { difference: Difference; utc: boolean }) {
 
 function Findings({ atMs, time }: { atMs: number; time: TimeRange }) {
   const span = { fromMs: atMs - AROUND_MS, toMs: Math.min(Date.now(), atMs + AROUND_MS) };
-  const events = useAnswer(`events ${atMs}`, (signal) => eventsAround(atMs, AROUND_MS, signal));
-  const found = useAnswer(`differences ${atMs}`, (signal) => compare(atMs, span, signal));
+  const events = useRequest(`events ${atMs}`, (signal) => eventsAround(atMs, AROUND_MS, signal));
+  const found = useRequest(`differences ${atMs}`, (signal) => compare(atMs, span, signal));
   const error = events.error ?? found.error;
-  if (error) return <Problem error={error} />;
+  if (error) return <ErrorMessage error={error} />;
   if (!events.data || !found.data) return <Placeholder height={120}>Comparing…</Placeholder>;
   const around = `the ten minutes before and after ${clockText(atMs, time.utc)}`;
   return (
     <>
       {events.data.length > 0 && (
         <section class="sheet">
-          <h2>What happened</h2>
+          <h2>Events</h2>
           <ul class="events">
             {events.data.map(({ state, text }) => (
               <li key={text}>
-                <Sign state={state} />
+                <StatusIcon state={state} />
                 <bdi>{text}</bdi>
               </li>
             ))}
@@ -96,12 +96,12 @@ function Findings({ atMs, time }: { atMs: number; time: TimeRange }) {
         </section>
       )}
       <section class="sheet">
-        <h2>What looks different</h2>
+        <h2>Largest changes</h2>
         {found.data.length === 0 ? (
-          <Empty>Nothing stands out between {around}.</Empty>
+          <Empty>No significant changes between {around}.</Empty>
         ) : (
           <>
-            <p class="faint">Mean values of {around}, the largest change first.</p>
+            <p class="faint">Mean values of {around}.</p>
             <ul class="differences">
               {found.data.map((difference) => (
                 <Found
@@ -118,19 +118,19 @@ function Findings({ atMs, time }: { atMs: number; time: TimeRange }) {
   );
 }
 
-export function Changes() {
-  const { params } = usePlace();
+export default function Changes() {
+  const { params } = useUrlState();
   const time = useTimeRange();
   const at = params.get('at');
   const atMs = useMemo(() => (at ? timeMs(at, Date.now(), time.utc) : undefined), [at, time.utc]);
-  const pick = (ms: number) => change({ at: new Date(Math.round(ms / 1e3) * 1e3).toISOString() });
+  const pick = (ms: number) => setParams({ at: new Date(Math.round(ms / 1e3) * 1e3).toISOString() });
   return (
     <>
-      <Moment atMs={atMs} time={time} />
+      <TimeForm atMs={atMs} time={time} />
       <Panel
         title="CPU of all hosts"
         query={HOST_CPU}
-        empty="No host sent its CPU in this time. Type the moment above."
+        empty="No host CPU metrics in this time range. Enter a time above."
         unit="ratio"
         time={time}
         with={LOCAL}
@@ -139,7 +139,7 @@ export function Changes() {
         {...(atMs === undefined ? {} : { markMs: atMs })}
       />
       {atMs === undefined ? (
-        <Empty>Choose a moment, by typing it or by a click into the chart.</Empty>
+        <Empty>Enter a time, or click in the chart.</Empty>
       ) : (
         <Findings atMs={atMs} time={time} />
       )}

@@ -1,90 +1,91 @@
-// Ask anything.
+// The Explore view: runs any PromQL query.
 
 import { useRef } from 'preact/hooks';
+import { Icon, IconButton } from '../components';
 import { Expression } from '../expression';
-import { Icon, IconButton } from '../parts';
-import { change, now, usePlace } from '../place';
-import { remember } from '../recent';
+import { addToHistory } from '../query_history';
 import { type TimeRange, useTimeRange } from '../time';
-import { Beginnings } from './beginnings';
-import { CHOICES, paramOf, Result } from './result';
+import { now, setParams, useUrlState } from '../url_state';
+import { CHOICES, paramOf, Result } from './explore/result';
+import { Suggestions } from './explore/suggestions';
 
-interface QuestionProps {
-  place: number;
+interface QueryEditorProps {
+  index: number;
   of: number;
-  asked: string;
+  executed: string;
   time: TimeRange;
-  onAsk: (text: string) => void;
+  onExecute: (text: string) => void;
   onRemove: () => void;
 }
 
-function Question({ place, of, asked, time, onAsk, onRemove }: QuestionProps) {
-  const text = useRef(asked);
+function QueryEditor({ index, of, executed, time, onExecute, onRemove }: QueryEditorProps) {
+  const text = useRef(executed);
   const run = () => {
     const query = text.current.trim();
-    if (query) remember(query);
+    if (query) addToHistory(query);
     now.set(Date.now());
-    onAsk(query);
+    onExecute(query);
   };
-  const label = of > 1 ? `Query ${place + 1}` : 'Query';
+  const label = of > 1 ? `Query ${index + 1}` : 'Query';
   return (
-    <section class="question" aria-label={label}>
-      <div class="ask">
+    <section class="query" aria-label={label}>
+      <div class="query-bar">
         <Expression
-          value={asked}
+          value={executed}
           label={label}
           onChange={(typed) => (text.current = typed)}
           onRun={run}
-          focused={!asked && place === 0}
+          focused={!executed && index === 0}
         />
         <button type="button" class="main" onClick={run}>
-          Ask
+          Execute
         </button>
-        {of > 1 && <IconButton icon="close" label={`Remove query ${place + 1}`} onClick={onRemove} />}
+        {of > 1 && <IconButton icon="close" label={`Remove query ${index + 1}`} onClick={onRemove} />}
       </div>
-      {asked && <Result key={asked} expression={asked} place={place} time={time} />}
+      {executed && <Result key={executed} expression={executed} index={index} time={time} />}
     </section>
   );
 }
 
-export function Explore() {
-  const { params } = usePlace();
+export default function Explore() {
+  const { params } = useUrlState();
   const time = useTimeRange();
-  const asked = params.getAll('q');
-  const shown = asked.length > 0 ? asked : [''];
-  const set = (place: number, text: string | undefined) => {
-    const next = shown.flatMap((old, at) => (at !== place ? [old] : text === undefined ? [] : [text]));
+  const executed = params.getAll('q');
+  const shown = executed.length > 0 ? executed : [''];
+  const set = (index: number, text: string | undefined) => {
+    const next = shown.flatMap((old, at) => (at !== index ? [old] : text === undefined ? [] : [text]));
     const changes: Record<string, string[]> = { q: next.some(Boolean) ? next : [] };
     for (const choice of CHOICES) {
-      // What was chosen moves up with its query. Another query has other series.
+      // When a query is removed, the options of later queries move up with them. When it is edited, its series
+      // selection is reset.
       if (text === undefined) {
-        for (let at = place; at < shown.length; at++)
+        for (let at = index; at < shown.length; at++)
           changes[paramOf(choice, at)] = params.getAll(paramOf(choice, at + 1));
-      } else if (text !== shown[place] && choice !== 'shape') changes[paramOf(choice, place)] = [];
+      } else if (text !== shown[index] && choice !== 'shape') changes[paramOf(choice, index)] = [];
     }
-    change(changes);
+    setParams(changes);
   };
   return (
     <>
       <h1 class="unseen">Explore</h1>
-      {shown.map((text, place) => (
-        <Question
-          key={place}
-          {...{ place, time }}
+      {shown.map((text, index) => (
+        <QueryEditor
+          key={index}
+          {...{ index, time }}
           of={shown.length}
-          asked={text}
-          onAsk={(next) => set(place, next)}
-          onRemove={() => set(place, undefined)}
+          executed={text}
+          onExecute={(next) => set(index, next)}
+          onRemove={() => set(index, undefined)}
         />
       ))}
-      {asked.some(Boolean) ? (
+      {executed.some(Boolean) ? (
         <p>
-          <button type="button" onClick={() => change({ q: [...asked, ''] })}>
-            <Icon name="plus" /> Another query
+          <button type="button" onClick={() => setParams({ q: [...executed, ''] })}>
+            <Icon name="plus" /> Add query
           </button>
         </p>
       ) : (
-        <Beginnings />
+        <Suggestions />
       )}
     </>
   );

@@ -1,31 +1,31 @@
-// What there is, the busiest first: hosts, containers, processes. Without a query written.
+// The Hosts view: the built-in dashboards for hosts, containers, services and processes, busiest first.
 
 import { useMemo } from 'preact/hooks';
 import { get, type Labels } from '../api';
 import { Sparkline } from '../chart';
-import { DASHBOARDS, type Dashboard, type Detail, type Figure, questionOf } from '../dashboards';
+import { Empty, ErrorMessage, Placeholder, Search } from '../components';
+import { DASHBOARDS, type Dashboard, type Detail, detailQuery, type Indicator } from '../dashboards';
 import type { Line } from '../matrix';
 import { Panel } from '../panel';
-import { Empty, Placeholder, Problem, Search } from '../parts';
-import { addressOf, change, usePlace } from '../place';
-import { gridOf, LOCAL, queryRange, useAnswer } from '../query';
+import { gridOf, LOCAL, queryRange, useRequest } from '../query';
 import { shortened } from '../series';
 import { Split, useSplit } from '../split';
 import { type Column, Table } from '../table';
 import { type TimeRange, useTimeRange } from '../time';
-import { show } from '../units';
+import { formatValue } from '../units';
+import { setParams, urlOf, useUrlState } from '../url_state';
 
 interface Item {
   labels: Labels;
   name: string;
-  /** By figure. */
+  /** One line for each column of the dashboard. */
   lines: (Line | undefined)[];
 }
 
-/** The dashboards for which there is something. */
-function useThere() {
+/** The dashboards whose marker metric exists. */
+function useAvailableDashboards() {
   const markers = DASHBOARDS.map(({ marker }) => marker).join('|');
-  return useAnswer('markers', async (signal) => {
+  return useRequest('markers', async (signal) => {
     const match = `{__name__=~"${markers}"}`;
     const names = await get<string[]>('label/__name__/values', { 'match[]': match, ...LOCAL }, { signal });
     return DASHBOARDS.filter(({ marker }) => names.includes(marker));
@@ -42,26 +42,26 @@ const last = (line: Line | undefined): number => {
   return Number.NaN;
 };
 
-/** How bad the worst figure of a row is, from 0 to 1. */
-function heat(item: Item, figures: Figure[]): number {
-  const shares = figures.map(({ full }, at) => (full ? last(item.lines[at]) / full : 0));
+/** The highest utilisation among a row's columns, from 0 to 1. */
+function utilisation(item: Item, indicators: Indicator[]): number {
+  const shares = indicators.map(({ full }, at) => (full ? last(item.lines[at]) / full : 0));
   return Math.max(0, ...shares.filter((share) => !Number.isNaN(share)));
 }
 
 function useItems(dashboard: Dashboard, time: TimeRange) {
   const grid = useMemo(() => gridOf(time, 60, 15), [time.fromMs, time.toMs]);
-  const { params } = usePlace();
-  return useAnswer(JSON.stringify([dashboard.id, grid, params.get('tenant')]), async (signal) => {
-    const asked = dashboard.figures.map(({ query }) =>
-      queryRange(query, grid, { signal, with: LOCAL, most: 1_000 }),
+  const { params } = useUrlState();
+  return useRequest(JSON.stringify([dashboard.id, grid, params.get('tenant')]), async (signal) => {
+    const requested = dashboard.indicators.map(({ query }) =>
+      queryRange(query, grid, { signal, with: LOCAL, max: 1_000 }),
     );
-    const answers = await Promise.all(asked);
+    const responses = await Promise.all(requested);
     const items = new Map<string, Item>();
-    for (const [at, { lines }] of answers.entries()) {
+    for (const [at, { lines }] of responses.entries()) {
       for (const line of lines) {
         const values = dashboard.by.map((label) => line.labels[label] ?? '');
         const key = JSON.stringify(values);
-        const name = values.filter(Boolean).join(' · ') || 'without a name';
+        const name = values.filter(Boolean).join(' · ') || 'unnamed';
         const item = items.get(key) ?? { labels: line.labels, name, lines: [] };
         item.lines[at] = line;
         items.set(key, item);
@@ -74,31 +74,38 @@ function useItems(dashboard: Dashboard, time: TimeRange) {
 function columnsOf(dashboard: Dashboard, items: Item[]): Column<Item>[] {
   const name: Column<Item> = {
     title: 'Name',
-    cell: ({ name, labels }) => (
-      <a href={addressOf('hosts', { kind: dashboard.id, ...chosenBy(dashboard, labels) })}>
+    cell: ({ name, labels, lines }) => (
+      <a href={urlOf('hosts', { kind: dashboard.id, ...chosenBy(dashboard, labels) })}>
         <bdi>{shortened(name, 60)}</bdi>
+        {lines.every((line) => Number.isNaN(last(line))) && (
+          <span class="faint"> (no recent data, may be down)</span>
+        )}
       </a>
     ),
     by: (item) => item.name,
   };
-  const figures = dashboard.figures.map((figure, at): Column<Item> => {
-    const most =
-      figure.full ??
+  const indicators = dashboard.indicators.map((indicator, at): Column<Item> => {
+    const max =
+      indicator.full ??
       Math.max(
         ...items.map((item) => Math.max(0, ...(item.lines[at]?.values ?? []).map((value) => value ?? 0))),
       );
     return {
-      title: figure.title,
+      title: indicator.title,
       figures: true,
       wide: at > 2,
       by: (item) => last(item.lines[at]),
       cell: (item) => {
         const value = last(item.lines[at]);
-        const text = Number.isNaN(value) ? '–' : show(value, figure.unit);
-        const high = figure.high !== undefined && value >= figure.high;
+        const text = Number.isNaN(value) ? '–' : formatValue(value, indicator.unit);
+        const high = indicator.high !== undefined && value >= indicator.high;
         return (
           <span class={`figure ${high ? 'high' : ''}`}>
-            <Sparkline values={item.lines[at]?.values ?? []} max={most} label={`${figure.title} over time`} />
+            <Sparkline
+              values={item.lines[at]?.values ?? []}
+              max={max}
+              label={`${indicator.title} over time`}
+            />
             <span>
               {high && <span class="unseen">high: </span>}
               {text}
@@ -108,7 +115,7 @@ function columnsOf(dashboard: Dashboard, items: Item[]): Column<Item>[] {
       },
     };
   });
-  return [name, ...figures];
+  return [name, ...indicators];
 }
 
 const chosenBy = ({ by }: Dashboard, labels: Labels): Record<string, string> =>
@@ -116,28 +123,29 @@ const chosenBy = ({ by }: Dashboard, labels: Labels): Record<string, string> =>
 
 function List({ dashboard, time }: { dashboard: Dashboard; time: TimeRange }) {
   const { data: items, error } = useItems(dashboard, time);
-  const search = usePlace().params.get('search') ?? '';
+  const search = useUrlState().params.get('search') ?? '';
   const found = useMemo(() => {
     const wanted = (items ?? []).filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
     const first = (item: Item) => last(item.lines[0]) || 0;
     return wanted.sort(
-      (a, b) => heat(b, dashboard.figures) - heat(a, dashboard.figures) || first(b) - first(a),
+      (a, b) =>
+        utilisation(b, dashboard.indicators) - utilisation(a, dashboard.indicators) || first(b) - first(a),
     );
   }, [items, search, dashboard]);
-  if (error && !items) return <Problem error={error} />;
+  if (error && !items) return <ErrorMessage error={error} />;
   if (!items) return <Placeholder height={240} />;
   return (
     <>
       {(items.length > 8 || search) && <Search param="search" label={`Search ${items.length} names`} />}
       <Table
-        caption={`${dashboard.title}, the busiest first`}
+        caption={`${dashboard.title}, busiest first`}
         columns={columnsOf(dashboard, items)}
         rows={found}
         maxHeight={580}
       />
-      <div class={`panels ${dashboard.figures.length === 4 ? 'four' : ''}`}>
-        {dashboard.figures.map(({ title, query, unit }) => (
-          <Panel key={title} {...{ title, query, unit, time }} with={LOCAL} />
+      <div class={`panels ${dashboard.indicators.length === 4 ? 'four' : ''}`}>
+        {dashboard.indicators.map(({ title, id, query, unit }) => (
+          <Panel key={title} {...{ title, id, query, unit, time }} with={LOCAL} />
         ))}
       </div>
     </>
@@ -147,22 +155,23 @@ function List({ dashboard, time }: { dashboard: Dashboard; time: TimeRange }) {
 function DetailPanel({ detail, matchers, time }: { detail: Detail; matchers: string; time: TimeRange }) {
   const wanted = useSplit(detail.title);
   const split = detail.split?.find((label) => label === wanted);
-  const query = questionOf(detail, matchers, split);
+  const query = detailQuery(detail, matchers, split);
   return (
     <Panel
       title={detail.title}
+      id={detail.id}
       query={query}
       unit={detail.unit}
       time={time}
       with={LOCAL}
-      empty="This isn’t measured here."
+      empty="No data for this metric."
     >
       <Split title={detail.title} labels={detail.split ?? []} by={/^\w+ by \((\w+)\)/.exec(query)?.[1]} />
     </Panel>
   );
 }
 
-function One({
+function RowDetails({
   dashboard,
   labels,
   time,
@@ -175,7 +184,7 @@ function One({
   return (
     <>
       <p>
-        <a href={addressOf('hosts', { kind: dashboard.id })}>← All {dashboard.title.toLowerCase()}</a>
+        <a href={urlOf('hosts', { kind: dashboard.id })}>← All {dashboard.title.toLowerCase()}</a>
       </p>
       <h1>
         <bdi>
@@ -194,20 +203,20 @@ function One({
   );
 }
 
-export function Hosts() {
-  const { params } = usePlace();
+export default function Hosts() {
+  const { params } = useUrlState();
   const time = useTimeRange();
-  const { data: there, error } = useThere();
-  if (error) return <Problem error={error} />;
-  if (!there) return <Placeholder height={240} />;
-  const dashboard = there.find(({ id }) => id === params.get('kind')) ?? there[0];
+  const { data: available, error } = useAvailableDashboards();
+  if (error) return <ErrorMessage error={error} />;
+  if (!available) return <Placeholder height={240} />;
+  const dashboard = available.find(({ id }) => id === params.get('kind')) ?? available[0];
   if (!dashboard) {
     return (
       <Empty>
         <h1>No hosts yet</h1>
         <p>
-          Hosts appear here as soon as their metrics come: run node_exporter on them, and let a Prometheus or
-          an agent send what it says to <code>{location.origin}/api/v1/write</code>.
+          Hosts appear here as soon as their metrics arrive. Run node_exporter on them, and have Prometheus or
+          an agent remote-write its metrics to <code>{location.origin}/api/v1/write</code>.
         </p>
       </Empty>
     );
@@ -216,18 +225,18 @@ export function Hosts() {
     const value = params.get(`l.${label}`);
     return value === null ? [] : [[label, value]];
   });
-  if (chosen.length > 0) return <One dashboard={dashboard} labels={chosen} time={time} />;
+  if (chosen.length > 0) return <RowDetails dashboard={dashboard} labels={chosen} time={time} />;
   return (
     <>
       <h1>{dashboard.title}</h1>
-      {there.length > 1 && (
+      {available.length > 1 && (
         <div class="choice">
-          {there.map(({ id, title }) => (
+          {available.map(({ id, title }) => (
             <button
               key={id}
               type="button"
               aria-pressed={id === dashboard.id}
-              onClick={() => change({ kind: id, search: undefined })}
+              onClick={() => setParams({ kind: id, search: undefined })}
             >
               {title}
             </button>

@@ -181,7 +181,7 @@ fn no_route_is_open_unless_the_table_says_so() {
     server.access.set_tokens(tokens);
     // Links to a tenant only redirect to the page.
     let page = [
-        paths(&crate::page::routes("")),
+        paths(&crate::ui::routes("")),
         paths(&crate::tenant_links::routes()),
     ]
     .concat();

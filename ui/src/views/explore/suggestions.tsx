@@ -1,30 +1,27 @@
-// What to ask, for who doesn't know yet.
+// Suggested queries, which Explore shows until a query is entered.
 
-import { get } from '../api';
-import { addressOf } from '../place';
-import { useAnswer } from '../query';
-import { firstQuestion } from '../questions';
-import { recent } from '../recent';
-import { count } from '../units';
+import { get } from '../../api';
+import { defaultQuery } from '../../default_query';
+import { useRequest } from '../../query';
+import { recent } from '../../query_history';
+import { count } from '../../units';
+import { urlOf } from '../../url_state';
 
 interface Head {
   seriesCountByMetricName: { name: string; value: number }[];
 }
 
-const IDEAS: [string, string][] = [
+const EXAMPLES: [string, string][] = [
   ['Which targets are down?', 'up == 0'],
   [
     'How many cores does each host use?',
     'sum by (instance) (rate(node_cpu_seconds_total{mode!~"idle|iowait"}[5m]))',
   ],
-  [
-    'Which disks are full in a day, if it goes on like this?',
-    'predict_linear(node_filesystem_avail_bytes[6h], 86400) < 0',
-  ],
+  ['Which disks will be full within a day?', 'predict_linear(node_filesystem_avail_bytes[6h], 86400) < 0'],
   ['How long do requests take?', 'sum by (le) (rate(quorate_http_request_duration_seconds_bucket[5m]))'],
 ];
 
-function Questions({
+function QueryList({
   title,
   list,
 }: {
@@ -35,10 +32,10 @@ function Questions({
   return (
     <section class="sheet">
       <h2>{title}</h2>
-      <ul class="questions">
+      <ul class="queries">
         {list.map(({ query, text, note }) => (
           <li key={query}>
-            <a href={addressOf('explore', { q: query })}>
+            <a href={urlOf('explore', { q: query })}>
               {text && <span>{text}</span>}
               {!note && <code>{query}</code>}
             </a>
@@ -50,18 +47,18 @@ function Questions({
   );
 }
 
-export function Beginnings() {
-  const { data } = useAnswer('largest', (signal) => get<Head>('status/tsdb', { limit: 8 }, { signal }));
+export function Suggestions() {
+  const { data } = useRequest('largest', (signal) => get<Head>('status/tsdb', { limit: 8 }, { signal }));
   const largest = data?.seriesCountByMetricName ?? [];
   return (
-    <div class="beginnings">
-      <Questions title="Asked before" list={recent().map((query) => ({ query }))} />
-      <Questions title="Ideas" list={IDEAS.map(([text, query]) => ({ text, query }))} />
-      <Questions
+    <div class="suggestions">
+      <QueryList title="Query history" list={recent().map((query) => ({ query }))} />
+      <QueryList title="Examples" list={EXAMPLES.map(([text, query]) => ({ text, query }))} />
+      <QueryList
         title="Metrics with the most series"
         list={largest.map(({ name, value }) => ({
           text: name,
-          query: firstQuestion(name),
+          query: defaultQuery(name),
           note: `${count(value)} series`,
         }))}
       />

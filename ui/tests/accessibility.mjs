@@ -1,4 +1,4 @@
-// What every view must keep in every width and theme. With QUORATE_SHOTS=FOLDER, each leaves a picture there.
+// Checks a view's accessibility in every width and theme. With QUORATE_SHOTS=FOLDER, it also saves screenshots there.
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-//! The page in the node, as browsers and scripts ask for it.
+//! The web UI, as browsers and scripts request it.
 
 use super::*;
 
@@ -13,7 +13,7 @@ fn get(server: &Server, path: &str, headers: &[(&str, &str)]) -> Reply {
 const BROWSER: &str = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8";
 
 #[test]
-fn browsers_get_the_page_and_scripts_the_text_of_before() {
+fn browsers_get_the_web_ui_and_scripts_get_text() {
     let server = server();
     let text = server.get("/");
     assert_eq!(
@@ -27,13 +27,27 @@ fn browsers_get_the_page_and_scripts_the_text_of_before() {
     let page = get(&server, "/", &[("accept", BROWSER)]);
     assert_eq!(page.header("content-type"), "text/html; charset=utf-8");
     assert!(page.text().contains("./app.js"), "{}", page.text());
-    for view in crate::page::VIEWS {
+    // These paths are released. Views that are added later are checked as well.
+    let released = [
+        "/explore",
+        "/hosts",
+        "/changes",
+        "/metrics-browser",
+        "/cardinality",
+        "/map",
+        "/alerts",
+        "/graph",
+    ];
+    for view in released.iter().chain(crate::ui::VIEWS.iter()) {
         assert_eq!(server.get(view).body, page.body, "{view}");
+    }
+    for path in ["/overview", "/views.txt", "/unknown", "/explore/more"] {
+        assert_eq!(get(&server, path, &[("accept", BROWSER)]).status, 404, "{path}");
     }
 }
 
 #[test]
-fn files_are_safe_to_run_and_asked_for_once() {
+fn files_have_a_content_security_policy_and_an_etag() {
     let server = server();
     for path in [
         "/explore",
@@ -64,7 +78,7 @@ fn files_are_safe_to_run_and_asked_for_once() {
 }
 
 #[test]
-fn files_are_compressed_for_who_takes_it() {
+fn files_are_compressed_if_the_client_accepts_gzip() {
     let server = server();
     let head = "GET /app.js HTTP/1.1\r\nhost: x\r\nconnection: close\r\naccept-encoding: gzip\r\n\r\n";
     let mut stream = server.raw(head);
@@ -96,7 +110,7 @@ fn a_node_that_starts_says_what_it_waits_for() {
 }
 
 #[test]
-fn the_links_of_a_tenant_lead_to_the_page_with_that_tenant() {
+fn tenant_links_redirect_to_the_web_ui_with_that_tenant() {
     let server = server();
     let answer = |path: &str| {
         read_all(server.raw(&format!(

@@ -1,10 +1,10 @@
-// Which node has which shard, who leads, and who is behind.
+// A grid of the replicas on each node, with their roles and their lag.
 
-import { FEW_ENTRIES, type Group, lagOf, leaderOf, type Status } from '../cluster';
-import { count } from '../units';
+import { type Group, IN_FLIGHT_ENTRIES, lagOf, leaderOf, type Status } from '../../cluster';
+import { count } from '../../units';
 
-/** More columns are not looked through by anybody: of more, only those with a trouble are shown. */
-const MOST = 64;
+/** The maximum number of columns. In a larger cluster, unhealthy groups are shown first. */
+const MAX_SHOWN = 64;
 
 function Cell({ group, node }: { group: Group; node: number }) {
   const replica = group.replicas.find((candidate) => candidate.node === node);
@@ -18,13 +18,13 @@ function Cell({ group, node }: { group: Group; node: number }) {
     return (
       <td class="bad">
         <span aria-hidden="true">✕</span>
-        <span class="unseen">silent</span>
+        <span class="unseen">unreachable</span>
       </td>
     );
   }
   const lag = lagOf(group, replica);
   const leads = leaderOf(group) === node;
-  if (lag > FEW_ENTRIES && !leads)
+  if (lag > IN_FLIGHT_ENTRIES && !leads)
     return (
       <td class="warn">
         {count(lag)}
@@ -40,19 +40,22 @@ function Cell({ group, node }: { group: Group; node: number }) {
 }
 
 export function Shards({ status }: { status: Status }) {
-  const isWell = (group: Group) =>
+  const isHealthy = (group: Group) =>
     leaderOf(group) !== undefined && group.replicas.every(({ report }) => report);
   const all = status.groups;
   const shown =
-    all.length <= MOST ? all : [...all].sort((a, b) => Number(isWell(a)) - Number(isWell(b))).slice(0, MOST);
+    all.length <= MAX_SHOWN
+      ? all
+      : [...all].sort((a, b) => Number(isHealthy(a)) - Number(isHealthy(b))).slice(0, MAX_SHOWN);
   return (
     <section class="shards">
       <h2>Replicas</h2>
       <p class="faint">
-        <span aria-hidden="true">●</span> leads, <span aria-hidden="true">○</span> follows, a number: so many
-        entries behind, <span aria-hidden="true">✕</span> silent. A shard holds a part of the series; “meta”
-        holds the list of nodes, tokens and limits.
-        {all.length > shown.length && ` ${MOST} of ${count(all.length)}, those with a trouble first.`}
+        <span aria-hidden="true">●</span> leader, <span aria-hidden="true">○</span> follower,{' '}
+        <span aria-hidden="true">✕</span> unreachable. A number is the lag in log entries. Each shard holds
+        part of the series; the meta group holds nodes, tokens and limits.
+        {all.length > shown.length &&
+          ` Showing ${MAX_SHOWN} of ${count(all.length)} groups, unhealthy ones first.`}
       </p>
       <div class="scroll" tabIndex={0} role="region" aria-label="Replicas by node and shard">
         <table class="grid">

@@ -1,20 +1,20 @@
-// Which series of an answer somebody wants to see.
+// Which series of a result the user has chosen to see.
 
 import type { Labels } from './api';
 import { fullName } from './series';
 
-export interface Picked {
+export interface SeriesSelection {
   /** The id of the one series that is drawn. */
   only?: string | undefined;
   /** Ids of series that aren't drawn. */
   without?: string[];
   /** Series without this text in their labels are neither drawn nor listed. */
   filter?: string;
-  /** The same for series that have another value of one of these labels. */
+  /** Series with a different value for one of these labels are neither drawn nor listed. */
   like?: Labels | undefined;
 }
 
-/** Stands for a series in the address, where its labels may be too long. It is FNV-1a. */
+/** A short id for a series in the URL: the FNV-1a hash of its labels. */
 export function idOf(labels: Labels): string {
   const name = fullName(labels);
   let hash = 0x811c9dc5;
@@ -22,13 +22,13 @@ export function idOf(labels: Labels): string {
   return (hash >>> 0).toString(36);
 }
 
-export function isListed(labels: Labels, { filter, like }: Picked): boolean {
+export function isListed(labels: Labels, { filter, like }: SeriesSelection): boolean {
   if (like && Object.entries(like).some(([name, value]) => (labels[name] ?? value) !== value)) return false;
   if (!filter) return true;
   const plain = (text: string) => text.replaceAll('"', '').toLowerCase();
   return plain(fullName(labels)).includes(plain(filter));
 }
 
-export function isDrawn(labels: Labels, { only, without = [] }: Picked): boolean {
+export function isDrawn(labels: Labels, { only, without = [] }: SeriesSelection): boolean {
   return only ? idOf(labels) === only : without.length === 0 || !without.includes(idOf(labels));
 }

@@ -1,7 +1,7 @@
-//! The page for people: files that `ui/` builds, in the program itself.
+//! Serves the web UI. Its files are built in `ui/` and embedded in the binary.
 
 use std::io::Write as _;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use axum::Router;
 use axum::body::Body;
@@ -19,26 +19,20 @@ use quorate_api::off_worker;
 
 use super::{App, body};
 
-/// Scripts and styles of this page alone, and requests to this node alone: what a stranger's label says can't run.
+/// Allows only the web UI's own scripts and styles, and requests only to this node, so a label value can't run code.
 const POLICY: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
      base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 );
 
-/// What the page shows, one level deep, so that its files are found behind any prefix of a proxy. `/graph` is where
-/// Prometheus's links lead.
-pub(super) const VIEWS: [&str; 8] = [
-    "/explore",
-    "/hosts",
-    "/changes",
-    "/metrics-browser",
-    "/cardinality",
-    "/map",
-    "/alerts",
-    "/graph",
-];
+/// The paths at which `index.html` is served: the views that `ui/src/routes.ts` lists, and `/graph` for Prometheus's
+/// links.
+pub(super) static VIEWS: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    let views = include_str!("../../../ui/dist/views.txt").lines();
+    views.chain(["/graph"]).collect()
+});
 
-/// Pages of Prometheus and Alertmanager, and the views that show the same.
+/// Paths of Prometheus's and Alertmanager's web UIs, and the views to which they redirect.
 pub(super) const MOVED: [(&str, &str); 4] = [
     ("/alertmanager", "/alerts"),
     ("/rules", "/alerts"),
@@ -49,7 +43,7 @@ pub(super) const MOVED: [(&str, &str); 4] = [
 const HTML: &str = "text/html; charset=utf-8";
 const INDEX: &[u8] = include_bytes!("../../../ui/dist/index.html");
 
-/// Path, type and content of a file that `ui/` builds.
+/// The path, media type and content of a file in `ui/dist`.
 macro_rules! file {
     ($name:literal, $media:literal) => {
         (
@@ -71,7 +65,7 @@ const FILES: [(&str, &str, &[u8]); 8] = [
     file!("licences.txt", "text/plain; charset=utf-8"),
 ];
 
-/// A file, and what it is compressed; that is done when somebody asks first.
+/// An embedded file. It is compressed on the first request that accepts gzip.
 struct File {
     media: &'static str,
     plain: &'static [u8],
@@ -81,7 +75,7 @@ struct File {
 
 impl File {
     fn new(media: &'static str, plain: &'static [u8]) -> File {
-        // Weak, since it is for both forms.
+        // The tag is weak, because it stands for both the plain and the compressed form.
         let tag = format!("W/\"{:08x}-{:x}\"", crc32c::crc32c(plain), plain.len());
         File {
             media,
@@ -103,7 +97,7 @@ impl File {
             .clone()
     }
 
-    fn answer(&self, headers: &HeaderMap) -> Response {
+    fn respond(&self, headers: &HeaderMap) -> Response {
         let known = headers.get_all(IF_NONE_MATCH).iter();
         let mut known = known
             .filter_map(|value| value.to_str().ok())
@@ -122,7 +116,7 @@ impl File {
         for (name, value) in [
             (CONTENT_TYPE, HeaderValue::from_static(self.media)),
             (ETAG, self.tag.clone()),
-            // After an upgrade the next look shows the new page.
+            // Browsers revalidate every time, so they load the new web UI after an upgrade.
             (CACHE_CONTROL, HeaderValue::from_static("no-cache")),
             (VARY, HeaderValue::from_static("Accept, Accept-Encoding")),
             (CONTENT_SECURITY_POLICY, POLICY),
@@ -136,27 +130,27 @@ impl File {
 }
 
 fn serving(file: Arc<File>) -> MethodRouter<App> {
-    get(async move |headers: HeaderMap| file.answer(&headers))
+    get(async move |headers: HeaderMap| file.respond(&headers))
 }
 
-/// The files and the views. At `/`, who doesn't ask for HTML gets `text`.
+/// The routes of the files and views. At `/`, a client that doesn't accept HTML gets `text`.
 pub(super) fn routes(text: &'static str) -> Router<App> {
     let index = Arc::new(File::new(HTML, INDEX));
     let mut router = Router::new();
-    for view in VIEWS {
+    for view in VIEWS.iter() {
         router = router.route(view, serving(index.clone()));
     }
     for (path, media, content) in FILES {
         router = router.route(path, serving(Arc::new(File::new(media, content))));
     }
     let front = async move |headers: HeaderMap| match wants_html(&headers) {
-        true => index.answer(&headers),
+        true => index.respond(&headers),
         false => ([(VARY, "Accept")], text).into_response(),
     };
     router.route("/", get(front))
 }
 
-/// Browsers name it; scripts and probes don't.
+/// Whether the request explicitly accepts HTML. Browsers do; scripts and probes don't.
 pub(super) fn wants_html(headers: &HeaderMap) -> bool {
     let offers = headers
         .get_all(ACCEPT)

@@ -1,29 +1,29 @@
 // Nodes as cards, by zone.
 
-import { answers, FEW_ENTRIES, lagOfNode, leaderOf, type Node, type Status } from '../cluster';
-import { Meter, Sign, type State } from '../parts';
-import { count, many, show } from '../units';
-import type { Seen } from './overview';
+import { IN_FLIGHT_ENTRIES, isUp, lagOfNode, leaderOf, type Node, type Status } from '../../cluster';
+import { Meter, type State, StatusIcon } from '../../components';
+import type { StatusHistory } from '../../polling';
+import { count, formatValue, plural } from '../../units';
 
-/** Cores that a node has used since the status before. */
-function cores(seen: Seen, node: Node): number | undefined {
+/** The CPU cores that a node has used since the previous status. */
+function cores(seen: StatusHistory, node: Node): number | undefined {
   const before = seen.before?.status.nodes.find(({ id }) => id === node.id)?.report;
   if (!before || !node.report || !seen.before) return undefined;
   const used = node.report.cpuSeconds - before.cpuSeconds;
-  // It was started anew in between, or the node has repeated its last answer.
+  // The node has restarted in between, or the status is a cached one.
   return used <= 0 ? undefined : used / ((seen.atMs - seen.before.atMs) / 1e3);
 }
 
-/** A word on how a node stands. */
-export function standing(node: Node): { state: State; word: string } {
-  if (!answers(node)) return { state: 'bad', word: 'silent' };
+/** The state of a node, and its label. */
+export function nodeState(node: Node): { state: State; word: string } {
+  if (!isUp(node)) return { state: 'bad', word: 'unreachable' };
   if (!node.report) return { state: 'unknown', word: 'older version' };
   const { waitsFor, freeDiskBytes, diskReserveBytes, diskBytes, residentBytes, memoryBudgetBytes } =
     node.report;
   if (waitsFor.length > 0) return { state: 'warn', word: 'not ready' };
   if (diskBytes > 0 && freeDiskBytes < diskReserveBytes) return { state: 'bad', word: 'disk full' };
-  if (residentBytes > memoryBudgetBytes) return { state: 'bad', word: 'memory used up' };
-  return { state: 'good', word: 'well' };
+  if (residentBytes > memoryBudgetBytes) return { state: 'bad', word: 'over memory budget' };
+  return { state: 'good', word: 'healthy' };
 }
 
 function Share({ name, share, state, text }: { name: string; share: number; state: State; text: string }) {
@@ -38,11 +38,11 @@ function Share({ name, share, state, text }: { name: string; share: number; stat
   );
 }
 
-/** Writes are refused where `used` reaches `most`. */
-const nearing = (used: number, most: number): State =>
-  used >= most ? 'bad' : used > 0.9 * most ? 'warn' : 'good';
+/** The node rejects writes once `used` reaches `max`. */
+const usageState = (used: number, max: number): State =>
+  used >= max ? 'bad' : used > 0.9 * max ? 'warn' : 'good';
 
-function Figures({ seen, node }: { seen: Seen; node: Node }) {
+function Figures({ seen, node }: { seen: StatusHistory; node: Node }) {
   const { status } = seen;
   const report = node.report;
   if (!report) return <p class="faint">{node.silent}</p>;
@@ -52,54 +52,53 @@ function Figures({ seen, node }: { seen: Seen; node: Node }) {
   return (
     <dl>
       <div>
-        <dt>Leads</dt>
-        <dd>{many(leads, 'shard')}</dd>
+        <dt>Leader of</dt>
+        <dd>{plural(leads, 'shard')}</dd>
       </div>
       <div>
         <dt>CPU</dt>
         <dd>{used === undefined ? '…' : `${used < 0.1 ? used.toFixed(2) : used.toFixed(1)} cores`}</dd>
       </div>
       <div>
-        <dt>Behind</dt>
-        <dd>{lag <= FEW_ENTRIES ? 'no' : count(lag)}</dd>
+        <dt>Lag</dt>
+        <dd>{lag <= IN_FLIGHT_ENTRIES ? 'none' : `${count(lag)} entries`}</dd>
       </div>
       <Share
         name="Memory"
         share={report.residentBytes / report.memoryBudgetBytes}
-        state={nearing(report.residentBytes, report.memoryBudgetBytes)}
-        text={`${show(report.residentBytes, 'bytes')} of ${show(report.memoryBudgetBytes, 'bytes')}`}
+        state={usageState(report.residentBytes, report.memoryBudgetBytes)}
+        text={`${formatValue(report.residentBytes, 'bytes')} of ${formatValue(report.memoryBudgetBytes, 'bytes')}`}
       />
       <Share
         name="Disk"
         share={report.diskBytes > 0 ? 1 - report.freeDiskBytes / report.diskBytes : 0}
-        state={nearing(report.diskReserveBytes, report.freeDiskBytes)}
-        text={`${show(report.freeDiskBytes, 'bytes')} free`}
+        state={usageState(report.diskReserveBytes, report.freeDiskBytes)}
+        text={`${formatValue(report.freeDiskBytes, 'bytes')} free`}
       />
     </dl>
   );
 }
 
-/** Behind a proxy or a tunnel, the addresses of nodes would lead past it, or nowhere. */
+/** Whether the browser reaches this node directly. Behind a proxy or a tunnel, links to other nodes would not work. */
 function isDirect({ node, nodes }: Status): boolean {
   const own = nodes.find(({ id }) => id === node)?.http;
   return own === location.host.replace(/^localhost:/, '127.0.0.1:');
 }
 
-function Card({ seen, node }: { seen: Seen; node: Node }) {
-  const { state, word } = standing(node);
+function Card({ seen, node }: { seen: StatusHistory; node: Node }) {
+  const { state, word } = nodeState(node);
   const isHere = node.id === seen.status.node;
   return (
     <li class={`card ${state}`}>
       <header>
-        <Sign state={state} />
+        <StatusIcon state={state} />
         <h3>Node {node.id}</h3>
         <span class="word">{word}</span>
       </header>
       <p class="address">
         {isHere || !isDirect(seen.status) ? (
-          node.http + (isHere ? ' · this page' : '')
+          node.http + (isHere ? ' · this node' : '')
         ) : (
-          // The same page, seen by the other node.
           <a href={`${location.protocol}//${node.http}/`}>{node.http}</a>
         )}
       </p>
@@ -108,14 +107,14 @@ function Card({ seen, node }: { seen: Seen; node: Node }) {
   );
 }
 
-export function NodeCards({ seen }: { seen: Seen }) {
+export function NodeCards({ seen }: { seen: StatusHistory }) {
   const { nodes } = seen.status;
   const zones = [...new Set(nodes.map(({ zone }) => zone))].sort();
   return (
     <section class="nodes" aria-label="Nodes">
       {zones.map((zone) => (
         <div key={zone} class="zone">
-          {(zones.length > 1 || zone) && <h2>{zone ? `Zone ${zone}` : 'Without a zone'}</h2>}
+          {(zones.length > 1 || zone) && <h2>{zone ? `Zone ${zone}` : 'No zone'}</h2>}
           <ul class="cards">
             {nodes
               .filter((node) => node.zone === zone)

@@ -1,7 +1,7 @@
-// The last queries, in this browser alone.
+// The query history, which is stored in the browser.
 
 const KEY = 'quorate-recent';
-const MOST = 12;
+const MAX_SHOWN = 12;
 
 export function recent(): string[] {
   try {
@@ -12,11 +12,11 @@ export function recent(): string[] {
   }
 }
 
-export function remember(query: string) {
-  const kept = [query, ...recent().filter((old) => old !== query)].slice(0, MOST);
+export function addToHistory(query: string) {
+  const kept = [query, ...recent().filter((old) => old !== query)].slice(0, MAX_SHOWN);
   try {
     localStorage.setItem(KEY, JSON.stringify(kept));
   } catch {
-    // A full or forbidden storage costs the list, nothing else.
+    // If the storage is full or disabled, only the history is lost.
   }
 }

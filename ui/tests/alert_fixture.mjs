@@ -1,4 +1,4 @@
-// Alerts to look at: one that fires, one that is pending, one that a Prometheus has sent; and a rule that fails.
+// Test alerts: one firing, one pending, one posted as by a Prometheus, and a rule that fails.
 
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { until } from './cluster.mjs';
 import { hosts } from './data.mjs';
 
-// They look back far, so that they hold however slow the machine is.
+// The rules look far back, so that they hold on a slow machine too.
 const RULES = `
 groups:
   - name: hosts
@@ -36,8 +36,8 @@ receivers:
   - {name: tickets, webhook_configs: [{url: "${url}/refuses"}]}
 `;
 
-/** Returns when one receiver has its notification and the other has refused. */
-export async function alarm(cluster) {
+/** Returns once one receiver has accepted its notification and the other has rejected it. */
+export async function raiseAlerts(cluster) {
   const server = createServer((request, response) => {
     request.resume().on('end', () => response.writeHead(request.url === '/takes' ? 200 : 400).end());
   });

@@ -1,30 +1,17 @@
-// What stands around every view: where one can go, which time is shown, who is asked for a login.
+// The layout around every view: navigation, time range, login dialog, keyboard help and footer.
 
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { isLoggedIn, logIn, loginWanted, logOut, round } from './api';
-import { Icon, IconButton, isShortcut } from './parts';
-import { addressOf, change, now, usePlace, type View } from './place';
+import { isLoggedIn, logIn, loginPrompt, logOut, refreshCount } from './api';
+import { Icon, IconButton, isShortcut } from './components';
+import { ROUTES, VIEWS } from './routes';
 import { useStore } from './store';
 import { clockText, dayText, durationMs, spanOf, timeText, useTimeRange } from './time';
+import { now, setParams, urlOf, useUrlState } from './url_state';
 
-const LINKS: [View, string][] = [
-  ['', 'Overview'],
-  ['explore', 'Explore'],
-  ['hosts', 'Hosts'],
-  ['changes', 'Changes'],
-  ['metrics-browser', 'Metrics'],
-  ['cardinality', 'Cardinality'],
-  ['map', 'Map'],
-  ['alerts', 'Alerts'],
-];
-/** Views that show one moment. */
-const TIMELESS: View[] = ['cardinality', 'alerts'];
 const SPANS = ['15m', '1h', '6h', '1d', '7d'];
 const REFRESHES = ['off', '10s', '30s', '1m', '5m'];
 
-export const titleOf = (view: View) => LINKS.find(([name]) => name === view)?.[1] ?? 'Quorate';
-
-/** Moves the time on, but not while the page is hidden or somebody copies something. */
+/** Advances the time periodically, except while the tab is hidden or text is selected. */
 function useRefresh(everyMs: number) {
   useEffect(() => {
     if (everyMs === 0) return;
@@ -40,39 +27,39 @@ function useRefresh(everyMs: number) {
 
 function TimeField() {
   const time = useTimeRange();
-  // A zoom leaves times in UTC in the address; people read those of the axes.
+  // Zooming writes UTC times into the URL. Show them in the time zone of the axes.
   const isToday = time.toMs <= Date.now() && dayText(time.fromMs, time.utc) === dayText(Date.now(), time.utc);
   const readable = (given: string, ms: number) =>
     given.endsWith('Z') ? (isToday ? clockText : timeText)(ms, time.utc) : given;
   const text = `${readable(time.from, time.fromMs)} to ${readable(time.to, time.toMs)}`;
-  const [wrong, setWrong] = useState(false);
+  const [invalid, setInvalid] = useState(false);
   const field = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => {
     if (field.current) field.current.value = text;
-    setWrong(false);
+    setInvalid(false);
   }, [text]);
   const submit = (event: Event) => {
     event.preventDefault();
     const typed = field.current?.value.trim() ?? '';
     const [from = '', to = 'now'] = typed.split(/\s+to\s+/);
     const span = spanOf(from, to, Date.now(), time.utc);
-    setWrong(!span);
+    setInvalid(!span);
     if (!span || typed === text) return;
-    // 14:05 is another moment tomorrow, and for who gets the address in another zone.
+    // Store absolute times: "14:05" would mean something else tomorrow, or in another time zone.
     const lasting = (given: string, ms: number) =>
       given.startsWith('now') ? given : new Date(ms).toISOString();
-    change({ from: lasting(from, span.fromMs), to: to === 'now' ? undefined : lasting(to, span.toMs) });
+    setParams({ from: lasting(from, span.fromMs), to: to === 'now' ? undefined : lasting(to, span.toMs) });
   };
   return (
     <form class="time-field" onSubmit={submit}>
       <input
         ref={field}
-        aria-label="Time, such as “now-6h to now” or “14:05 to 14:20”"
-        aria-invalid={wrong}
+        aria-label="Time range, such as “now-6h to now” or “14:05 to 14:20”"
+        aria-invalid={invalid}
         spellcheck={false}
         onBlur={submit}
       />
-      {wrong && (
+      {invalid && (
         <p class="hint" role="alert">
           Try “now-6h to now”, “14:05 to 14:20” or “2026-01-31 to now”.
         </p>
@@ -81,37 +68,37 @@ function TimeField() {
   );
 }
 
-function askAgain() {
+function refreshAll() {
   now.set(Date.now());
-  round.set(round.get() + 1);
+  refreshCount.set(refreshCount.get() + 1);
 }
 
 function TimeControls({ refresh }: { refresh: string }) {
   const time = useTimeRange();
   return (
-    <div class="time" role="group" aria-label="Time">
+    <div class="time" role="group" aria-label="Time range">
       <div class="choice">
         {SPANS.map((span) => (
           <button
             key={span}
             type="button"
             aria-pressed={time.from === `now-${span}` && time.to === 'now'}
-            onClick={() => change({ from: `now-${span}`, to: undefined })}
+            onClick={() => setParams({ from: `now-${span}`, to: undefined })}
           >
             {span}
           </button>
         ))}
       </div>
-      <IconButton icon="refresh" label="Refresh now" onClick={askAgain} />
+      <IconButton icon="refresh" label="Refresh now" onClick={refreshAll} />
       <TimeField />
       <select
-        aria-label="Refresh by itself"
+        aria-label="Auto-refresh interval"
         value={refresh}
-        onChange={(event) => change({ refresh: event.currentTarget.value }, { replace: true })}
+        onChange={(event) => setParams({ refresh: event.currentTarget.value }, { replace: true })}
       >
         {REFRESHES.map((every) => (
           <option key={every} value={every}>
-            auto: {every}
+            Refresh: {every}
           </option>
         ))}
       </select>
@@ -119,9 +106,9 @@ function TimeControls({ refresh }: { refresh: string }) {
         class="wide"
         aria-label="Time zone"
         value={time.utc ? 'utc' : ''}
-        onChange={(event) => change({ tz: event.currentTarget.value || undefined }, { replace: true })}
+        onChange={(event) => setParams({ tz: event.currentTarget.value || undefined }, { replace: true })}
       >
-        <option value="">local time</option>
+        <option value="">Local time</option>
         <option value="utc">UTC</option>
       </select>
     </div>
@@ -129,27 +116,26 @@ function TimeControls({ refresh }: { refresh: string }) {
 }
 
 export function Header() {
-  const { view, params } = usePlace();
-  // These two are for watching.
-  const refresh = params.get('refresh') ?? (view === '' || view === 'alerts' ? '30s' : 'off');
+  const { view, params } = useUrlState();
+  const refresh = params.get('refresh') ?? ROUTES[view].refresh ?? 'off';
   useRefresh(durationMs(refresh) ?? 0);
   const tenant = params.get('tenant');
-  // Somebody may have logged in.
-  useStore(round);
+  // Render again after a login, to show "Log out".
+  useStore(refreshCount);
   return (
     <header class="top">
       <a class="skip" href="#content">
-        Skip to the content
+        Skip to content
       </a>
       <div class="bar">
-        <a class="brand" href={addressOf('')} aria-label="Quorate, overview">
+        <a class="brand" href={urlOf('overview')} aria-label="Quorate, overview">
           <img src="./icon.svg" alt="" width="24" height="24" />
           <span>Quorate</span>
         </a>
         <nav aria-label="Views">
-          {LINKS.map(([name, title]) => (
-            <a key={name} href={addressOf(name)} aria-current={name === view ? 'page' : undefined}>
-              {title}
+          {VIEWS.map((name) => (
+            <a key={name} href={urlOf(name)} aria-current={name === view ? 'page' : undefined}>
+              {ROUTES[name].title}
             </a>
           ))}
         </nav>
@@ -167,12 +153,12 @@ export function Header() {
           </button>
         )}
       </div>
-      {!TIMELESS.includes(view) && <TimeControls refresh={refresh} />}
+      {ROUTES[view].from && <TimeControls refresh={refresh} />}
     </header>
   );
 }
 
-/** A dialogue that is open as long as it is there. */
+/** Opens a modal dialog when it is mounted. */
 function useModal() {
   const dialog = useRef<HTMLDialogElement>(null);
   useEffect(() => {
@@ -181,7 +167,7 @@ function useModal() {
   return dialog;
 }
 
-function LoginForm({ said }: { said: string }) {
+function LoginForm({ reason }: { reason: string }) {
   const dialog = useModal();
   const [byToken, setByToken] = useState(true);
   const submit = (event: SubmitEvent) => {
@@ -190,16 +176,16 @@ function LoginForm({ said }: { said: string }) {
     const text = (name: string) => String(given.get(name) ?? '').trim();
     if (byToken) logIn(`Bearer ${text('token')}`);
     else {
-      // Any script may be in a password, and btoa takes Latin letters alone.
+      // `btoa` accepts only Latin-1, so encode the password as UTF-8 first.
       const bytes = new TextEncoder().encode(`${text('user')}:${String(given.get('password') ?? '')}`);
       logIn(`Basic ${btoa(String.fromCharCode(...bytes))}`);
     }
   };
   return (
-    <dialog ref={dialog} aria-labelledby="login-title" onClose={() => loginWanted.set(undefined)}>
+    <dialog ref={dialog} aria-labelledby="login-title" onClose={() => loginPrompt.set(undefined)}>
       <form onSubmit={submit}>
         <h2 id="login-title">Log in</h2>
-        <p class="faint sentence">{said}</p>
+        <p class="faint sentence">{reason}</p>
         <div class="choice">
           <button type="button" aria-pressed={byToken} onClick={() => setByToken(true)}>
             Token
@@ -226,12 +212,13 @@ function LoginForm({ said }: { said: string }) {
           </>
         )}
         <p class="faint">
-          An administrator makes a token with <code>quorate access token add NAME --role 'read@*'</code>.
-          Silences need the role <code>rules</code> too. The login lasts until this tab is closed.
+          An administrator can create a token with <code>quorate access token add NAME --role 'read@*'</code>.
+          Creating silences also requires the <code>rules</code> role. The login lasts until this tab is
+          closed.
         </p>
         <div class="buttons">
           <button type="button" onClick={() => dialog.current?.close()}>
-            Not now
+            Cancel
           </button>
           <button type="submit" class="main">
             Log in
@@ -243,27 +230,27 @@ function LoginForm({ said }: { said: string }) {
 }
 
 export function Login() {
-  const said = useStore(loginWanted);
-  return said === undefined ? null : <LoginForm said={said} />;
+  const reason = useStore(loginPrompt);
+  return reason === undefined ? null : <LoginForm reason={reason} />;
 }
 
 const KEYS: [string, string][] = [
-  ['/', 'to the search or the first query'],
-  ['?', 'this list'],
-  ['t', 'table instead of the chart, and back'],
-  ['f', 'the chart in full size, and back'],
-  ['← →', 'read values of a chart'],
-  ['Shift ← →', 'mark a span, Enter zooms into it'],
-  ['Enter, Ctrl Enter', 'in a table: only this series, all but this one'],
-  ['+ −', 'zoom the world map; arrows move it'],
-  ['Enter, Shift Enter', 'ask, begin a new line'],
+  ['/', 'Focus the search or query field'],
+  ['?', 'Show this help'],
+  ['t', 'Switch between chart and table'],
+  ['f', 'Toggle full screen'],
+  ['← →', 'Move the cursor in a chart'],
+  ['Shift ← →', 'Select a time range; Enter zooms in'],
+  ['Enter, Ctrl Enter', 'In a table: show only this series, hide it'],
+  ['+ −', 'Zoom the world map; arrow keys pan'],
+  ['Enter, Shift Enter', 'Execute the query, insert a new line'],
 ];
 
 function HelpDialog({ onClose }: { onClose: () => void }) {
   const dialog = useModal();
   return (
     <dialog ref={dialog} aria-labelledby="help-title" onClose={onClose}>
-      <h2 id="help-title">Keys</h2>
+      <h2 id="help-title">Keyboard shortcuts</h2>
       <dl class="keys">
         {KEYS.map(([key, what]) => (
           <div key={key}>
@@ -303,7 +290,7 @@ export function Help() {
   return (
     <>
       <button type="button" class="link" onClick={() => setOpen(true)}>
-        Keys
+        Keyboard shortcuts
       </button>
       {open && <HelpDialog onClose={() => setOpen(false)} />}
     </>

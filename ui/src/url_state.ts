@@ -1,41 +1,29 @@
-// Where the reader is: the view and everything that can be chosen in it are in the address, so that a copied address
-// shows the same, and Back undoes what was done.
+// The state of the web UI lives in the URL: the view and everything that is selected in it. A copied URL therefore
+// shows the same thing, and the Back button undoes a change.
 
 import { useLayoutEffect, useState } from 'preact/hooks';
+import { pathOf, type View, viewAt } from './routes';
 import { Store, useSyncExternalStore } from './store';
 
-/** Views are one level deep, so that `./app.js` is found behind any prefix of a proxy. */
-export const VIEWS = [
-  '',
-  'explore',
-  'hosts',
-  'changes',
-  'metrics-browser',
-  'cardinality',
-  'map',
-  'alerts',
-] as const;
-export type View = (typeof VIEWS)[number];
-
-export interface Place {
+export interface UrlState {
   view: View;
   params: URLSearchParams;
 }
 
 /** Kept when the view changes. */
-const COMMON = ['from', 'to', 'refresh', 'tz', 'tenant'];
+const SHARED_PARAMS = ['from', 'to', 'refresh', 'tz', 'tenant'];
 
-function read(): Place {
+function read(): UrlState {
   const name = location.pathname.slice(location.pathname.lastIndexOf('/') + 1);
   const params = new URLSearchParams(location.search);
   if (name === 'graph' || name === 'query') return fromPrometheus(params);
   if (location.hash.startsWith('#/')) return fromAlertmanager(params);
-  return { view: VIEWS.find((view) => view === name) ?? '', params };
+  return { view: viewAt(name) ?? 'overview', params };
 }
 
-/** Links in alerts lead to `/graph?g0.expr=…` or `/query?…`, with `g0.range_input`, the length, and `g0.end_input`. */
-function fromPrometheus(old: URLSearchParams): Place {
-  const params = new URLSearchParams([...old].filter(([name]) => COMMON.includes(name)));
+/** Reads Prometheus's links: `/graph?g0.expr=…` or `/query?…`, with `g0.range_input` and `g0.end_input`. */
+function fromPrometheus(old: URLSearchParams): UrlState {
+  const params = new URLSearchParams([...old].filter(([name]) => SHARED_PARAMS.includes(name)));
   for (let panel = 0; old.has(`g${panel}.expr`); panel++) params.append('q', old.get(`g${panel}.expr`) ?? '');
   const length = old.get('g0.range_input');
   const end = old.get('g0.end_input');
@@ -47,8 +35,8 @@ function fromPrometheus(old: URLSearchParams): Place {
   return { view: 'explore', params };
 }
 
-/** Links in notifications lead to `/#/alerts?receiver=…&filter=…` and `/#/silences/new?filter=…&comment=…`. */
-function fromAlertmanager(params: URLSearchParams): Place {
+/** Reads Alertmanager's links: `/#/alerts?receiver=…&filter=…` and `/#/silences/new?filter=…&comment=…`. */
+function fromAlertmanager(params: URLSearchParams): UrlState {
   const [path = '', ...query] = location.hash.split('?');
   const old = new URLSearchParams(query.join('?'));
   const isNew = path.startsWith('#/silences/new');
@@ -63,33 +51,33 @@ function fromAlertmanager(params: URLSearchParams): Place {
 let current = read();
 const listeners = new Set<() => void>();
 
-/** Moves on with each refresh and each new question; all charts of a view end at the same moment. */
+/** The time at which all charts of a view end. It advances with each refresh and each new query. */
 export const now = new Store(Date.now());
 
-const question = ({ view, params }: Place) =>
+const queryKey = ({ view, params }: UrlState) =>
   JSON.stringify([view, params.getAll('q'), params.get('from'), params.get('to')]);
 
 function changed() {
   const before = current;
   current = read();
-  if (question(before) !== question(current)) now.set(Date.now());
+  if (queryKey(before) !== queryKey(current)) now.set(Date.now());
   for (const listener of listeners) listener();
 }
 
 addEventListener('popstate', changed);
 
-export function place(): Place {
+export function urlState(): UrlState {
   return current;
 }
 
-export function usePlace(): Place {
-  return useSyncExternalStore(listeners, place);
+export function useUrlState(): UrlState {
+  return useSyncExternalStore(listeners, urlState);
 }
 
-/** The address of a view. Parameters that every view knows are kept. */
-export function addressOf(view: View, params: Record<string, string | string[] | undefined> = {}): string {
+/** The URL of a view. It keeps the current time range, refresh interval, time zone and tenant. */
+export function urlOf(view: View, params: Record<string, string | string[] | undefined> = {}): string {
   const search = new URLSearchParams();
-  for (const name of COMMON) {
+  for (const name of SHARED_PARAMS) {
     const value = current.params.get(name);
     if (value !== null && !(name in params)) search.set(name, value);
   }
@@ -98,11 +86,11 @@ export function addressOf(view: View, params: Record<string, string | string[] |
       search.append(name, one);
   }
   const text = search.toString();
-  return `./${view}${text ? `?${text}` : ''}`;
+  return `./${pathOf(view)}${text ? `?${text}` : ''}`;
 }
 
-/** Changes parameters of this view. `replace` if Back shouldn't come back to what was before. */
-export function change(
+/** Changes parameters of the current view. With `replace`, no history entry is added. */
+export function setParams(
   changes: Record<string, string | string[] | undefined>,
   { replace = false }: { replace?: boolean } = {},
 ) {
@@ -113,23 +101,23 @@ export function change(
       params.append(name, one);
   }
   const text = params.toString();
-  go(`./${current.view}${text ? `?${text}` : ''}`, { replace });
+  navigate(`./${pathOf(current.view)}${text ? `?${text}` : ''}`, { replace });
 }
 
-/** Adds a value to a parameter that has many, or takes it away. */
+/** Adds a value to a repeated parameter, or removes it if it is there. */
 export function toggled(name: string, value: string): Record<string, string[]> {
   const values = current.params.getAll(name);
   return { [name]: values.includes(value) ? values.filter((other) => other !== value) : [...values, value] };
 }
 
-/** A parameter that follows a hand. The address gets it when the hand rests: browsers limit how often it changes. */
-export function useSettling(name: string) {
-  const settled = usePlace().params.get(name) ?? '';
+/** A parameter that changes with typing or dragging. URL updates are debounced, because browsers limit their rate. */
+export function useDebouncedParam(name: string) {
+  const settled = useUrlState().params.get(name) ?? '';
   const [moving, move] = useState<string>();
   useLayoutEffect(() => {
     if (moving === undefined) return;
     const timer = setTimeout(() => {
-      change({ [name]: moving || undefined }, { replace: true });
+      setParams({ [name]: moving || undefined }, { replace: true });
       move(undefined);
     }, 200);
     return () => clearTimeout(timer);
@@ -137,23 +125,23 @@ export function useSettling(name: string) {
   return [moving ?? settled, move] as const;
 }
 
-export function go(address: string, { replace = false }: { replace?: boolean } = {}) {
-  if (new URL(address, location.href).href === location.href) return;
-  history[replace ? 'replaceState' : 'pushState'](null, '', address);
+export function navigate(url: string, { replace = false }: { replace?: boolean } = {}) {
+  if (new URL(url, location.href).href === location.href) return;
+  history[replace ? 'replaceState' : 'pushState'](null, '', url);
   changed();
 }
 
-/** Follows links to other views without loading the page again, unless a new tab is wanted. */
+/** Handles clicks on links to other views without a page load, unless the user opens a new tab. */
 export function followLinks(event: MouseEvent) {
   const link = (event.target as Element | null)?.closest?.('a[href^="./"]');
   const plain = !event.defaultPrevented && event.button === 0;
   if (!link || !plain || event.metaKey || event.ctrlKey || event.shiftKey || event.altKey) return;
-  const address = link.getAttribute('href') ?? './';
-  const name = address.slice(2).replace(/[?#].*/, '');
-  // Files of the node are no views.
-  if (!VIEWS.some((view) => view === name)) return;
+  const url = link.getAttribute('href') ?? './';
+  const name = url.slice(2).replace(/[?#].*/, '');
+  // Leave links to files and to /metrics to the browser.
+  if (!viewAt(name)) return;
   event.preventDefault();
   const before = current.view;
-  go(address);
+  navigate(url);
   if (before !== current.view) scrollTo(0, 0);
 }

@@ -1,8 +1,8 @@
-// What to ask first about a metric, by its type.
+// The default query for a metric, based on its type.
 
 import { fullName } from './series';
 
-/** As metadata has it; guessed by the name where nothing is known. */
+/** The type from the metric's metadata, or a guess from its name. */
 export type MetricType = 'counter' | 'gauge' | 'histogram' | 'summary' | 'unknown' | string;
 
 export function guessType(name: string, known?: MetricType): MetricType {
@@ -12,17 +12,17 @@ export function guessType(name: string, known?: MetricType): MetricType {
   return 'gauge';
 }
 
-/** The name as an expression: one with letters that PromQL doesn't take alone is quoted. */
+/** A selector for the metric. Names that are not PromQL identifiers are quoted. */
 export function selectorOf(name: string, matchers: Record<string, string>): string {
   if (/^[a-zA-Z_:][a-zA-Z0-9_:]*$/.test(name)) return fullName({ __name__: name, ...matchers });
   const pairs = Object.entries(matchers).map(([label, value]) => `, ${label}=${JSON.stringify(value)}`);
   return `{${JSON.stringify(name)}${pairs.join('')}}`;
 }
 
-/** The metric without what a histogram's or a summary's series add to it. */
+/** The name without the suffix of a histogram's or summary's series. */
 export const familyOf = (name: string) => name.replace(/_(bucket|count|sum)$/, '');
 
-export function firstQuestion(
+export function defaultQuery(
   name: string,
   known?: MetricType,
   matchers: Record<string, string> = {},
@@ -40,7 +40,9 @@ export function firstQuestion(
   return by.length > 0 ? `avg${split(by)}(${series})` : series;
 }
 
-/** The first question about a histogram with the median and the 99th percentile beside it. Others stay as they are. */
+/**
+ * Adds the median and the 99th percentile to the default query of a histogram. Other queries are returned unchanged.
+ */
 export function quantilesOf(first: string): string {
   if (!first.startsWith('histogram_quantile(0.95')) return first;
   const named = (percent: number) =>

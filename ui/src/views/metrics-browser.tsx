@@ -1,25 +1,25 @@
-// A look at what there is: a small chart of each metric.
+// The Metrics view: a small chart for each metric.
 
 import { useMemo } from 'preact/hooks';
 import { get } from '../api';
+import { Empty, ErrorMessage, Placeholder, Search } from '../components';
+import { defaultQuery, familyOf, guessType, quantilesOf, selectorOf } from '../default_query';
 import { Panel } from '../panel';
-import { Empty, Placeholder, Problem, Search } from '../parts';
-import { change, usePlace } from '../place';
-import { LOCAL, useAnswer } from '../query';
-import { familyOf, firstQuestion, guessType, quantilesOf, selectorOf } from '../questions';
+import { LOCAL, useRequest } from '../query';
 import { Split, useSplit } from '../split';
 import { useTimeRange } from '../time';
-import { count, many } from '../units';
+import { count, plural } from '../units';
+import { setParams, useUrlState } from '../url_state';
 
-const MOST_NAMES = 2_000;
-const MOST_LABELS = 20;
-const A_PAGE = 12;
+const MAX_NAMES = 2_000;
+const MAX_LABELS = 20;
+const PAGE_SIZE = 12;
 
 type Metadata = Record<string, { type: string; help: string; unit: string }[]>;
 
 const escaped = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 
-/** Of a histogram, the buckets say all that its sum and its count do. */
+/** Drops the `_sum` and `_count` series of histograms, whose buckets are charted instead. */
 function once(names: string[]): string[] {
   const all = new Set(names);
   return names.filter((name) => !/_(count|sum)$/.test(name) || !all.has(`${familyOf(name)}_bucket`));
@@ -31,13 +31,13 @@ function useNames(job: string, search: string) {
     search && `__name__=~${JSON.stringify(`(?i).*${escaped(search)}.*`)}`,
   ];
   const match = parts.some(Boolean) ? `{${parts.filter(Boolean).join(', ')}}` : undefined;
-  return useAnswer(`names ${match}`, (signal) =>
-    get<string[]>('label/__name__/values', { 'match[]': match, limit: MOST_NAMES, ...LOCAL }, { signal }),
+  return useRequest(`names ${match}`, (signal) =>
+    get<string[]>('label/__name__/values', { 'match[]': match, limit: MAX_NAMES, ...LOCAL }, { signal }),
   );
 }
 
 function Controls({ job }: { job: string }) {
-  const { data: jobs = [] } = useAnswer('jobs', (signal) =>
+  const { data: jobs = [] } = useRequest('jobs', (signal) =>
     get<string[]>('label/job/values', { ...LOCAL, limit: 1_000 }, { signal }),
   );
   return (
@@ -46,9 +46,9 @@ function Controls({ job }: { job: string }) {
       <select
         aria-label="Job"
         value={job}
-        onChange={(event) => change({ job: event.currentTarget.value || undefined, show: undefined })}
+        onChange={(event) => setParams({ job: event.currentTarget.value || undefined, show: undefined })}
       >
-        <option value="">all jobs</option>
+        <option value="">All jobs</option>
         {jobs.map((name) => (
           <option key={name} value={name}>
             {name}
@@ -60,8 +60,8 @@ function Controls({ job }: { job: string }) {
 }
 
 function Splits({ name, match }: { name: string; match: string }) {
-  const { data = [] } = useAnswer(match, (signal) =>
-    get<string[]>('labels', { 'match[]': match, limit: MOST_LABELS, ...LOCAL }, { signal }),
+  const { data = [] } = useRequest(match, (signal) =>
+    get<string[]>('labels', { 'match[]': match, limit: MAX_LABELS, ...LOCAL }, { signal }),
   );
   const labels = data.filter((label) => label !== '__name__' && label !== 'le');
   return <Split title={name} labels={labels} by={useSplit(name)} />;
@@ -79,43 +79,41 @@ function Metric({
   const time = useTimeRange();
   const by = useSplit(name);
   const matchers = job ? { job } : {};
-  const first = firstQuestion(name, guessType(name, about?.type), matchers, by ? [by] : []);
+  const first = defaultQuery(name, guessType(name, about?.type), matchers, by ? [by] : []);
   const query = by ? first : quantilesOf(first);
   return (
-    <Panel title={name} query={query} time={time} with={LOCAL} height={110} quiet={!by && query === first}>
+    <Panel title={name} query={query} time={time} with={LOCAL} height={110} noLegend={!by && query === first}>
       {about?.help && <p class="help faint">{about.help}</p>}
       <Splits name={name} match={selectorOf(name, matchers)} />
     </Panel>
   );
 }
 
-export function MetricsBrowser() {
-  const { params } = usePlace();
+export default function MetricsBrowser() {
+  const { params } = useUrlState();
   const [job, search] = [params.get('job') ?? '', params.get('search') ?? ''];
   const { data, error } = useNames(job, search);
-  const { data: metadata = {} } = useAnswer('metadata', (signal) =>
+  const { data: metadata = {} } = useRequest('metadata', (signal) =>
     get<Metadata>('metadata', { limit: 5_000, ...LOCAL }, { signal }),
   );
   const names = useMemo(() => once(data ?? []), [data]);
-  const shown = Number(params.get('show') ?? A_PAGE) || A_PAGE;
+  const shown = Number(params.get('show') ?? PAGE_SIZE) || PAGE_SIZE;
   return (
     <>
       <h1>Metrics</h1>
       <Controls job={job} />
       {!data && !error && <Placeholder height={240} />}
-      {error && <Problem error={error} />}
+      {error && <ErrorMessage error={error} />}
       {data && names.length === 0 && (
         <Empty>
-          {job || search
-            ? `No metric is called so${job && ` in the job ${job}`}.`
-            : 'No metric is stored yet.'}
+          {job || search ? `No metrics match${job && ` in job ${job}`}.` : 'No metrics are stored yet.'}
         </Empty>
       )}
       {names.length > 0 && (
         <p class="faint">
-          {data?.length === MOST_NAMES
-            ? `The first ${count(MOST_NAMES)} of more`
-            : many(names.length, 'metric')}
+          {data?.length === MAX_NAMES
+            ? `Showing the first ${count(MAX_NAMES)} metrics`
+            : plural(names.length, 'metric')}
           . Counters are shown as rates, histograms as percentiles.
         </p>
       )}
@@ -133,9 +131,9 @@ export function MetricsBrowser() {
         <p class="more">
           <button
             type="button"
-            onClick={() => change({ show: String(shown + 2 * A_PAGE) }, { replace: true })}
+            onClick={() => setParams({ show: String(shown + 2 * PAGE_SIZE) }, { replace: true })}
           >
-            Show more of {count(names.length)}
+            Show more ({count(names.length)} in total)
           </button>
         </p>
       )}

@@ -1,41 +1,41 @@
-// Small parts that all views share.
+// Small components that all views share.
 
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { type ApiError, loginWanted } from './api';
-import { useSettling } from './place';
+import { type ApiError, loginPrompt } from './api';
+import { useDebouncedParam } from './url_state';
 
-/** How something stands. Never by colour alone: each has a sign, and a word beside it. */
+/** A status is never shown by colour alone: each has an icon and a word next to it. */
 export type State = 'good' | 'warn' | 'bad' | 'unknown';
 
-const SIGNS: Record<State, string> = {
+const STATUS_ICONS: Record<State, string> = {
   good: 'M4 8.5l2.7 2.7L12 5.6',
   warn: 'M8 4v5M8 11.6v.1',
   bad: 'M5 5l6 6M11 5l-6 6',
   unknown: 'M5 8h6',
 };
 
-export function Sign({ state, label }: { state: State; label?: string }) {
+export function StatusIcon({ state, label }: { state: State; label?: string }) {
   const named = label ? { role: 'img' as const, 'aria-label': label } : { 'aria-hidden': true as const };
   return (
     <svg class={`sign ${state}`} viewBox="0 0 16 16" width="16" height="16" {...named}>
       <circle cx="8" cy="8" r="8" />
-      <path d={SIGNS[state]} />
+      <path d={STATUS_ICONS[state]} />
     </svg>
   );
 }
 
-/** What went wrong, and what can be done. */
-export function Problem({ error, children }: { error: ApiError; children?: ComponentChildren }) {
+/** An error message, with buttons for what the user can do about it. */
+export function ErrorMessage({ error, children }: { error: ApiError; children?: ComponentChildren }) {
   return (
     <div class="note bad" role="alert">
-      <Sign state="bad" />
+      <StatusIcon state="bad" />
       <div>
         <bdi>{error.message}</bdi>
       </div>
-      {error.wantsLogin && (
-        <button type="button" onClick={() => loginWanted.set(error.message)}>
-          {error.status === 401 ? 'Log in' : 'Use another login'}
+      {error.needsLogin && (
+        <button type="button" onClick={() => loginPrompt.set(error.message)}>
+          {error.status === 401 ? 'Log in' : 'Switch login'}
         </button>
       )}
       {error.kind === 'proxy' && (
@@ -48,7 +48,7 @@ export function Problem({ error, children }: { error: ApiError; children?: Compo
   );
 }
 
-/** Keeps the room for what is on its way. */
+/** Reserves space for content that is loading. */
 export function Placeholder({ height, children }: { height: number; children?: string }) {
   return (
     <div class="placeholder" style={{ height: `${height}px` }}>
@@ -57,9 +57,9 @@ export function Placeholder({ height, children }: { height: number; children?: s
   );
 }
 
-/** A field whose text is a parameter of the address. */
+/** A search field that is bound to a URL parameter. */
 export function Search({ param, label }: { param: string; label: string }) {
-  const [text, setText] = useSettling(param);
+  const [text, setText] = useDebouncedParam(param);
   return (
     <label class="search">
       <Icon name="search" />
@@ -75,7 +75,7 @@ export function Search({ param, label }: { param: string; label: string }) {
   );
 }
 
-/** Whether a key is meant for the page: not for a field, and not for the browser. */
+/** Whether a key press is a shortcut of the web UI, rather than text input or a shortcut of the browser. */
 export function isShortcut({ target, ctrlKey, metaKey, altKey }: KeyboardEvent): boolean {
   const isTyped =
     target instanceof HTMLElement &&
@@ -87,7 +87,7 @@ export function Empty({ children }: { children: ComponentChildren }) {
   return <div class="empty">{children}</div>;
 }
 
-/** A share of something that can be used up. */
+/** A bar that shows how much of a resource is used. */
 export function Meter({ share, state, label }: { share: number; state: State; label: string }) {
   const percent = Math.min(100, Math.max(0, share * 100));
   return (
@@ -97,14 +97,14 @@ export function Meter({ share, state, label }: { share: number; state: State; la
   );
 }
 
-/** True once the element has been near the window. */
-export function useSeen<E extends Element>() {
+/** Becomes true once the element has been in or near the viewport. */
+export function useVisible<E extends Element>() {
   const ref = useRef<E>(null);
   const [seen, setSeen] = useState(false);
   useLayoutEffect(() => {
     const element = ref.current;
     if (!element || seen) return;
-    // An observer would tell only after the next frame.
+    // An observer would report only after the next frame.
     if (element.getBoundingClientRect().top < innerHeight) return setSeen(true);
     const observer = new IntersectionObserver(
       (entries) => {

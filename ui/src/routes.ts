@@ -1,0 +1,39 @@
+// The list of views. Navigation, URLs, lazy loading and the node's HTTP routes are all derived from it.
+//
+// To add a view, add a row here and create `views/NAME.tsx` with the view as its default export. The build fails if
+// either is missing.
+
+export interface Route {
+  title: string;
+  /** The start of the default time range. A view without one shows the present and has no time controls. */
+  from?: string;
+  /** The default refresh interval. Without one, the view doesn't refresh automatically. */
+  refresh?: string;
+}
+
+/**
+ * By name, in the order of the navigation. A view is served at `/NAME`, and the overview at `/`. Paths are one level
+ * deep, so that `./app.js` resolves behind any prefix of a proxy.
+ */
+const TABLE = {
+  overview: { title: 'Overview', from: 'now-1h', refresh: '30s' },
+  explore: { title: 'Explore', from: 'now-1h' },
+  hosts: { title: 'Hosts', from: 'now-1h' },
+  changes: { title: 'Changes', from: 'now-6h' },
+  'metrics-browser': { title: 'Metrics', from: 'now-1h' },
+  cardinality: { title: 'Cardinality' },
+  map: { title: 'Map', from: 'now-1h' },
+  alerts: { title: 'Alerts', refresh: '30s' },
+} satisfies Record<string, Route>;
+
+export type View = keyof typeof TABLE;
+
+export const ROUTES: Record<View, Route> = TABLE;
+
+export const VIEWS = Object.keys(TABLE) as View[];
+
+/** The last segment of a view's URL. */
+export const pathOf = (view: View) => (view === 'overview' ? '' : view);
+
+/** The view that is served at this path segment, if there is one. */
+export const viewAt = (path: string) => VIEWS.find((view) => pathOf(view) === path);
