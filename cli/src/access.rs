@@ -1,4 +1,4 @@
-//! `quorate access`: who may do what.
+//! `quorate access`: manages tokens and users.
 
 use std::io::Read as _;
 use std::path::PathBuf;
@@ -25,31 +25,32 @@ pub struct AccessArgs {
 
 #[derive(Debug, Subcommand)]
 enum AccessCommand {
-    /// Tokens, by which programs and people log in.
+    /// Manage API tokens.
     #[command(subcommand, alias = "tokens")]
     Token(TokenCommand),
-    /// Users, who log in over HTTP with a password.
+    /// Manage users, who log in over HTTP with a password.
     #[command(subcommand, alias = "users")]
     User(UserCommand),
 }
 
 #[derive(Debug, Subcommand)]
 enum UserCommand {
-    /// Add a user, or give one another password and other roles.
+    /// Add a user, or replace an existing user's password and roles.
     #[command(alias = "create")]
     Add {
-        /// The name.
+        /// The user name.
         name: String,
-        /// What the login allows, as for tokens. May be repeated.
+        /// A role to grant: write, read, rules or admin, for one tenant or all, such as read@team-a or read@*. Can be
+        /// repeated.
         #[arg(long = "role", required = true, value_name = "ROLE@TENANT")]
         roles: Vec<Scope>,
-        /// A file with the password, or - for stdin. Default: a random one is made and printed.
+        /// Read the password from this file, or from stdin if it is -. Default: generate a password and print it.
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
         #[command(flatten)]
         nodes: NodesArgs,
     },
-    /// List the users.
+    /// List users.
     List {
         /// Print JSON.
         #[arg(long)]
@@ -57,36 +58,37 @@ enum UserCommand {
         #[command(flatten)]
         nodes: NodesArgs,
     },
-    /// End a user's login at once.
+    /// Delete a user. This takes effect immediately.
     #[command(aliases = ["remove", "revoke"])]
     Delete {
-        /// The name.
+        /// The user name.
         name: String,
         #[command(flatten)]
         nodes: NodesArgs,
     },
 }
 
-/// Nobody guesses it, and it can still be typed.
+/// Long enough to be unguessable, and short enough to type.
 const PASSWORD_LENGTH: usize = 20;
 
 #[derive(Debug, Subcommand)]
 enum TokenCommand {
-    /// Make a token and print it. It can't be shown again.
+    /// Create a token and print it. It is shown only once.
     #[command(alias = "create")]
     Add {
-        /// What it is for.
+        /// A name that says what the token is for.
         name: String,
-        /// What it allows: write, read, rules or admin, for one tenant or for all: write@team-a, read@*. May be repeated.
+        /// A role to grant: write, read, rules or admin, for one tenant or all, such as write@team-a or read@*. Can be
+        /// repeated.
         #[arg(long = "role", required = true, value_name = "ROLE@TENANT")]
         roles: Vec<Scope>,
-        /// For how long.
+        /// How long the token is valid.
         #[arg(long, default_value = "1y", value_parser = parse_duration, value_name = "DURATION")]
         expires: Duration,
         #[command(flatten)]
         nodes: NodesArgs,
     },
-    /// List the tokens that count.
+    /// List valid tokens.
     List {
         /// Print JSON.
         #[arg(long)]
@@ -94,10 +96,10 @@ enum TokenCommand {
         #[command(flatten)]
         nodes: NodesArgs,
     },
-    /// End a token at once.
+    /// Revoke a token. This takes effect immediately.
     #[command(aliases = ["revoke", "remove"])]
     Delete {
-        /// Its name, or its id as `list` shows it.
+        /// The token's name, or its id as shown by `list`.
         token: String,
         #[command(flatten)]
         nodes: NodesArgs,
@@ -147,7 +149,7 @@ async fn run_user(command: UserCommand) -> anyhow::Result<()> {
     }
 }
 
-/// Without the line's end that editors and `echo` add.
+/// Reads a password and strips the trailing newline that editors and `echo` add.
 fn read_password(file: PathBuf) -> anyhow::Result<String> {
     let mut text = String::new();
     match file.as_os_str() == "-" {
@@ -188,7 +190,7 @@ async fn run_token(command: TokenCommand) -> anyhow::Result<()> {
                 .await?
                 .create_token(&name, &scopes, expires)
                 .await?;
-            // The token alone is what one pipes into a file.
+            // Print only the token, so that it can be redirected to a file.
             print::line(made.text)
         }
         TokenCommand::List { json, nodes } => {
@@ -215,7 +217,7 @@ fn find<'a>(tokens: &'a [Token], wanted: &str) -> anyhow::Result<&'a Token> {
     }
     let named: Vec<&Token> = tokens.iter().filter(|token| token.name == wanted).collect();
     match named.as_slice() {
-        // What was asked for is not repeated: it may be the token itself.
+        // Don't echo the argument: it may be the secret itself.
         [] => bail!("no token has this name or id; `quorate access token list` shows all"),
         [token] => Ok(token),
         several => {
@@ -224,7 +226,7 @@ fn find<'a>(tokens: &'a [Token], wanted: &str) -> anyhow::Result<&'a Token> {
                 .map(|token| format!("{} (added {})", token.id, show_second(token.created_ms)));
             let ids = ids.collect::<Vec<_>>().join(", ");
             bail!(
-                "{} tokens have the name {wanted}; name one by its id: {ids}",
+                "{} tokens have the name {wanted}; specify one by its id: {ids}",
                 several.len()
             )
         }
@@ -272,7 +274,7 @@ mod tests {
         let found =
             |wanted| find(&tokens, wanted).map_or_else(|error| error.to_string(), |token| token.id.clone());
         assert_eq!([found("grafana"), found("1")], ["3", "1"]);
-        assert!(found("agents").starts_with("2 tokens have the name agents; name one by its id: 1 ("));
+        assert!(found("agents").starts_with("2 tokens have the name agents; specify one by its id: 1 ("));
         assert!(found("other").starts_with("no token"));
     }
 }

@@ -1,11 +1,11 @@
-//! `quorate agent`: collects where no node is, and keeps samples while the cluster can't be reached.
+//! `quorate agent`: collects metrics on a machine without a node, and buffers them while the cluster is unreachable.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use quorate_agent::{Agent, AgentOptions, Receivers};
+use quorate_agent::{Agent, AgentOptions, RemoteWrite};
 use quorate_config::Config;
 use quorate_outgoing::{Client, HttpConfig, Secret};
 use tokio::signal::unix::{SignalKind, signal};
@@ -17,34 +17,34 @@ use super::{print, scrape};
 /// Flags of `quorate agent`.
 #[derive(Debug, Args)]
 pub struct AgentArgs {
-    /// HTTP addresses of nodes, with http:// or https:// and separated by commas. Samples go to one that answers.
+    /// Comma-separated HTTP URLs of nodes, such as http://node-1:7400. Samples are sent to one that is reachable.
     #[arg(long, required = true, value_delimiter = ',', value_parser = write_url, value_name = "URL")]
     url: Vec<String>,
-    /// Login and certificates: a file with the keys of Prometheus's http_config. Its login beats one from the
-    /// environment.
+    /// A file with credentials and TLS settings in the format of Prometheus's http_config. Its credentials override
+    /// those from the environment.
     #[arg(long, value_name = "FILE")]
     http_config: Option<PathBuf>,
     #[command(flatten)]
     login: LoginArgs,
-    /// The tenant. Default: the one that the token is for, else `default`.
+    /// The tenant to write to. Default: the token's tenant, or else `default`.
     #[arg(long, env = "QUORATE_TENANT")]
     tenant: Option<String>,
-    /// Scrape as this configuration file of Prometheus says. SIGHUP reads it again.
+    /// Scrape the targets in this Prometheus configuration file. SIGHUP reloads it.
     #[arg(long, value_name = "FILE")]
     scrape: Option<PathBuf>,
-    /// Where samples wait until the cluster has them.
+    /// The directory in which samples are buffered until the cluster has stored them.
     #[arg(long, value_name = "DIR")]
     buffer_dir: PathBuf,
     /// Size of the buffer in MiB. When it is full, the oldest samples are dropped.
     #[arg(long, default_value_t = 1_024, value_parser = clap::value_parser!(u32).range(1..), value_name = "MIB")]
     buffer_mib: u32,
-    /// How often this machine's metrics are gathered.
+    /// How often to collect host metrics.
     #[arg(long, default_value = "15s", value_parser = parse_duration, value_name = "DURATION")]
     interval: Duration,
-    /// Their label `instance`. Default: HOSTNAME:9100, as for node_exporter.
+    /// The `instance` label of host metrics. Default: HOSTNAME:9100, as for node_exporter.
     #[arg(long, value_name = "NAME")]
     instance: Option<String>,
-    /// Leave this machine's metrics out.
+    /// Don't collect host metrics.
     #[arg(long)]
     no_host: bool,
 }
@@ -76,7 +76,7 @@ pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
         signal(SignalKind::terminate())?,
     );
     let hostname = || format!("{}:9100", rustix::system::uname().nodename().to_string_lossy());
-    // Each target takes a connection.
+    // Each target needs a file descriptor for its connection.
     quorate_access::raise_limit(&Config::default());
     let options = AgentOptions {
         buffer_dir: args.buffer_dir.clone(),
@@ -86,15 +86,15 @@ pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
         gathers_host: !args.no_host,
         scrape: scrape::options(&Config::default()),
     };
-    let agent = Agent::start(options, receivers(&args)?);
+    let agent = Agent::start(options, remote_write(&args)?);
     let agent = agent.with_context(|| format!("can't open the buffer in {}", args.buffer_dir.display()))?;
     agent.configure(&config);
-    tracing::info!(jobs = ?config.job_names(), "the agent runs");
+    tracing::info!(jobs = ?config.job_names(), "the agent is running");
     loop {
         tokio::select! {
             _ = hangup.recv() => match read() {
                 Ok(config) => agent.configure(&config.unwrap_or_default()),
-                Err(error) => tracing::error!("the jobs stay as they are: {error:#}"),
+                Err(error) => tracing::error!("reload failed, keeping the previous jobs: {error:#}"),
             },
             _ = interrupt.recv() => break,
             _ = terminate.recv() => break,
@@ -104,7 +104,7 @@ pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn receivers(args: &AgentArgs) -> anyhow::Result<Receivers> {
+fn remote_write(args: &AgentArgs) -> anyhow::Result<RemoteWrite> {
     let (file, tenant) = (args.http_config.as_deref(), args.tenant.as_deref());
     let mut config = match file {
         Some(file) => HttpConfig::from_yaml(&quorate_config::read_file(file)?)
@@ -117,16 +117,16 @@ fn receivers(args: &AgentArgs) -> anyhow::Result<Receivers> {
     config.follow_redirects = false;
     tenant.map(quorate_api::check_tenant).transpose()?;
     let mut urls = args.url.clone();
-    // Agents with the same list begin at different nodes.
+    // Spread agents with the same list over the nodes.
     urls.rotate_left(rand::random_range(0..args.url.len()));
-    Ok(Receivers {
+    Ok(RemoteWrite {
         client: Client::new(&config, file.and_then(Path::parent).unwrap_or(Path::new("")))?,
         urls,
         tenant: tenant.map(str::parse).transpose()?,
     })
 }
 
-/// Fills in from flags and variables what `--http-config` leaves open.
+/// Takes the credentials and certificates that `--http-config` doesn't set from flags and environment variables.
 fn add_login(config: &mut HttpConfig, args: &AgentArgs) -> anyhow::Result<()> {
     let tls = config.tls_config.as_ref();
     let has_certificate = tls.is_some_and(|tls| tls.cert.is_some() || tls.cert_file.is_some());
@@ -145,7 +145,7 @@ fn add_login(config: &mut HttpConfig, args: &AgentArgs) -> anyhow::Result<()> {
         || args.url.iter().any(has_user);
     if has_certificate && has_header {
         print::note(
-            "warning: there are two logins; a node takes the certificate if that has roles, else the other",
+            "warning: there are two logins; a node uses the certificate if it has roles, and otherwise the other credentials",
         );
     }
     let login = args.login.choose();
@@ -153,14 +153,14 @@ fn add_login(config: &mut HttpConfig, args: &AgentArgs) -> anyhow::Result<()> {
         args.login.names_certificates() && login.tls.as_ref().is_some_and(|tls| tls.cert_file.is_some());
     ensure!(
         !(has_authority && args.login.names_certificates()),
-        "both --http-config and --certificates-dir name authorities; leave one out"
+        "both --http-config and --certificates-dir specify a certificate authority; use only one"
     );
     if has_certificate || has_header {
         ensure!(
             !args.login.names_token() && !names_certificate,
-            "--http-config or --url has a login, and --token-file or --certificates-dir names another; leave one out"
+            "--http-config or --url has a login, and --token-file or --certificates-dir specifies another; use only one"
         );
-        // A file that is complete without the environment stays as it is.
+        // The file has its own credentials, so the environment is ignored.
         if !args.login.names_certificates() {
             return Ok(());
         }
@@ -173,7 +173,7 @@ fn add_login(config: &mut HttpConfig, args: &AgentArgs) -> anyhow::Result<()> {
         }
     }
     if let Some(given) = login.tls {
-        // Relative paths in the configuration begin at the file of --http-config.
+        // Relative paths would be resolved against the directory of --http-config.
         let absolute = |path: Option<PathBuf>| path.map(std::path::absolute).transpose();
         let tls = config.tls_config.get_or_insert_default();
         if !has_authority {

@@ -1,4 +1,4 @@
-//! `quorate audit`: who changed what, and who was refused.
+//! `quorate audit`: the audit log of changes and denied requests.
 
 use std::time::Duration;
 
@@ -12,16 +12,16 @@ use super::print::one_line;
 use super::time::{now_ms, show_second};
 use super::{print, table};
 
-/// Show the last changes that somebody asked for, and who was refused.
+/// Show the audit log: recent changes and denied requests.
 #[derive(Debug, Args)]
 pub struct AuditArgs {
-    /// Only those since then.
+    /// Show only entries newer than this, such as 2h.
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     since: Option<Duration>,
-    /// Only those of people and tokens whose name has this in it.
+    /// Show only entries of users and tokens whose name contains this text.
     #[arg(long, value_name = "NAME")]
     who: Option<String>,
-    /// Print a line of JSON for each.
+    /// Print one line of JSON for each entry.
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -35,24 +35,30 @@ pub async fn run(args: AuditArgs) -> anyhow::Result<()> {
     });
     let client = args.nodes.client().await?;
     let changes = client.changes().await?.into_iter();
-    let mut records: Vec<Record> = changes.map(|asked| Record { asked, refused: None }).collect();
-    for told in client.refusals().await? {
-        if !told.error.is_empty() {
+    let mut records: Vec<Record> = changes
+        .map(|request| Record {
+            request,
+            refused: None,
+        })
+        .collect();
+    for report in client.refusals().await? {
+        if !report.error.is_empty() {
             print::note(format_args!(
                 "the refusals of node {} are missing: {}",
-                told.node, told.error
+                report.node, report.error
             ));
         }
         records.extend(
-            told.refusals
+            report
+                .refusals
                 .into_iter()
-                .map(|refusal| Record::refused(told.node, refusal)),
+                .map(|refusal| Record::refused(report.node, refusal)),
         );
     }
-    records.retain(|Record { asked, .. }| {
-        asked.time_ms >= since_ms && args.who.as_ref().is_none_or(|who| asked.who.contains(who))
+    records.retain(|Record { request, .. }| {
+        request.time_ms >= since_ms && args.who.as_ref().is_none_or(|who| request.who.contains(who))
     });
-    records.sort_by_key(|record| record.asked.time_ms);
+    records.sort_by_key(|record| record.request.time_ms);
     match args.json {
         true => records.iter().try_for_each(|record| print::line(as_json(record))),
         false => print::text(describe(&records, table::terminal_width())),
@@ -60,21 +66,21 @@ pub async fn run(args: AuditArgs) -> anyhow::Result<()> {
 }
 
 struct Record {
-    asked: Change,
-    /// With the node that refused it.
+    request: Change,
+    /// The node that denied the request and its record, if it was denied.
     refused: Option<(u64, Refusal)>,
 }
 
 impl Record {
     fn refused(node: u64, refusal: Refusal) -> Record {
-        let asked = Change {
+        let request = Change {
             time_ms: refusal.last_ms,
             who: refusal.who.clone(),
             from: refusal.from.clone(),
             what: refusal.what.clone(),
         };
         Record {
-            asked,
+            request,
             refused: Some((node, refusal)),
         }
     }
@@ -82,33 +88,33 @@ impl Record {
 
 fn describe(records: &[Record], width: usize) -> String {
     if records.is_empty() {
-        return "no change and no refusal is recorded\n".to_owned();
+        return "the audit log is empty\n".to_owned();
     }
     let mut rows = table::table(["time", "who", "from", "what"], &[]);
     rows.set_width(u16::try_from(width).unwrap_or(u16::MAX));
     if let Some(time) = rows.column_mut(0) {
         time.set_constraint(ColumnConstraint::ContentWidth);
     }
-    for Record { asked, refused } in records {
-        let mut what = one_line(&asked.what);
+    for Record { request, refused } in records {
+        let mut what = one_line(&request.what);
         if let Some((node, Refusal { times, why, .. })) = refused {
             what += &format!("\nrefused {times}× by node {node}: {}", one_line(why));
         }
         rows.add_row([
-            show_second(asked.time_ms),
-            one_line(&asked.who),
-            asked.from.clone(),
+            show_second(request.time_ms),
+            one_line(&request.who),
+            request.from.clone(),
             what,
         ]);
     }
     format!("{rows}\n")
 }
 
-fn as_json(Record { asked, refused }: &Record) -> Value {
+fn as_json(Record { request, refused }: &Record) -> Value {
     let refused = refused.as_ref().map(|(node, refusal)| {
         json!({"node": node, "why": refusal.why, "times": refusal.times, "firstMs": refusal.first_ms})
     });
-    json!({"timeMs": asked.time_ms, "who": asked.who, "from": asked.from, "what": asked.what, "refused": refused})
+    json!({"timeMs": request.time_ms, "who": request.who, "from": request.from, "what": request.what, "refused": refused})
 }
 
 #[cfg(test)]

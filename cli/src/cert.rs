@@ -14,7 +14,7 @@ use super::print;
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// Make certificates.
+/// Create and revoke TLS certificates.
 #[derive(Debug, Args)]
 pub struct CertArgs {
     #[command(subcommand)]
@@ -23,49 +23,51 @@ pub struct CertArgs {
 
 #[derive(Debug, Subcommand)]
 enum CertCommand {
-    /// Make an authority for a cluster, a folder for each node, and one for the administrator.
+    /// Create a certificate authority for a cluster, and certificates for its nodes and its administrator.
     Init {
-        /// The nodes, each with a name or address by which clients reach it: 1=host-1,2=host-2,3=host-3
+        /// The nodes, each with a host name or address that clients use: 1=host-1,2=host-2,3=host-3
         #[arg(long, required = true, value_delimiter = ',', value_name = "ID=HOST")]
         nodes: Vec<String>,
-        /// Where the folders are made.
+        /// The directory in which to create the authority and the certificates.
         #[arg(long, value_name = "DIR")]
         out: PathBuf,
-        /// The id of a cluster that exists already, as `quorate cluster status` shows it.
+        /// The id of an existing cluster, as shown by `quorate cluster status`.
         #[arg(long, value_name = "ID")]
         cluster_id: Option<String>,
-        /// For how long the certificates of nodes and administrator count.
+        /// How many days the node and administrator certificates are valid.
         #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=3_650))]
         days: u32,
     },
-    /// Make a node's certificate anew, or that of another node. A running node takes it over by itself.
+    /// Issue or renew a node's certificate. A running node reloads it automatically.
     Node {
-        /// The node, with the names and addresses by which clients reach it: 1=host-1,10.0.0.1
+        /// The node, with the host names and addresses that clients use: 1=host-1,10.0.0.1
         #[arg(value_name = "ID=HOST")]
         node: String,
         #[command(flatten)]
         issue: IssueArgs,
     },
-    /// End all certificates that a node or a client has so far. Copy the list that this writes, crl.pem, beside the
-    /// certificates of all nodes: they close the connections of revoked certificates, and take no new ones.
+    /// Revoke all existing certificates of a node or client.
+    ///
+    /// This writes crl.pem. Copy it into the certificates directory of every node. Nodes then close the connections
+    /// that use a revoked certificate, and refuse new ones.
     Revoke {
         /// A node's id, a client's name, or `admin`.
         who: String,
-        /// The folder `authority` that `cert init` has made.
+        /// The `authority` directory that `cert init` created.
         #[arg(long, value_name = "DIR")]
         authority: PathBuf,
     },
-    /// Make a certificate by which a program or a person logs in.
+    /// Issue a client certificate for a program or a person.
     Client {
-        /// Who it is for.
+        /// The client's name.
         name: String,
-        /// What it allows, as for tokens: write@team-a, read@*. May be repeated.
+        /// A role to grant, such as write@team-a or read@*. Can be repeated.
         #[arg(long = "role", required = true, value_name = "ROLE@TENANT")]
         roles: Vec<Scope>,
         #[command(flatten)]
         issue: IssueArgs,
     },
-    /// Make the administrator's certificate anew. It may do everything.
+    /// Renew the administrator's certificate, which has all permissions.
     Admin {
         #[command(flatten)]
         issue: IssueArgs,
@@ -74,19 +76,19 @@ enum CertCommand {
 
 #[derive(Debug, Args)]
 struct IssueArgs {
-    /// The folder `authority` that `cert init` has made.
+    /// The `authority` directory that `cert init` created.
     #[arg(long, value_name = "DIR")]
     authority: PathBuf,
-    /// The folder for the certificate. What is in it is replaced.
+    /// The directory to write the certificate to. An existing certificate is replaced.
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
-    /// For how long it counts.
+    /// How many days the certificate is valid.
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=3_650))]
     days: u32,
 }
 
 impl IssueArgs {
-    /// Has the authority make a certificate, and writes both.
+    /// Issues a certificate, and saves it and the authority.
     fn run(&self, make: impl FnOnce(&mut Authority) -> anyhow::Result<Issued>) -> anyhow::Result<()> {
         let mut authority = Authority::open(&self.authority)?;
         let issued = make(&mut authority)?;
@@ -102,8 +104,7 @@ impl IssueArgs {
 
 /// Runs `quorate cert`.
 ///
-/// # Errors
-/// What can't be read or written, or isn't a node.
+/// If a file can't be read or written, or a node is not given as `ID=HOST`.
 pub fn run(args: CertArgs) -> anyhow::Result<()> {
     match args.command {
         CertCommand::Init {
@@ -130,14 +131,11 @@ pub fn run(args: CertArgs) -> anyhow::Result<()> {
                 },
             };
             let revoked = authority.revoke(&holder);
-            ensure!(
-                revoked > 0,
-                "{who} has no certificate of this authority that still counts"
-            );
+            ensure!(revoked > 0, "{who} has no valid certificate from this authority");
             authority.save(&folder)?;
             let list = folder.join("crl.pem");
             print::line(format_args!(
-                "revoked {revoked}; copy {} to the certificates of all nodes",
+                "revoked {revoked}; copy {} into the certificates directory of every node",
                 list.display()
             ))
         }
@@ -145,7 +143,7 @@ pub fn run(args: CertArgs) -> anyhow::Result<()> {
         CertCommand::Client { name, roles, issue } => {
             ensure!(
                 name != ADMIN && name.parse::<u64>().is_err(),
-                "numbers stand for nodes, and {ADMIN} may do everything: choose another name than `{name}`"
+                "`{name}` is reserved: numbers stand for nodes, and {ADMIN} for the administrator; choose another name"
             );
             issue.run(|authority| authority.user(&name, &roles, DAY * issue.days))
         }
@@ -156,7 +154,7 @@ fn init(nodes: &[String], out: &Path, cluster_id: Option<String>, days: u32) -> 
     let folder = out.join("authority");
     ensure!(
         !folder.exists(),
-        "{} exists already; make more certificates by it, with `cert node`, or choose another folder",
+        "{} exists already; issue more certificates with `cert node`, or choose another directory",
         folder.display()
     );
     let nodes = nodes
@@ -181,9 +179,9 @@ fn init(nodes: &[String], out: &Path, cluster_id: Option<String>, days: u32) -> 
     authority.save(&folder)?;
     let shown = out.display();
     print::text(format_args!(
-        "{shown}/node-ID     copy each to its node, and name it there as certificates_dir\n\
-         {shown}/admin       is your own login: name it as --certificates-dir\n\
-         {shown}/authority   makes more certificates; keep it where no node is\n"
+        "{shown}/node-ID     copy each to its node, and set certificates_dir to it\n\
+         {shown}/admin       is your own login: pass it as --certificates-dir\n\
+         {shown}/authority   issues more certificates; don't keep it on a node\n"
     ))
 }
 

@@ -5,27 +5,27 @@ use quorate_client::SeriesData;
 use super::table::show_rounded;
 use super::time::show_time;
 
-/// Characters high, without the axis.
+/// The height in characters, without the axis.
 const ROWS: usize = 14;
 const DOTS_PER_COLUMN: usize = 2;
 const DOTS_PER_ROW: usize = 4;
 
-/// More series than these are not told apart.
+/// The maximum number of series: one for each colour.
 pub(super) const MAX_SERIES: usize = 7;
 
 /// ANSI colours: cyan, yellow, magenta, green, blue, red, white.
 const COLORS: [u8; MAX_SERIES] = [36, 33, 35, 32, 34, 31, 37];
 
-/// What is drawn.
+/// The time range and size of a chart.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Frame {
     /// The left edge, milliseconds since the Unix epoch.
     pub(super) start_ms: i64,
     /// The right edge.
     pub(super) end_ms: i64,
-    /// Between steps: a line breaks where more is missing.
+    /// The query step. A line is interrupted where steps are missing.
     pub(super) step_ms: i64,
-    /// Characters wide, with the axis.
+    /// The width in characters, including the axis.
     pub(super) width: usize,
     pub(super) color: bool,
 }
@@ -66,7 +66,7 @@ pub(super) fn legend_mark(at: usize, color: bool) -> String {
     }
 }
 
-/// Least and greatest finite value, with room around a constant.
+/// The minimum and maximum finite value, with a margin if they are equal.
 fn bounds(series: &[SeriesData]) -> Option<(f64, f64)> {
     let finite = series
         .iter()
@@ -152,7 +152,7 @@ impl Canvas {
 
     fn line(&mut self, from: (i64, i64), to: (i64, i64), series: usize) {
         let steps = (to.0 - from.0).abs().max((to.1 - from.1).abs()).max(1);
-        // Both ends are on the canvas or the line is not seen; this bounds the work.
+        // A longer line must have an end outside the canvas. Skipping it bounds the work.
         let limit = (self.columns * DOTS_PER_COLUMN + ROWS * DOTS_PER_ROW) as i64;
         if steps > limit {
             return self.dot(to.0, to.1, series);

@@ -1,4 +1,4 @@
-//! `quorate cleaning`: relabel, deduplicate and aggregate what is pushed.
+//! `quorate cleaning`: relabelling, deduplication and aggregation of pushed samples.
 
 use std::path::{Path, PathBuf};
 
@@ -21,29 +21,29 @@ pub struct CleaningArgs {
 
 #[derive(Debug, Subcommand)]
 enum CleaningCommand {
-    /// Check a file, and show what it makes of series.
+    /// Check a cleaning file, and show how it transforms example series.
     Check(CheckArgs),
-    /// Clean the tenant's samples as a file says. It replaces the one before.
+    /// Apply a cleaning file to the tenant, replacing the previous one.
     Apply {
-        /// The file.
+        /// The cleaning file.
         file: PathBuf,
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Print what was applied.
+    /// Print the tenant's active cleaning file.
     Show(ConnectArgs),
-    /// Show which server of each pair is elected, and how far aggregation is.
+    /// Show the elected replica of each HA pair, and the progress of aggregation.
     Status(ConnectArgs),
-    /// Store the tenant's samples as they come again. What is stored stays.
+    /// Delete the tenant's cleaning file. Stored samples are not changed.
     Delete(ConnectArgs),
 }
 
 /// Flags of `quorate cleaning check`.
 #[derive(Debug, Args)]
 pub struct CheckArgs {
-    /// The file.
+    /// The cleaning file.
     file: PathBuf,
-    /// Series like 'up{job="node"}'. Prints what becomes of each.
+    /// Example series, such as 'up{job="node"}'. The result for each is printed.
     series: Vec<String>,
 }
 
@@ -70,7 +70,7 @@ pub async fn run(args: CleaningArgs) -> anyhow::Result<()> {
         CleaningCommand::Delete(connect) => {
             connect.client().await?.set_cleaning(connect.tenant(), "").await?;
             print::line(format!(
-                "samples of tenant {} are stored as they come",
+                "samples of tenant {} are now stored unchanged",
                 connect.tenant()
             ))
         }
@@ -80,11 +80,11 @@ pub async fn run(args: CleaningArgs) -> anyhow::Result<()> {
 /// Runs `quorate cleaning check`.
 pub(crate) fn check(CheckArgs { file, series }: &CheckArgs) -> anyhow::Result<()> {
     let (_, cleaning) = read(file)?;
-    print::line(format!("the file is right: {}", cleaning.steps().join(", ")))?;
+    print::line(format!("the file is valid: {}", cleaning.steps().join(", ")))?;
     for series in series {
         let lines = cleaning
             .explain(series)
-            .map_err(|why| anyhow!("{series} is no series: {why}"))?;
+            .map_err(|why| anyhow!("{series} is not a valid series: {why}"))?;
         print::line(format!("{series}\n  {}", lines.join("\n  ")))?;
     }
     Ok(())
@@ -92,7 +92,7 @@ pub(crate) fn check(CheckArgs { file, series }: &CheckArgs) -> anyhow::Result<()
 
 fn read(file: &Path) -> anyhow::Result<(String, Cleaning)> {
     let text = quorate_config::read_file(file)?;
-    let cleaning = Cleaning::read(&text).map_err(|mistakes| wrong(file, &mistakes))?;
+    let cleaning = Cleaning::read(&text).map_err(|diagnostics| wrong(file, &diagnostics))?;
     Ok((text, cleaning))
 }
 
@@ -100,13 +100,13 @@ async fn applied(connect: &ConnectArgs) -> anyhow::Result<GetCleaningResponse> {
     let applied = connect.client().await?.cleaning().await?;
     ensure!(
         !applied.yaml.is_empty(),
-        "nothing is cleaned for this tenant; `quorate cleaning apply FILE` begins"
+        "this tenant has no cleaning file; add one with `quorate cleaning apply FILE`"
     );
     Ok(applied)
 }
 
 fn status(applied: &GetCleaningResponse) -> String {
-    let mut rows = table::table(["pair", "elected", "since", "last heard"], &[]);
+    let mut rows = table::table(["pair", "elected", "since", "last seen"], &[]);
     for one in &applied.elected {
         rows.add_row([
             one.pair.escape_debug().to_string(),
@@ -116,7 +116,7 @@ fn status(applied: &GetCleaningResponse) -> String {
         ]);
     }
     let mut out = match applied.elected.is_empty() {
-        true => "no server of a pair is elected".to_owned(),
+        true => "no replica of an HA pair is elected".to_owned(),
         false => rows.to_string(),
     };
     if let Some(until_ms) = applied.aggregated_until_ms {

@@ -1,4 +1,4 @@
-//! `quorate cluster`: how the cluster stands.
+//! `quorate cluster`: inspects and administers the cluster.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,14 +13,14 @@ use super::limits::{self, LimitsCommand};
 use super::table;
 use crate::print;
 
-/// How often checksums are asked for until all replicas are at the same position.
+/// How many times checksums are requested while replicas are at different log indexes.
 const CHECKSUM_ROUNDS: u32 = 5;
 const CHECKSUM_PAUSE: Duration = Duration::from_millis(500);
 
 const LEGEND: &str = "Numbered groups are shards; meta keeps the cluster's settings. Last, committed, applied and flushed\n\
-                      are positions in a group's log. What is committed is safe on a majority, flushed or not.";
+                      are Raft log indexes. Committed entries are durable on a majority, even before they are flushed.";
 
-/// Look at the cluster.
+/// Inspect and administer the cluster.
 #[derive(Debug, Args)]
 pub struct ClusterArgs {
     #[command(subcommand)]
@@ -37,7 +37,7 @@ enum ClusterCommand {
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Compare what all replicas of each shard have stored. Fails when two differ.
+    /// Compare the data of all replicas of each shard. Fails if any differ.
     Checksums {
         /// Print JSON.
         #[arg(long)]
@@ -48,15 +48,15 @@ enum ClusterCommand {
     /// Show and change the limits of tenants.
     #[command(subcommand)]
     Limits(LimitsCommand),
-    /// End a rolling upgrade: from now on nodes write the formats of the new version.
+    /// Finalize a rolling upgrade, so that nodes start writing the new version's formats.
     ///
-    /// Until then you can go back to the version before. All nodes must run the new one.
+    /// All nodes must run the new version. After this, you can no longer roll back.
     Finalize(ConnectArgs),
-    /// Move a shard's leadership to another node.
+    /// Transfer a shard's leadership to another node.
     TransferLeader {
-        /// The shard; 0 is the meta group.
+        /// The shard's number, or 0 for the meta group.
         group: u32,
-        /// The node.
+        /// The id of the new leader's node.
         to_node: u64,
         #[command(flatten)]
         connect: ConnectArgs,
@@ -168,7 +168,7 @@ fn describe(status: &StatusResponse) -> String {
         .count();
     let unreachable = status.nodes.iter().filter(|node| !node.reachable).count();
     let unfinished = if status.format_level < status.highest_format_level {
-        "The last upgrade isn't finalized. Once you are content with it: `quorate cluster finalize`\n"
+        "The last upgrade isn't finalized. When you no longer need to roll back, run `quorate cluster finalize`\n"
     } else {
         ""
     };
@@ -180,7 +180,7 @@ fn describe(status: &StatusResponse) -> String {
     )
 }
 
-/// The nodes of a group's replicas; those without a vote in parentheses.
+/// The nodes of a group's replicas, with non-voters in parentheses.
 fn replicas(group: &GroupStatus) -> String {
     let show = |replica: &quorate_client::ReplicaStatus| match replica.voter {
         true => replica.node.to_string(),
@@ -213,58 +213,58 @@ fn status_json(status: &StatusResponse) -> Value {
     })
 }
 
-/// Each node's checksums by group, or why it gave none.
-type Answers = BTreeMap<u64, anyhow::Result<BTreeMap<u32, GroupChecksum>>>;
+/// Each node's checksums by group, or the error of its request.
+type Checksums = BTreeMap<u64, anyhow::Result<BTreeMap<u32, GroupChecksum>>>;
 
 /// How the replicas of a group compare.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Verdict {
+enum Comparison {
     Equal,
-    /// At different positions of the log: nothing can be said.
+    /// The replicas are at different log indexes, so they can't be compared.
     Moving,
     Different,
 }
 
 async fn checksums(connect: &ConnectArgs, json: bool) -> anyhow::Result<()> {
     let nodes = connect.client().await?.status().await?.nodes;
-    let mut answers = Answers::new();
+    let mut responses = Checksums::new();
     for round in 0..CHECKSUM_ROUNDS {
         if round > 0 {
             tokio::time::sleep(CHECKSUM_PAUSE).await;
         }
-        let mut asked = Vec::new();
+        let mut requests = Vec::new();
         for node in &nodes {
             let (connect, endpoint) = (connect.clone(), node.grpc.clone());
-            let answer = async move { Ok(connect.client_for(endpoint).await?.checksum(&[]).await?) };
-            asked.push((node.id, tokio::spawn(answer)));
+            let response = async move { Ok(connect.client_for(endpoint).await?.checksum(&[]).await?) };
+            requests.push((node.id, tokio::spawn(response)));
         }
-        answers.clear();
-        for (id, answer) in asked {
-            let by_group = |answer: quorate_client::ChecksumResponse| {
-                answer
+        responses.clear();
+        for (id, response) in requests {
+            let by_group = |response: quorate_client::ChecksumResponse| {
+                response
                     .groups
                     .into_iter()
                     .map(|group| (group.group, group))
                     .collect()
             };
-            answers.insert(id, answer.await?.map(by_group));
+            responses.insert(id, response.await?.map(by_group));
         }
-        if verdicts(&answers)
+        if comparisons(&responses)
             .values()
-            .all(|verdict| *verdict != Verdict::Moving)
+            .all(|comparison| *comparison != Comparison::Moving)
         {
             break;
         }
     }
-    let verdicts = verdicts(&answers);
+    let comparisons = comparisons(&responses);
     if json {
-        print::line(checksums_json(&answers, &verdicts))?;
+        print::line(checksums_json(&responses, &comparisons))?;
     } else {
-        print::text(describe_checksums(&answers, &verdicts))?;
+        print::text(describe_checksums(&responses, &comparisons))?;
     }
-    match verdicts
+    match comparisons
         .values()
-        .filter(|verdict| **verdict == Verdict::Different)
+        .filter(|comparison| **comparison == Comparison::Different)
         .count()
     {
         0 => Ok(()),
@@ -275,12 +275,12 @@ async fn checksums(connect: &ConnectArgs, json: bool) -> anyhow::Result<()> {
     }
 }
 
-fn verdicts(answers: &Answers) -> BTreeMap<u32, Verdict> {
+fn comparisons(responses: &Checksums) -> BTreeMap<u32, Comparison> {
     let mut groups: BTreeMap<u32, Vec<&GroupChecksum>> = BTreeMap::new();
-    for group in answers.values().flatten().flat_map(BTreeMap::values) {
+    for group in responses.values().flatten().flat_map(BTreeMap::values) {
         groups.entry(group.group).or_default().push(group);
     }
-    let verdict = |found: Vec<&GroupChecksum>| {
+    let comparison = |found: Vec<&GroupChecksum>| {
         let content = |group: &GroupChecksum| (group.checksum, group.series, group.samples);
         let pairs = || {
             found
@@ -289,34 +289,34 @@ fn verdicts(answers: &Answers) -> BTreeMap<u32, Verdict> {
                 .flat_map(|(at, a)| found[..at].iter().map(move |b| (*a, *b)))
         };
         if pairs().any(|(a, b)| a.applied_index == b.applied_index && content(a) != content(b)) {
-            Verdict::Different
+            Comparison::Different
         } else if pairs().any(|(a, b)| a.applied_index != b.applied_index) {
-            Verdict::Moving
+            Comparison::Moving
         } else {
-            Verdict::Equal
+            Comparison::Equal
         }
     };
     groups
         .into_iter()
-        .map(|(group, found)| (group, verdict(found)))
+        .map(|(group, found)| (group, comparison(found)))
         .collect()
 }
 
-fn describe_checksums(answers: &Answers, verdicts: &BTreeMap<u32, Verdict>) -> String {
+fn describe_checksums(responses: &Checksums, comparisons: &BTreeMap<u32, Comparison>) -> String {
     let mut rows = table::table(
         [
             "group", "node", "applied", "checksum", "series", "samples", "verdict",
         ],
         &[2, 4, 5],
     );
-    for (group, verdict) in verdicts {
-        let verdict = match verdict {
-            Verdict::Equal => "equal",
-            Verdict::Moving => "still moving",
-            Verdict::Different => "DIFFERENT",
+    for (group, comparison) in comparisons {
+        let comparison = match comparison {
+            Comparison::Equal => "equal",
+            Comparison::Moving => "still moving",
+            Comparison::Different => "DIFFERENT",
         };
-        for (node, answer) in answers {
-            let Some(found) = answer.as_ref().ok().and_then(|groups| groups.get(group)) else {
+        for (node, response) in responses {
+            let Some(found) = response.as_ref().ok().and_then(|groups| groups.get(group)) else {
                 continue;
             };
             rows.add_row([
@@ -326,40 +326,40 @@ fn describe_checksums(answers: &Answers, verdicts: &BTreeMap<u32, Verdict>) -> S
                 format!("{:016x}", found.checksum),
                 found.series.to_string(),
                 found.samples.to_string(),
-                verdict.to_owned(),
+                comparison.to_owned(),
             ]);
         }
     }
     let mut text = format!("{rows}\n");
-    for (node, answer) in answers {
-        if let Err(error) = answer {
+    for (node, response) in responses {
+        if let Err(error) = response {
             text.push_str(&format!("node {node} gave no checksums: {error:#}\n"));
         }
     }
     text
 }
 
-fn checksums_json(answers: &Answers, verdicts: &BTreeMap<u32, Verdict>) -> Value {
-    let name = |verdict: &Verdict| match verdict {
-        Verdict::Equal => "equal",
-        Verdict::Moving => "moving",
-        Verdict::Different => "different",
+fn checksums_json(responses: &Checksums, comparisons: &BTreeMap<u32, Comparison>) -> Value {
+    let name = |comparison: &Comparison| match comparison {
+        Comparison::Equal => "equal",
+        Comparison::Moving => "moving",
+        Comparison::Different => "different",
     };
-    let group = |(group, verdict): (&u32, &Verdict)| {
-        let replicas = answers.iter().filter_map(|(node, answer)| {
-            let found = answer.as_ref().ok()?.get(group)?;
+    let group = |(group, comparison): (&u32, &Comparison)| {
+        let replicas = responses.iter().filter_map(|(node, response)| {
+            let found = response.as_ref().ok()?.get(group)?;
             Some(json!({
                 "node": node, "applied": found.applied_index, "checksum": format!("{:016x}", found.checksum),
                 "series": found.series, "samples": found.samples,
             }))
         });
-        json!({"group": group, "verdict": name(verdict), "replicas": replicas.collect::<Value>()})
+        json!({"group": group, "verdict": name(comparison), "replicas": replicas.collect::<Value>()})
     };
-    let errors = answers.iter().filter_map(|(node, answer)| {
-        let error = answer.as_ref().err()?;
+    let errors = responses.iter().filter_map(|(node, response)| {
+        let error = response.as_ref().err()?;
         Some(json!({"node": node, "error": format!("{error:#}")}))
     });
-    json!({"groups": verdicts.iter().map(group).collect::<Value>(), "errors": errors.collect::<Value>()})
+    json!({"groups": comparisons.iter().map(group).collect::<Value>(), "errors": errors.collect::<Value>()})
 }
 
 #[cfg(test)]
@@ -368,7 +368,7 @@ mod tests {
 
     use super::*;
 
-    fn answer(group: u32, applied_index: u64, checksum: u64) -> GroupChecksum {
+    fn response(group: u32, applied_index: u64, checksum: u64) -> GroupChecksum {
         GroupChecksum {
             group,
             applied_index,
@@ -378,7 +378,7 @@ mod tests {
         }
     }
 
-    fn answers(nodes: &[(u64, &[GroupChecksum])]) -> Answers {
+    fn responses(nodes: &[(u64, &[GroupChecksum])]) -> Checksums {
         let by_group = |groups: &[GroupChecksum]| groups.iter().map(|group| (group.group, *group)).collect();
         nodes
             .iter()
@@ -388,55 +388,58 @@ mod tests {
 
     #[test]
     fn only_replicas_at_the_same_position_can_differ() {
-        let mut all = answers(&[
+        let mut all = responses(&[
             (
                 1,
                 &[
-                    answer(1, 10, 7),
-                    answer(2, 10, 7),
-                    answer(3, 10, 7),
-                    answer(4, 10, 7),
+                    response(1, 10, 7),
+                    response(2, 10, 7),
+                    response(3, 10, 7),
+                    response(4, 10, 7),
                 ],
             ),
             (
                 2,
                 &[
-                    answer(1, 10, 7),
-                    answer(2, 11, 8),
-                    answer(3, 10, 8),
-                    answer(4, 11, 1),
+                    response(1, 10, 7),
+                    response(2, 11, 8),
+                    response(3, 10, 8),
+                    response(4, 11, 1),
                 ],
             ),
             (
                 3,
                 &[
-                    answer(1, 10, 7),
-                    answer(2, 12, 9),
-                    answer(3, 11, 7),
-                    answer(4, 11, 2),
+                    response(1, 10, 7),
+                    response(2, 12, 9),
+                    response(3, 11, 7),
+                    response(4, 11, 2),
                 ],
             ),
         ]);
         all.insert(4, Err(anyhow::anyhow!("it is away")));
-        let verdicts = verdicts(&all);
+        let comparisons = comparisons(&all);
         let expected = [
-            (1, Verdict::Equal),
-            (2, Verdict::Moving),
-            (3, Verdict::Different),
-            (4, Verdict::Different),
+            (1, Comparison::Equal),
+            (2, Comparison::Moving),
+            (3, Comparison::Different),
+            (4, Comparison::Different),
         ];
-        assert_eq!(verdicts, BTreeMap::from(expected));
-        let text = describe_checksums(&all, &verdicts);
+        assert_eq!(comparisons, BTreeMap::from(expected));
+        let text = describe_checksums(&all, &comparisons);
         assert!(
             text.contains("0000000000000007") && text.contains("DIFFERENT"),
             "{text}"
         );
         assert!(text.contains("node 4 gave no checksums"), "{text}");
-        assert_eq!(checksums_json(&all, &verdicts)["groups"][1]["verdict"], "moving");
+        assert_eq!(
+            checksums_json(&all, &comparisons)["groups"][1]["verdict"],
+            "moving"
+        );
     }
 
     #[test]
-    fn the_status_tells_nodes_groups_and_what_is_missing() {
+    fn the_status_shows_nodes_groups_and_what_is_missing() {
         let node = |id, reachable| NodeStatus {
             id,
             reachable,

@@ -1,4 +1,4 @@
-//! The list of the commands.
+//! The top-level commands.
 
 use futures_util::future::LocalBoxFuture;
 
@@ -7,55 +7,55 @@ use crate::check::CheckData;
 /// A command with its arguments.
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Check a node's configuration file, or print an example of one.
+    /// Check a node's configuration file, or print an example.
     #[command(subcommand)]
     Config(crate::check::ConfigCommand),
-    /// Check a file, with the verb first as promtool has it.
+    /// Check a file, in promtool's word order.
     #[command(subcommand, hide = true)]
     Check(crate::check::CheckCommand),
-    /// Run a cluster on this machine, to try things out.
+    /// Run a development cluster on this machine.
     Dev(crate::dev::DevArgs),
-    /// Evaluate a PromQL expression.
+    /// Run a PromQL query.
     Query(crate::query::QueryArgs),
     /// List the series that match selectors.
     Series(crate::series::SeriesArgs),
-    /// List label names, or the values of one.
+    /// List label names, or the values of a label.
     Labels(crate::labels::LabelsArgs),
-    /// Look into what is stored.
+    /// Analyze the cardinality, churn and size of stored series.
     Tsdb(crate::tsdb::TsdbArgs),
-    /// Send samples in the text exposition format.
+    /// Write samples in the Prometheus text format.
     Write(crate::write::WriteArgs),
-    /// Take over what a Prometheus has stored, or OpenMetrics text.
+    /// Import Prometheus TSDB blocks or OpenMetrics text.
     Import(crate::import::ImportArgs),
-    /// Write samples out as OpenMetrics text, or send them on by remote write.
+    /// Export samples as OpenMetrics text or by remote write.
     Export(crate::export::ExportArgs),
-    /// Have the cluster scrape targets, and see how they are.
+    /// Manage scrape configurations, and list targets.
     Scrape(crate::scrape::ScrapeArgs),
-    /// Relabel, deduplicate and aggregate what is pushed.
+    /// Relabel, deduplicate and aggregate pushed samples.
     Cleaning(crate::cleaning::CleaningArgs),
-    /// Send this machine's metrics and scraped ones to a cluster, through a buffer on disk.
+    /// Collect host metrics and scrape targets, and send them to a cluster through an on-disk buffer.
     Agent(crate::agent::AgentArgs),
-    /// Check and test rule files, and have the cluster evaluate them.
+    /// Check, test and apply recording and alerting rules.
     #[command(alias = "rule")]
     Rules(crate::rules::RulesArgs),
-    /// Show what fires, and set up who is notified.
+    /// List alerts, and configure notifications.
     #[command(alias = "alert")]
     Alerts(crate::alerts::AlertsArgs),
-    /// Keep alerts quiet for a while.
+    /// Manage silences.
     #[command(alias = "silences")]
     Silence(crate::alerts::SilenceArgs),
-    /// Add, list and delete the tokens and users by which clients log in.
+    /// Manage tokens and users.
     Access(crate::access::AccessArgs),
-    /// Show who changed what, and who was refused.
+    /// Show the audit log: recent changes and denied requests.
     Audit(crate::audit::AuditArgs),
-    /// Make the certificates by which nodes and clients know each other.
+    /// Create and revoke TLS certificates for nodes and clients.
     Cert(crate::cert::CertArgs),
-    /// Show the cluster, set limits, compare replicas, move leaders, end an upgrade.
+    /// Show the cluster's status, set limits, compare replicas, transfer leaders, or finalize an upgrade.
     Cluster(crate::cluster::ClusterArgs),
 }
 
 impl Command {
-    /// Does what the command says.
+    /// Runs the command.
     pub fn run(self, check_data: CheckData) -> LocalBoxFuture<'static, anyhow::Result<()>> {
         Box::pin(async move {
             match self {

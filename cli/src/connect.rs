@@ -1,4 +1,4 @@
-//! Which cluster a command talks to.
+//! The flags that select a cluster, and the client that is built from them.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use tokio::net::TcpStream;
 use crate::login::{Login, LoginArgs, Sources, Token};
 use crate::{dev, print};
 
-/// How long a node may take to accept a connection before the client is left to wait for it.
+/// The timeout of the probe. A node that takes longer is left to the client's own retries.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const ONLY_ENCRYPTED: &str =
-    "takes only encrypted connections; name a folder with the cluster's ca.crt by --certificates-dir";
+    "accepts only encrypted connections; pass a directory with the cluster's ca.crt as --certificates-dir";
 
 /// Flags of every command that talks to a cluster.
 #[derive(Debug, Clone, Args)]
@@ -27,16 +27,16 @@ pub(super) struct ConnectArgs {
     sources: Sources,
     #[command(flatten)]
     nodes: NodesArgs,
-    /// The tenant. A token or certificate for one tenant means that one, unless you name another.
+    /// The tenant. If this is not given, a token or certificate for a single tenant selects that tenant.
     #[arg(long, env = "QUORATE_TENANT", default_value = quorate_proto::DEFAULT_TENANT)]
     tenant: String,
 }
 
-/// Which nodes to ask, and how long.
+/// The nodes to connect to, the credentials and the timeout.
 #[derive(Debug, Clone, Args)]
 pub(super) struct NodesArgs {
-    /// gRPC addresses of nodes, host:port[,host:port]. Default: the running development cluster, else this
-    /// machine's node.
+    /// Comma-separated gRPC addresses of nodes. Default: the running development cluster, or else the node on this
+    /// machine.
     #[arg(
         long,
         env = "QUORATE_ENDPOINT",
@@ -46,7 +46,7 @@ pub(super) struct NodesArgs {
     endpoint: Vec<String>,
     #[command(flatten)]
     login: LoginArgs,
-    /// Longest time for the command's answer.
+    /// The request timeout.
     #[arg(long, default_value = "30s", value_parser = parse_duration, value_name = "DURATION")]
     timeout: Duration,
 }
@@ -54,13 +54,12 @@ pub(super) struct NodesArgs {
 impl ConnectArgs {
     /// The client for these flags.
     ///
-    /// # Errors
-    /// At once, if there is nothing at any of the endpoints. Nodes that are there are waited for.
+    /// Immediately, if nothing listens at any endpoint. The client waits for nodes that listen but are not ready.
     pub(super) async fn client(&self) -> anyhow::Result<Client> {
         self.nodes.client_of(self.named_tenant()).await
     }
 
-    /// The client, and the names of its cluster and tenant, by which an interrupted import or export is recognised.
+    /// Returns the client with the names of its cluster and tenant, which identify an interrupted import or export.
     pub(super) async fn identified(&self) -> anyhow::Result<(Client, String, String)> {
         let client = self.client().await?;
         match client.status().await {
@@ -69,7 +68,7 @@ impl ConnectArgs {
                 status.cluster_id,
                 self.tenant().to_owned(),
             )),
-            // A login for one tenant may not ask for the cluster's id.
+            // Credentials for a single tenant may not read the cluster's id.
             Err(error) if error.code() == Some(quorate_client::ErrorCode::Forbidden) => {
                 let endpoints = client.endpoints().collect::<Vec<_>>().join(",");
                 Ok((client, endpoints, self.tenant_or_credential()))
@@ -78,7 +77,7 @@ impl ConnectArgs {
         }
     }
 
-    /// The longest time for one answer.
+    /// The request timeout.
     pub(super) fn timeout(&self) -> Duration {
         self.nodes.timeout
     }
@@ -88,7 +87,7 @@ impl ConnectArgs {
         (self.sources.of("tenant") != Some(ValueSource::DefaultValue)).then_some(&self.tenant)
     }
 
-    /// Tells this command's tenant from others, without asking the cluster and without a secret in it.
+    /// Identifies this command's tenant without a request to the cluster, and without revealing a secret.
     fn tenant_or_credential(&self) -> String {
         if let Some(tenant) = self.named_tenant() {
             return tenant.to_owned();
@@ -102,7 +101,7 @@ impl ConnectArgs {
         format!("of credential {:08x}", crc32c::crc32c(credential.trim_ascii()))
     }
 
-    /// The tenant, for a login that is for all of them.
+    /// The tenant to use with credentials that are valid for all tenants.
     pub(super) fn tenant(&self) -> &str {
         &self.tenant
     }
@@ -115,13 +114,13 @@ impl ConnectArgs {
         let client = self
             .nodes
             .build(vec![endpoint], self.named_tenant(), self.nodes.login.choose())?;
-        anyone_at(&client).await?;
+        probe_endpoints(&client).await?;
         Ok(client)
     }
 }
 
 impl NodesArgs {
-    /// A client for what concerns no tenant, or all.
+    /// A client for requests that are not specific to a tenant.
     ///
     /// # Errors
     /// As [`ConnectArgs::client`].
@@ -137,15 +136,15 @@ impl NodesArgs {
         let login = self.login.choose();
         print::warnings(&login.warnings);
         let client = self.build(endpoints, tenant, login)?;
-        if let Err(failures) = anyone_at(&client).await {
+        if let Err(failures) = probe_endpoints(&client).await {
             if self.login.has_certificates() {
-                bail!("{failures}\ncheck --endpoint and --certificates-dir, and that the node runs");
+                bail!("{failures}\ncheck --endpoint and --certificates-dir, and that the node is running");
             }
             ensure!(!failures.to_string().contains(ONLY_ENCRYPTED), failures);
             bail!(
-                "no node is there: {failures}\n\
-                 start one with `quorate server`, or a cluster to try things out with `quorate dev`; \
-                 name one elsewhere with --endpoint HOST:PORT or in QUORATE_ENDPOINT"
+                "no node is reachable: {failures}\n\
+                 start one with `quorate server`, or a development cluster with `quorate dev`; \
+                 for a remote node, set --endpoint HOST:PORT or QUORATE_ENDPOINT"
             );
         }
         Ok(client)
@@ -171,13 +170,13 @@ impl NodesArgs {
 
 /// Fails if no node listens at any of the client's endpoints.
 ///
-/// The client would try again until its time is up, which is right for programs that outlive a restart of the node.
-async fn anyone_at(client: &Client) -> anyhow::Result<()> {
-    let knocks = client.endpoints().map(|address| knock(client, address));
-    let mut knocks: FuturesUnordered<_> = knocks.collect();
+/// The client alone would retry until its timeout. That suits long-running programs, but a command should fail at once.
+async fn probe_endpoints(client: &Client) -> anyhow::Result<()> {
+    let probes = client.endpoints().map(|address| probe(client, address));
+    let mut probes: FuturesUnordered<_> = probes.collect();
     let mut failures = Vec::new();
-    while let Some(answer) = knocks.next().await {
-        match answer {
+    while let Some(response) = probes.next().await {
+        match response {
             None => return Ok(()),
             Some(failure) => failures.push(failure),
         }
@@ -186,45 +185,45 @@ async fn anyone_at(client: &Client) -> anyhow::Result<()> {
     bail!("{}", failures.join("; "))
 }
 
-/// Why no node is there. Who only takes long may still answer.
-async fn knock(client: &Client, address: &str) -> Option<String> {
-    let answer = async {
+/// Returns why no node is at this address. A slow peer gets the benefit of the doubt.
+async fn probe(client: &Client, address: &str) -> Option<String> {
+    let response = async {
         if let Some(tried) = client.try_certificates(address).await {
             let error = tried.err()?.to_string();
-            // The advice behind the fact is about keys of a file, which commands don't have.
+            // Cut off the advice after the semicolon: it names configuration keys, which don't apply to commands.
             return Some(format!("{address}: {}", error.split(';').next()?));
         }
-        // As every HTTP/2 connection begins; the settings are empty.
+        // The HTTP/2 connection preface, with empty settings.
         let greeted = greet(address, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await;
         match greeted {
             Err(error) => Some(format!("{address}: {error}")),
-            // Perhaps it speaks HTTP/1 alone, or it is busy. The HTTP port says so by GOAWAY, after empty settings.
-            Ok(answer)
-                if answer.is_empty()
-                    || matches!(answer[..], [0, 0, 0, 0x4, _, _, _, _, _, _, _, _, 0x7, ..]) =>
+            // The peer is busy or speaks only HTTP/1. A node's HTTP port sends empty settings followed by GOAWAY.
+            Ok(response)
+                if response.is_empty()
+                    || matches!(response[..], [0, 0, 0, 0x4, _, _, _, _, _, _, _, _, 0x7, ..]) =>
             {
                 greet(address, b"GET /-/healthy HTTP/1.0\r\n\r\n")
                     .await
-                    .is_ok_and(|answer| answer.starts_with(b"HTTP/1"))
-                    .then(|| format!("{address}: speaks HTTP, not gRPC, for which a node has another port"))
+                    .is_ok_and(|response| response.starts_with(b"HTTP/1"))
+                    .then(|| format!("{address}: speaks HTTP, not gRPC; use the node's gRPC port"))
             }
-            // An alert of TLS, which begins with this byte.
-            Ok(answer) if answer.starts_with(&[0x15]) => Some(format!("{address}: {ONLY_ENCRYPTED}")),
+            // A TLS alert starts with this byte.
+            Ok(response) if response.starts_with(&[0x15]) => Some(format!("{address}: {ONLY_ENCRYPTED}")),
             Ok(_) => None,
         }
     };
-    tokio::time::timeout(CONNECT_TIMEOUT, answer).await.ok()?
+    tokio::time::timeout(CONNECT_TIMEOUT, response).await.ok()?
 }
 
-/// How the answer to this greeting begins, if there is one. Fails if nobody takes the connection.
+/// Sends `greeting` and returns the first bytes of the response, if any. Fails if the connection is refused.
 async fn greet(address: &str, greeting: &[u8]) -> std::io::Result<Vec<u8>> {
     let mut connection = TcpStream::connect(address).await?;
-    let mut answer = vec![0; 16];
-    // Whoever closes the connection instead has answered, too.
+    let mut response = vec![0; 16];
+    // A peer that closes the connection is still listening, so this error is ignored.
     let _closed = connection.write_all(greeting).await;
-    let read = connection.read(&mut answer).await.unwrap_or_default();
-    answer.truncate(read);
-    Ok(answer)
+    let read = connection.read(&mut response).await.unwrap_or_default();
+    response.truncate(read);
+    Ok(response)
 }
 
 fn discover() -> Vec<String> {
@@ -238,21 +237,21 @@ fn discover() -> Vec<String> {
 /// Flags of every command that reads.
 #[derive(Debug, Clone, Args)]
 pub(super) struct ReadArgs {
-    /// How fresh the answer has to be. Default: what the server is configured for.
+    /// The read level: how fresh the result must be. Default: the server's setting.
     #[arg(long, value_enum)]
     read: Option<Level>,
-    /// With `--read bounded`: the oldest data that may be returned.
+    /// With `--read bounded`, how stale the result may be.
     #[arg(long, default_value = "10s", value_parser = parse_duration, value_name = "DURATION")]
     max_staleness: Duration,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum Level {
-    /// Sees every write acknowledged before.
+    /// Includes every write that was acknowledged before the query.
     Linearizable,
-    /// Sees all but the newest writes.
+    /// May miss writes that are newer than --max-staleness.
     Bounded,
-    /// Sees what the asked node has.
+    /// Returns what the queried node has, however stale.
     Local,
 }
 
@@ -267,7 +266,7 @@ impl ReadArgs {
     }
 }
 
-/// The error, in plain words if the node is too old to do `what`.
+/// Converts the error, with a clear message if the node is too old to do `what`.
 pub(super) fn needs_newer_node(error: ClientError, what: &str) -> anyhow::Error {
     if error.is_unknown_method() {
         return anyhow::anyhow!("the node runs an older version, which can't {what}");
@@ -275,7 +274,7 @@ pub(super) fn needs_newer_node(error: ClientError, what: &str) -> anyhow::Error 
     error.into()
 }
 
-/// For clap: a duration as Prometheus writes it.
+/// Parses a flag's value as a Prometheus duration.
 pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
     let parsed = duration::parse(text).filter(|duration| !duration.is_zero());
     parsed.ok_or_else(|| "expected a duration like 15s, 5m or 1h30m".to_owned())

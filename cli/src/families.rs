@@ -1,47 +1,47 @@
-//! What a text says of its metrics, gathered to be stored: HELP, TYPE and UNIT are lines of their own.
+//! Collects metric metadata from the HELP, TYPE and UNIT lines of a text, and stores it.
 
 use std::collections::BTreeMap;
 
 use quorate_client::{Client, MetricMetadata};
 use quorate_ingest::{Says, TextDescription};
 
-/// Descriptions in one request.
+/// The number of families in one request.
 const REQUEST_FAMILIES: usize = 1_000;
 
-/// Types whose series OpenMetrics names by the family and a suffix, by their numbers.
+/// The metric types, by number, whose series names have a suffix after the family name.
 const SUFFIXED: [(i32, &str); 2] = [(1, "_total"), (6, "_info")];
 
-/// Descriptions of metrics by name.
+/// Metadata by metric name.
 #[derive(Debug, Default)]
 pub(super) struct Families {
-    /// What is being described, until its first sample or the next family comes.
+    /// The family that is being described, until its first sample or the next family.
     current: Option<MetricMetadata>,
     complete: BTreeMap<String, MetricMetadata>,
 }
 
 impl Families {
-    /// Adds what a line says.
-    pub(super) fn add(&mut self, said: TextDescription<'_>) {
+    /// Adds one line of metadata.
+    pub(super) fn add(&mut self, description: TextDescription<'_>) {
         if self
             .current
             .as_ref()
-            .is_some_and(|current| current.metric_family_name != said.family)
+            .is_some_and(|current| current.metric_family_name != description.family)
         {
             self.complete();
         }
         let current = self.current.get_or_insert_with(|| MetricMetadata {
-            metric_family_name: said.family.into_owned(),
+            metric_family_name: description.family.into_owned(),
             ..MetricMetadata::default()
         });
-        match said.says {
+        match description.says {
             Says::Help(help) => current.help = help.into_owned(),
             Says::Type(kind) => current.r#type = kind,
             Says::Unit(unit) => current.unit = unit.into_owned(),
         }
     }
 
-    /// Notes the metric of a sample. In OpenMetrics the counter `requests` has the series `requests_total`, and
-    /// that is the name by which one asks what it is.
+    /// Records the metric name of a sample. The OpenMetrics counter `requests` has the series `requests_total`, and
+    /// clients look its metadata up under that name.
     pub(super) fn sample(&mut self, metric: &str) {
         let Some(current) = &mut self.current else {
             return;
@@ -67,7 +67,7 @@ impl Families {
         self.complete.len()
     }
 
-    /// Stores the complete ones, at the end with the last one, and forgets them.
+    /// Stores and clears the complete families. With `at_end`, the current one is included.
     pub(super) async fn store(&mut self, client: &Client, at_end: bool) -> anyhow::Result<()> {
         if at_end {
             self.complete();

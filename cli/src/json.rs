@@ -1,4 +1,4 @@
-//! Answers as JSON, in the shape of Prometheus's HTTP API, with what was read beside it.
+//! Query results in the JSON of Prometheus's HTTP API, with the read report added.
 
 use quorate_api::histogram_message;
 use quorate_client::{
@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 use super::table::show_value;
 
-/// An instant query's answer.
+/// The result of an instant query.
 pub(super) fn answer(answer: &Answer) -> Value {
     let (kind, result) = match &answer.value {
         QueryValue::Scalar(scalar) => ("scalar", sample(*scalar)),
@@ -33,7 +33,7 @@ pub(super) fn answer(answer: &Answer) -> Value {
     )
 }
 
-/// A range query's answer.
+/// The result of a range query.
 pub(super) fn matrix(answer: &SeriesAnswer) -> Value {
     let result: Value = answer.series.iter().map(series).collect();
     success(
@@ -44,7 +44,7 @@ pub(super) fn matrix(answer: &SeriesAnswer) -> Value {
     )
 }
 
-/// Any other answer.
+/// The envelope of a successful response.
 pub(super) fn success(data: Value, warnings: &[String], infos: &[String], report: &ReadReport) -> Value {
     let shard = |shard: &quorate_client::ShardRead| {
         json!({

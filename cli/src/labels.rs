@@ -6,15 +6,15 @@ use super::listing::ListingArgs;
 use super::{json, table};
 use crate::print;
 
-/// List the names of labels, or the values of one label.
+/// List label names, or the values of a label.
 #[derive(Debug, Args)]
 pub struct LabelsArgs {
-    /// A label: lists its values.
+    /// List the values of this label instead of the label names.
     name: Option<String>,
-    /// Only of series that match this selector; may be repeated.
+    /// Consider only series that match this selector. Can be repeated.
     #[arg(long = "match", value_name = "SELECTOR")]
     matches: Vec<String>,
-    /// Most names or values to list.
+    /// The maximum number of names or values to list. Default: no limit.
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     limit: u64,
     #[command(flatten)]
@@ -45,7 +45,7 @@ pub async fn run(args: LabelsArgs) -> anyhow::Result<()> {
             .map(|text| format!("{text}\n"))
             .collect::<String>(),
     )?;
-    // The list alone is what one pipes.
+    // The summary goes to stderr, so that the list can be piped.
     let what = if args.name.is_some() { "values" } else { "names" };
     print::note(format_args!(
         "{} {what}; {}",

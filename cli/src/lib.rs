@@ -1,4 +1,4 @@
-//! The commands of `quorate` that ask a cluster, and `quorate dev`, which runs one.
+//! The client commands of `quorate`, and `quorate dev`, which runs a development cluster.
 
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
@@ -19,7 +19,6 @@ mod families;
 mod files;
 pub mod import;
 mod json;
-mod keeper;
 pub mod labels;
 mod limits;
 mod listing;
@@ -31,6 +30,7 @@ pub mod rules;
 pub mod scrape;
 pub mod seed;
 pub mod series;
+mod state_file;
 mod table;
 mod time;
 pub mod tsdb;

@@ -9,7 +9,7 @@ use super::time::{SpanArgs, now_ms};
 /// Flags of the commands that list series and labels.
 #[derive(Debug, Args)]
 pub(super) struct ListingArgs {
-    /// Print JSON as the HTTP API returns it.
+    /// Print JSON in the format of the HTTP API.
     #[arg(long)]
     pub(super) json: bool,
     #[command(flatten)]
@@ -21,7 +21,7 @@ pub(super) struct ListingArgs {
 }
 
 impl ListingArgs {
-    /// The question for at most `limit` entries of the series that `matches` select.
+    /// The options for listing at most `limit` entries of the series that `matches` select.
     pub(super) fn options(&self, matches: Vec<String>, limit: u64) -> LabelOptions {
         let (start_ms, end_ms) = self.span.span(now_ms());
         LabelOptions {

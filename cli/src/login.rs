@@ -1,6 +1,7 @@
-//! Which credential a command logs in with, when it is given several.
+//! Chooses the credentials of a command if several are given.
 //!
-//! A flag beats a variable. Of two flags or two variables one is chosen, and a warning says which.
+//! A flag overrides an environment variable. Between two flags or two variables, one is chosen and a warning says
+//! which.
 
 use std::path::PathBuf;
 
@@ -13,23 +14,23 @@ use quorate_client::TlsConfig;
 pub(super) struct LoginArgs {
     #[command(flatten)]
     sources: Sources,
-    /// A folder with the authorities of the cluster's certificates (ca.crt), and with a certificate and its key
-    /// (tls.crt, tls.key) if that is the login. `cert init` writes one for the administrator.
+    /// A directory with the cluster's CA certificates (ca.crt), and optionally a client certificate and key (tls.crt,
+    /// tls.key) to authenticate with. `cert init` creates one for the administrator.
     #[arg(long, env = "QUORATE_CERTIFICATES_DIR", value_name = "DIR")]
     certificates_dir: Option<PathBuf>,
-    /// A file with a token to log in with. Or set QUORATE_TOKEN to the token itself. A credential that a flag names
-    /// beats one from the environment.
+    /// A file with the token to authenticate with. Alternatively, set QUORATE_TOKEN to the token itself. Credentials
+    /// from flags override those from the environment.
     #[arg(long, env = "QUORATE_TOKEN_FILE", value_name = "FILE")]
     token_file: Option<PathBuf>,
 }
 
-/// Where the values of arguments came from. It has to be the first field: clap forgets that of a value which it has
-/// handed out.
+/// Where the value of each argument came from. This must be the first field, because clap forgets the source of a value
+/// once it has handed the value out.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Sources(Vec<(String, ValueSource)>);
 
 impl Sources {
-    /// Of the argument with this name.
+    /// The source of the argument with this name.
     pub(super) fn of(&self, name: &str) -> Option<ValueSource> {
         let found = self.0.iter().find(|(id, _)| id == name);
         found.map(|(_, source)| *source)
@@ -60,18 +61,18 @@ impl Args for Sources {
     }
 }
 
-/// A token, or where it is.
+/// A token, or the file that contains it.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Token {
     File(PathBuf),
     Text(String),
 }
 
-/// What a command presents.
+/// The credentials that a command uses.
 pub(super) struct Login {
     pub(super) tls: Option<TlsConfig>,
     pub(super) token: Option<Token>,
-    /// The credentials that were given and don't count.
+    /// Warnings about credentials that were given but are not used.
     pub(super) warnings: Vec<String>,
 }
 
@@ -81,12 +82,12 @@ impl LoginArgs {
         self.certificates_dir.is_some()
     }
 
-    /// Whether the command line itself names the folder of certificates.
+    /// Whether the certificates directory was given as a flag.
     pub(super) fn names_certificates(&self) -> bool {
         self.sources.of("certificates_dir") == Some(ValueSource::CommandLine)
     }
 
-    /// Whether the command line itself names a token.
+    /// Whether the token file was given as a flag.
     pub(super) fn names_token(&self) -> bool {
         self.sources.of("token_file") == Some(ValueSource::CommandLine)
     }
@@ -102,7 +103,7 @@ impl LoginArgs {
         let mut token = self.token_file.clone().map(Token::File).or(text.map(Token::Text));
         let token_is_first = self.names_token() && !self.names_certificates();
         let folder = self.certificates_dir.as_ref();
-        // A node that is shown a certificate and a token looks at the token only if the certificate has no roles.
+        // Given both a certificate and a token, a node uses the token only if the certificate has no roles.
         let own = folder.filter(|folder| !token_is_first && folder.join("tls.crt").exists());
         let mut warnings = Vec::new();
         match own {
@@ -111,13 +112,13 @@ impl LoginArgs {
             }
             Some(folder) if token.is_some() => {
                 let (source, advice) = match (self.names_token(), &self.token_file) {
-                    (true, _) => ("--token-file", "name the folder by QUORATE_CERTIFICATES_DIR"),
-                    (false, Some(_)) => ("QUORATE_TOKEN_FILE", "name it by --token-file"),
-                    (false, None) => ("QUORATE_TOKEN", "name it by --token-file"),
+                    (true, _) => ("--token-file", "pass the directory in QUORATE_CERTIFICATES_DIR"),
+                    (false, Some(_)) => ("QUORATE_TOKEN_FILE", "pass it as --token-file"),
+                    (false, None) => ("QUORATE_TOKEN", "pass it as --token-file"),
                 };
                 warnings.push(format!(
                     "the certificate in {} is the login, not the token of {source}; to use the token, {advice}, or use \
-                     a folder with ca.crt alone",
+                     a directory with only ca.crt",
                     folder.display()
                 ));
             }
@@ -143,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flag_beats_a_variable_and_equals_are_named() {
+    fn a_flag_overrides_a_variable_and_ties_cause_a_warning() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("tls.crt");
         std::fs::write(&file, "").unwrap();

@@ -1,9 +1,9 @@
-//! What commands print. `println!` ends the process with a panic when nobody reads on, as in `quorate … | head`.
+//! The output of commands. `println!` is not used, because it panics on a closed pipe, as in `quorate … | head`.
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write as _};
 
-/// Prints a text. A terminal gets its control characters escaped, since they may come from anybody who sends data.
+/// Prints a text. On a terminal, control characters are escaped, because anybody who writes data can supply them.
 ///
 /// # Errors
 /// When it can't be written, as on a full disk; see [`printed`].
@@ -28,7 +28,7 @@ pub fn line(line: impl Display) -> anyhow::Result<()> {
     text(format_args!("{line}\n"))
 }
 
-/// The result of printing. A closed pipe is no error: the reader has seen enough.
+/// Converts the result of printing. A closed pipe is not an error.
 pub fn printed(result: io::Result<()>) -> anyhow::Result<()> {
     match result {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
@@ -38,7 +38,7 @@ pub fn printed(result: io::Result<()>) -> anyhow::Result<()> {
     }
 }
 
-/// Writes a line to stderr, for everything that isn't output. A closed stderr is no error.
+/// Writes a line to stderr, for everything that isn't output. A closed stderr is not an error.
 pub fn note(line: impl Display) {
     let _unread = writeln!(io::stderr(), "{}", escaped(&line.to_string()));
 }
@@ -50,13 +50,13 @@ pub(crate) fn warnings(warnings: &[String]) {
     }
 }
 
-/// A user's text for a cell or a line: it can neither steer the terminal nor begin a line of its own.
+/// Escapes untrusted text for a cell or a line, so that it can neither control the terminal nor start a new line.
 pub(crate) fn one_line(text: &str) -> String {
     escaped(text).replace('\n', "\\n").replace('\t', "\\t")
 }
 
-/// Escapes control characters other than line breaks and tabs, and those that turn the direction of text. The escapes
-/// are JSON's, so JSON means the same afterwards.
+/// Escapes bidirectional overrides, and control characters other than newlines and tabs. The escapes are JSON's, so
+/// JSON output keeps its meaning.
 fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {

@@ -1,4 +1,4 @@
-//! `quorate query`: PromQL at one time or over a range.
+//! `quorate query`: instant and range queries.
 
 use std::io::IsTerminal as _;
 use std::time::Duration;
@@ -14,36 +14,36 @@ use super::time::{now_ms, parse_time, show_time};
 use super::{json, table};
 use crate::print;
 
-/// A range query has about as many steps unless told otherwise.
+/// The approximate number of steps of a range query without --step.
 const DEFAULT_STEPS: i64 = 120;
 
-/// Samples of a range vector's series that are listed, the last ones.
+/// How many of each series' last samples are listed for a range vector.
 const MAX_LISTED_SAMPLES: usize = 20;
 
-/// Evaluate a PromQL expression.
+/// Run a PromQL query.
 #[derive(Debug, Args)]
 pub struct QueryArgs {
-    /// The expression.
+    /// The PromQL expression.
     expression: String,
-    /// Evaluate over the time up to --end: draws a chart.
+    /// Run a range query over this duration before --end, and draw a chart.
     #[arg(long, value_parser = parse_duration, value_name = "DURATION", conflicts_with = "start")]
     range: Option<Duration>,
-    /// Evaluate from this time on: RFC 3339, Unix seconds, or such as now-1h.
+    /// Run a range query from this time: RFC 3339, Unix seconds, or relative, such as now-1h.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     start: Option<i64>,
     /// The end of the range. Default: now.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME", conflicts_with = "time")]
     end: Option<i64>,
-    /// Between the steps of a range. Default: about 120 steps.
+    /// The step of a range query. Default: a step that gives about 120 points.
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     step: Option<Duration>,
-    /// Evaluate at this one time. Default: now.
+    /// The evaluation time of an instant query. Default: now.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME", conflicts_with_all = ["range", "start"])]
     time: Option<i64>,
-    /// Most series to return.
+    /// The maximum number of series to return. Default: no limit.
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     limit: u64,
-    /// Print JSON as the HTTP API returns it.
+    /// Print JSON in the format of the HTTP API.
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -84,7 +84,7 @@ impl QueryArgs {
     /// The steps of a range query; none for an instant query.
     fn window(&self, now_ms: i64) -> anyhow::Result<Option<RangeWindow>> {
         let as_ms = |duration: Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
-        // Up to the next whole second: what was written just now is in, and the steps are at round times.
+        // Round up to a whole second, so that the latest writes are included and the steps have round times.
         let end_ms = self
             .end
             .unwrap_or_else(|| now_ms.div_euclid(1_000).saturating_add(1).saturating_mul(1_000));
@@ -223,7 +223,7 @@ fn show_table(rows: &comfy_table::Table, count: usize) -> String {
     }
 }
 
-/// Least, mean, greatest and last value; NaNs are left out of the first three.
+/// The minimum, mean, maximum and last value. The first three ignore NaNs.
 fn summary(series: &SeriesData) -> [f64; 4] {
     let numbers: Vec<f64> = series
         .values

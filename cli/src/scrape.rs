@@ -1,4 +1,4 @@
-//! `quorate scrape`: have the cluster scrape targets, and see how they are.
+//! `quorate scrape`: manages scrape configurations and lists targets.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use super::patterns::matching;
 use super::time::show_time;
 use super::{print, table};
 
-const NOTHING: &str = "nothing is scraped for this tenant; `quorate scrape apply FILE` begins";
+const NOTHING: &str = "this tenant has no scrape configuration; add one with `quorate scrape apply FILE`";
 
 /// Flags of `quorate scrape`.
 #[derive(Debug, Args)]
@@ -28,37 +28,37 @@ pub struct ScrapeArgs {
 
 #[derive(Debug, Subcommand)]
 enum ScrapeCommand {
-    /// Check a configuration file of Prometheus, and report every mistake with its line.
+    /// Check a Prometheus configuration file, and report every error with its line.
     Check {
-        /// The file.
+        /// The Prometheus configuration file.
         file: PathBuf,
     },
-    /// Scrape as a configuration file of Prometheus says. It replaces the tenant's jobs, external labels and section
-    /// `alerting`.
+    /// Apply a Prometheus configuration file. It replaces the tenant's scrape jobs, external labels and `alerting`
+    /// section.
     Apply {
-        /// The file.
+        /// The Prometheus configuration file.
         file: PathBuf,
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Print what was applied, without secrets.
+    /// Print the active scrape configuration, without secrets.
     Show(ConnectArgs),
-    /// List the targets, who scrapes them, and what is wrong.
+    /// List targets with their health and the node that scrapes them.
     #[command(alias = "list")]
     Targets(TargetsArgs),
-    /// End all scraping for the tenant, and remove its external labels and section `alerting`. Its samples stay.
+    /// Delete the tenant's scrape jobs, external labels and `alerting` section. Stored samples are kept.
     Delete(ConnectArgs),
 }
 
 #[derive(Debug, Args)]
 struct TargetsArgs {
-    /// Only those of this job.
+    /// Show only the targets of this job.
     #[arg(long, value_name = "NAME")]
     job: Option<String>,
-    /// Only those with an error.
+    /// Show only targets whose last scrape failed.
     #[arg(long)]
     failing: bool,
-    /// Those that relabelling has dropped, with the labels that they were found with.
+    /// Show the targets that relabelling dropped, with their discovered labels.
     #[arg(long, conflicts_with_all = ["failing", "json"])]
     dropped: bool,
     /// Print JSON, with all labels.
@@ -74,7 +74,7 @@ pub async fn run(args: ScrapeArgs) -> anyhow::Result<()> {
         ScrapeCommand::Check { file } => check(&file),
         ScrapeCommand::Apply { file, connect } => {
             let (text, config) = read(&file)?;
-            // As it is, if that is all: what a node finds wrong then has the right line.
+            // Send the original text if possible, so that the node's errors have the right line numbers.
             let text = if config.includes.is_empty() && !config.has_variables {
                 text
             } else {
@@ -105,7 +105,7 @@ pub async fn run(args: ScrapeArgs) -> anyhow::Result<()> {
                 .set_scrape_config(connect.tenant(), "")
                 .await?;
             print::line(format!(
-                "nothing is scraped for tenant {} any more, and it has no external labels and no section `alerting`",
+                "deleted the scrape jobs, external labels and `alerting` section of tenant {}",
                 connect.tenant()
             ))
         }
@@ -116,7 +116,7 @@ pub async fn run(args: ScrapeArgs) -> anyhow::Result<()> {
 pub(crate) fn check(file: &Path) -> anyhow::Result<()> {
     let (_, config) = read(file)?;
     let contents = contents(&config.job_names(), &config).join("\n  ");
-    print::line(format!("the configuration is right\n  jobs: {contents}"))
+    print::line(format!("the configuration is valid\n  jobs: {contents}"))
 }
 
 /// The bounds of a node's scraper. An agent has the defaults.
@@ -133,7 +133,7 @@ pub fn options(config: &Config) -> ScrapeOptions {
     }
 }
 
-/// The jobs, and a line for each thing that a file says about alerts.
+/// The jobs, and a line for each of the file's alerting settings.
 pub(crate) fn contents(jobs: &[String], config: &ScrapeConfig) -> Vec<String> {
     let mut lines = vec![if jobs.is_empty() {
         "none".into()
@@ -153,7 +153,8 @@ pub(crate) fn contents(jobs: &[String], config: &ScrapeConfig) -> Vec<String> {
     lines
 }
 
-/// The text of a file for a cluster, and what it says with the files that it includes. Prints what is ignored.
+/// Reads a file for a cluster. Returns its text, and its configuration merged with the files that it includes. Prints
+/// warnings.
 pub(crate) fn read(file: &Path) -> anyhow::Result<(String, ScrapeConfig)> {
     let (text, config) = read_by(file, ScrapeConfig::read)?;
     ensure!(
@@ -164,7 +165,7 @@ pub(crate) fn read(file: &Path) -> anyhow::Result<(String, ScrapeConfig)> {
     Ok((text, config))
 }
 
-/// The jobs of a file for an agent. Prints what is ignored.
+/// Reads the jobs of a file for an agent. Prints warnings.
 pub(crate) fn read_jobs(file: &Path) -> anyhow::Result<ScrapeConfig> {
     let (_, config) = read_by(file, |text, reading| {
         ScrapeConfig::read_without_alerting(text, reading, "an agent evaluates no rules")
@@ -247,7 +248,7 @@ async fn targets(args: &TargetsArgs) -> anyhow::Result<()> {
     print::line(summary)
 }
 
-/// Errors quote targets, which must not steer the terminal.
+/// Errors quote the output of targets, which must not control the terminal.
 fn printable(text: &str) -> String {
     text.replace(char::is_control, " ")
 }
@@ -278,7 +279,14 @@ fn summary(jobs: &[ScrapeJob]) -> String {
 fn describe(jobs: &[ScrapeJob]) -> String {
     let mut rows = table::table(
         [
-            "job", "target", "state", "node", "last", "took", "samples", "error",
+            "job",
+            "target",
+            "state",
+            "node",
+            "last scrape",
+            "duration",
+            "samples",
+            "error",
         ],
         &[3, 5, 6],
     );

@@ -1,4 +1,4 @@
-//! `quorate series`: which series there are.
+//! `quorate series`: lists series.
 
 use clap::Args;
 
@@ -9,10 +9,10 @@ use crate::print;
 /// List the series that match any of the selectors.
 #[derive(Debug, Args)]
 pub struct SeriesArgs {
-    /// Selectors, for example 'up{job="node"}'.
+    /// Series selectors, such as 'up{job="node"}'.
     #[arg(required = true, value_name = "MATCH")]
     matches: Vec<String>,
-    /// Most series to list.
+    /// The maximum number of series to list. Default: no limit.
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     limit: u64,
     #[command(flatten)]
@@ -33,7 +33,7 @@ pub async fn run(args: SeriesArgs) -> anyhow::Result<()> {
             .map(|labels| format!("{labels}\n"))
             .collect::<String>(),
     )?;
-    // The list alone is what one pipes.
+    // The summary goes to stderr, so that the list can be piped.
     print::note(format_args!(
         "{} series; {}",
         series.len(),

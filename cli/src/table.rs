@@ -1,4 +1,4 @@
-//! Tables and numbers for people.
+//! Human-readable tables and numbers.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use quorate_client::ReadReport;
 
 use crate::print;
 
-/// Characters a line may have where stdout is no terminal.
+/// The line width if stdout is not a terminal.
 const DEFAULT_WIDTH: u16 = 100;
 
 /// A table with a header in the style of all commands. Columns in `right` are aligned right.

@@ -46,7 +46,7 @@ pub(super) fn parse_time(text: &str) -> Result<i64, String> {
     }
 }
 
-/// A duration in milliseconds, or the longest that there is.
+/// A duration in milliseconds, saturating at `i64::MAX`.
 pub(super) fn millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
@@ -56,8 +56,7 @@ pub(super) fn show_second(timestamp_ms: i64) -> String {
     show_time(timestamp_ms.saturating_sub(timestamp_ms.rem_euclid(1_000)), true)
 }
 
-/// A time in the machine's time zone, with what is needed of it: the date when `with_date`, the
-/// milliseconds when there are any.
+/// Formats a time in the local time zone. The date is included if `with_date`, and milliseconds if they are not zero.
 pub(super) fn show_time(timestamp_ms: i64, with_date: bool) -> String {
     let Ok(time) = Timestamp::from_millisecond(timestamp_ms) else {
         // The calendar ends at the year 9999. Beyond it, years are of the mean length.
@@ -72,16 +71,16 @@ pub(super) fn show_time(timestamp_ms: i64, with_date: bool) -> String {
     time.to_zoned(TimeZone::system()).strftime(format).to_string()
 }
 
-/// Flags for the time span of questions about series and labels.
+/// The time range flags of the commands that list series and labels.
 #[derive(Debug, Clone, Args)]
 pub(super) struct SpanArgs {
-    /// Only what has samples from this time on: RFC 3339, Unix seconds, or such as now-1h.
+    /// Consider only series with samples at or after this time: RFC 3339, Unix seconds, or relative, such as now-1h.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     start: Option<i64>,
-    /// Only what has samples until this time. Default: now.
+    /// Consider only series with samples at or before this time. Default: now.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     end: Option<i64>,
-    /// Only what has samples in this time before the end. Default: all times.
+    /// Consider only series with samples in this duration before --end. Default: all time.
     #[arg(long, value_parser = parse_duration, value_name = "DURATION", conflicts_with = "start")]
     range: Option<Duration>,
 }

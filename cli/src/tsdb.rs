@@ -1,4 +1,4 @@
-//! `quorate tsdb`: what the stored series look like.
+//! `quorate tsdb`: cardinality, churn and storage statistics.
 
 use clap::{Args, Subcommand};
 use quorate_client::{CardinalityResponse, ChunkStats, Churn, NamedCount, Percentiles, SeriesMemory};
@@ -9,7 +9,7 @@ use super::table;
 use super::time::show_time;
 use crate::print;
 
-/// Look into what is stored.
+/// Analyze stored series.
 #[derive(Debug, Args)]
 pub struct TsdbArgs {
     #[command(subcommand)]
@@ -18,10 +18,9 @@ pub struct TsdbArgs {
 
 #[derive(Debug, Subcommand)]
 enum TsdbCommand {
-    /// Show which metrics and labels have the most series, which series came and went in the last day, and
-    /// where one node's memory and disk go.
+    /// Show the metrics and labels with the most series, the last day's churn, and one node's memory and disk usage.
     Analyze {
-        /// Entries of each list.
+        /// The number of entries in each list.
         #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=10_000))]
         limit: u32,
         /// Print JSON.
@@ -36,16 +35,16 @@ enum TsdbCommand {
 pub async fn run(args: TsdbArgs) -> anyhow::Result<()> {
     match args.command {
         TsdbCommand::Analyze { limit, json, connect } => {
-            let answer = connect.client().await?.cardinality(limit).await?;
+            let response = connect.client().await?.cardinality(limit).await?;
             if json {
-                return print::line(as_json(&answer));
+                return print::line(as_json(&response));
             }
-            print::text(describe(&answer))
+            print::text(describe(&response))
         }
     }
 }
 
-fn as_json(answer: &CardinalityResponse) -> Value {
+fn as_json(response: &CardinalityResponse) -> Value {
     let counts = |list: &[NamedCount]| -> Value {
         list.iter()
             .map(|entry| json!({"name": entry.name, "count": entry.count}))
@@ -55,13 +54,13 @@ fn as_json(answer: &CardinalityResponse) -> Value {
         sizes
             .map(|Percentiles { p10, p50, p90, max }| json!({"p10": p10, "p50": p50, "p90": p90, "max": max}))
     };
-    let memory = answer.memory.as_ref().map(|memory| {
+    let memory = response.memory.as_ref().map(|memory| {
         json!({
             "series": memory.series, "labels": memory.labels, "symbols": memory.symbols,
             "postings": memory.postings, "chunks": memory.chunks,
         })
     });
-    let churn = answer.churn.as_ref().map(|churn| {
+    let churn = response.churn.as_ref().map(|churn| {
         let spans = churn.spans.iter().map(|span| {
             json!({"startMs": span.start_ms, "active": span.active, "began": span.began, "ended": span.ended})
         });
@@ -71,7 +70,7 @@ fn as_json(answer: &CardinalityResponse) -> Value {
             "valuesByLabel": counts(&churn.values_by_label),
         })
     });
-    let chunks = answer.chunks.as_ref().map(|chunks| {
+    let chunks = response.chunks.as_ref().map(|chunks| {
         let codecs = chunks.codecs.iter().map(|codec| {
             json!({"codec": codec.codec, "chunks": codec.chunks, "samples": codec.samples, "bytes": codec.bytes})
         });
@@ -80,54 +79,58 @@ fn as_json(answer: &CardinalityResponse) -> Value {
             "codecs": codecs.collect::<Value>(),
         })
     });
-    // These count all tenants, so a login for one tenant doesn't get them.
-    let of_all = |count: u64| answer.memory.is_some().then_some(count);
+    // These totals cover all tenants, so credentials for a single tenant don't get them.
+    let of_all = |count: u64| response.memory.is_some().then_some(count);
     json!({
-        "node": answer.node, "shards": answer.shards, "activeSeries": answer.active_series,
-        "registeredSeries": answer.registered_series, "allSeries": of_all(answer.all_series), "labelPairs": answer.label_pairs,
-        "seriesByMetric": counts(&answer.series_by_metric), "valuesByLabel": counts(&answer.values_by_label),
-        "valueBytesByLabel": counts(&answer.value_bytes_by_label), "seriesByPair": counts(&answer.series_by_pair),
-        "headChunks": of_all(answer.head_chunks), "headSamples": of_all(answer.head_samples), "flushedChunks": of_all(answer.flushed_chunks),
-        "flushedSamples": of_all(answer.flushed_samples), "flushedBytes": of_all(answer.flushed_bytes),
+        "node": response.node, "shards": response.shards, "activeSeries": response.active_series,
+        "registeredSeries": response.registered_series, "allSeries": of_all(response.all_series), "labelPairs": response.label_pairs,
+        "seriesByMetric": counts(&response.series_by_metric), "valuesByLabel": counts(&response.values_by_label),
+        "valueBytesByLabel": counts(&response.value_bytes_by_label), "seriesByPair": counts(&response.series_by_pair),
+        "headChunks": of_all(response.head_chunks), "headSamples": of_all(response.head_samples), "flushedChunks": of_all(response.flushed_chunks),
+        "flushedSamples": of_all(response.flushed_samples), "flushedBytes": of_all(response.flushed_bytes),
         "memoryBytes": memory, "churn": churn, "newestChunks": chunks,
     })
 }
 
-fn describe(answer: &CardinalityResponse) -> String {
+fn describe(response: &CardinalityResponse) -> String {
     let mut out = format!(
         "Node {}, {} shards: {} active series of {} registered; {} label pairs.\n\n",
-        answer.node, answer.shards, answer.active_series, answer.registered_series, answer.label_pairs
+        response.node,
+        response.shards,
+        response.active_series,
+        response.registered_series,
+        response.label_pairs
     );
-    if let Some(memory) = &answer.memory {
-        out += &memory_table(memory, answer.all_series);
+    if let Some(memory) = &response.memory {
+        out += &memory_table(memory, response.all_series);
         out += &format!(
             "In memory and in the log on disk: {} samples in {} chunks.\nFlushed to the database: {} samples in {} \
-             chunks, {} bytes a sample before RocksDB's compression.\n\n",
-            answer.head_samples,
-            answer.head_chunks,
-            answer.flushed_samples,
-            answer.flushed_chunks,
-            per(answer.flushed_bytes, answer.flushed_samples),
+             chunks, {} bytes per sample before RocksDB's compression.\n\n",
+            response.head_samples,
+            response.head_chunks,
+            response.flushed_samples,
+            response.flushed_chunks,
+            per(response.flushed_bytes, response.flushed_samples),
         );
     } else {
         out += "Memory and disk are counted over all tenants, so they need the role read@*.\n\n";
     }
-    if let Some(chunks) = &answer.chunks {
+    if let Some(chunks) = &response.chunks {
         out += &chunk_tables(chunks);
     }
     for (what, count, list) in [
-        ("metric", "series", &answer.series_by_metric),
-        ("label", "values", &answer.values_by_label),
+        ("metric", "series", &response.series_by_metric),
+        ("label", "values", &response.values_by_label),
         (
             "label",
             "bytes of values, summed over series",
-            &answer.value_bytes_by_label,
+            &response.value_bytes_by_label,
         ),
-        ("label pair", "series", &answer.series_by_pair),
+        ("label pair", "series", &response.series_by_pair),
     ] {
         out += &list_table(what, count, list);
     }
-    if let Some(churn) = &answer.churn {
+    if let Some(churn) = &response.churn {
         out += &churn_tables(churn);
     }
     out
@@ -141,14 +144,14 @@ fn chunk_tables(chunks: &ChunkStats) -> String {
     if chunks.chunks == 0 {
         return String::new();
     }
-    let header = ["a chunk has", "p10", "median", "p90", "most"];
+    let header = ["per chunk", "p10", "median", "p90", "max"];
     let mut sizes = table::table(header, &[1, 2, 3, 4]);
     for (what, size) in [("samples", &chunks.samples), ("bytes", &chunks.bytes)] {
         let Percentiles { p10, p50, p90, max } = size.unwrap_or_default();
         let numbers = [p10, p50, p90, max].map(|number| number.to_string());
         sizes.add_row([what.to_owned()].into_iter().chain(numbers));
     }
-    let header = ["codec", "chunks", "samples", "bytes", "bytes a sample"];
+    let header = ["codec", "chunks", "samples", "bytes", "bytes per sample"];
     let mut codecs = table::table(header, &[1, 2, 3, 4]);
     for codec in &chunks.codecs {
         codecs.add_row([
@@ -178,11 +181,7 @@ fn churn_tables(churn: &Churn) -> String {
     for (what, count, list) in [
         ("metric", "series that began or ended", &churn.series_by_metric),
         ("label pair", "series that began or ended", &churn.series_by_pair),
-        (
-            "label",
-            "values that came or went with them",
-            &churn.values_by_label,
-        ),
+        ("label", "values in those series", &churn.values_by_label),
     ] {
         if !list.is_empty() {
             out += &list_table(what, count, list);
@@ -192,7 +191,7 @@ fn churn_tables(churn: &Churn) -> String {
 }
 
 fn memory_table(memory: &SeriesMemory, series: u64) -> String {
-    let mut rows = table::table(["memory", "bytes", "bytes a series"], &[1, 2]);
+    let mut rows = table::table(["memory", "bytes", "bytes per series"], &[1, 2]);
     let parts = [
         ("state of series", memory.series),
         ("lists of label pairs", memory.labels),

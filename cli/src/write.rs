@@ -16,22 +16,23 @@ use super::table::counted;
 use super::time::{now_ms, parse_time};
 use crate::print;
 
-/// Most bytes of input.
+/// The size limit of the input.
 const MAX_INPUT_BYTES: u64 = 256 << 20;
 
 /// Samples in one request.
 const MAX_REQUEST_SAMPLES: usize = 10_000;
 
-/// How long a refused token is tried: a node may not have heard yet of one that was just made.
+/// How long a rejected token is retried, because a new token may not have reached every node yet.
 const NEW_TOKEN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Wrong lines that are listed before giving up.
+/// The maximum number of invalid lines that are listed.
 const MAX_LISTED_ERRORS: usize = 10;
 
-/// Store samples read from stdin, in Prometheus's text format: name, labels, value, and milliseconds if known
+/// Write samples from stdin in the Prometheus text format: name, labels, value, and an optional timestamp in
+/// milliseconds
 #[derive(Debug, Args)]
 pub struct WriteArgs {
-    /// The time of samples without one: RFC 3339, Unix seconds, or such as now-1h. Default: now.
+    /// The timestamp of samples that have none: RFC 3339, Unix seconds, or relative, such as now-1h. Default: now.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     time: Option<i64>,
     #[command(flatten)]
@@ -41,7 +42,9 @@ pub struct WriteArgs {
 /// Runs `quorate write`. Nothing is stored when a line can't be read. Fails when a sample is rejected.
 pub async fn run(args: WriteArgs) -> anyhow::Result<()> {
     if std::io::stdin().is_terminal() {
-        print::note("reading samples, one a line, as in `room_celsius{room=\"lab\"} 21.5`; Ctrl-D ends them");
+        print::note(
+            "reading samples, one per line, as in `room_celsius{room=\"lab\"} 21.5`; press Ctrl-D to finish",
+        );
     }
     let input = read_text(std::io::stdin(), MAX_INPUT_BYTES).context("can't read stdin")?;
     let mut families = Families::default();
@@ -63,7 +66,7 @@ pub async fn run(args: WriteArgs) -> anyhow::Result<()> {
     families
         .store(&client, true)
         .await
-        .context("the samples are stored, what they are is not")?;
+        .context("the samples are stored, but their metadata is not")?;
     print::text(total.describe())?;
     match total.rejected() {
         0 => Ok(()),
@@ -72,19 +75,19 @@ pub async fn run(args: WriteArgs) -> anyhow::Result<()> {
     }
 }
 
-/// The samples as requests of bounded size, those of one series together where they come so.
+/// Splits the samples into requests of bounded size, grouped by series within each request.
 fn requests(input: &str, default_ts_ms: i64, families: &mut Families) -> anyhow::Result<Vec<Vec<Series>>> {
-    let (mut requests, mut wrong) = (Vec::new(), Vec::new());
+    let (mut requests, mut errors) = (Vec::new(), Vec::new());
     let (mut batch, mut samples) = (BTreeMap::<Vec<(String, String)>, Series>::new(), 0);
     for entry in TextEntries::new(input, default_ts_ms) {
         let sample = match entry {
             Ok(TextEntry::Sample(sample)) => sample,
-            Ok(TextEntry::Description(said)) => {
-                families.add(said);
+            Ok(TextEntry::Description(description)) => {
+                families.add(description);
                 continue;
             }
             Err(error) => {
-                wrong.push(error.to_string());
+                errors.push(error.to_string());
                 continue;
             }
         };
@@ -103,15 +106,15 @@ fn requests(input: &str, default_ts_ms: i64, families: &mut Families) -> anyhow:
             samples = 0;
         }
     }
-    if !wrong.is_empty() {
-        let more = wrong.len().saturating_sub(MAX_LISTED_ERRORS);
-        wrong.truncate(MAX_LISTED_ERRORS);
+    if !errors.is_empty() {
+        let more = errors.len().saturating_sub(MAX_LISTED_ERRORS);
+        errors.truncate(MAX_LISTED_ERRORS);
         let tail = if more > 0 {
             format!("\n… and {more} more")
         } else {
             String::new()
         };
-        bail!("nothing was stored:\n{}{tail}", wrong.join("\n"));
+        bail!("nothing was stored:\n{}{tail}", errors.join("\n"));
     }
     if !batch.is_empty() {
         requests.push(batch.into_values().collect());
@@ -119,12 +122,12 @@ fn requests(input: &str, default_ts_ms: i64, families: &mut Families) -> anyhow:
     Ok(requests)
 }
 
-/// What became of all samples.
+/// The outcomes of all samples.
 #[derive(Debug, Default)]
 struct Total {
     stored: u64,
     duplicate: u64,
-    /// By reason: how many and the first.
+    /// For each reason, the number of rejected samples and the first of them.
     rejections: BTreeMap<String, (u64, String)>,
 }
 
@@ -197,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn every_wrong_line_is_told() {
+    fn every_invalid_line_is_reported() {
         let error = requests("up 1\n{ 2\nup x\n", 0).unwrap_err().to_string();
         assert!(error.contains("line 2") && error.contains("line 3"), "{error}");
         let many = "up x\n".repeat(50);

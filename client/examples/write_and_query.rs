@@ -26,7 +26,7 @@ pub(crate) async fn write_and_query(endpoints: &str, out: &mut impl Write) -> Re
         wave.push(now_ms + second * 1_000, (second as f64 / 10.0).sin());
     }
 
-    // Ok: on disk on a majority of the replicas.
+    // `Ok` means that the samples are on disk on a majority of the replicas.
     let written = client.write(vec![wave]).await?;
     writeln!(
         out,

@@ -1,16 +1,16 @@
 //! Rules, alerts and notifications.
 
-use crate::call::{Client, Patience};
+use crate::call::{AttemptLimit, Client};
 use crate::error::ClientError;
 use quorate_proto::v1;
 use std::collections::HashMap;
 
-/// A method that sends one message and gives what comes back.
+/// Defines methods that send one request and return its response.
 macro_rules! calls {
     ($($name:ident($message:ident) -> $answer:ident;)*) => {
         $(
             async fn $name(&self, message: v1::$message) -> Result<v1::$answer, ClientError> {
-                self.call(Patience::WholeCall, async |attempt| {
+                self.call(AttemptLimit::WholeCall, async |attempt| {
                     let request = self.request(message.clone(), Some(attempt.timeout));
                     let reply = attempt.alerts().$name(request).await;
                     Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
@@ -39,7 +39,7 @@ impl Client {
         render_template(RenderTemplateRequest) -> RenderTemplateResponse;
     }
 
-    /// Gives each of several namespaces the groups of a rule file: all of them, or none.
+    /// Atomically replaces the rule groups of several namespaces.
     pub async fn set_rule_files(
         &self,
         request: &v1::ApplyRuleFilesRequest,
@@ -47,12 +47,12 @@ impl Client {
         self.apply_rule_files(request.clone()).await
     }
 
-    /// The rule groups that match. Unlike those of [`Client::rules`], they needn't fit into one message.
+    /// The rule groups that match. Unlike [`Client::rules`], this streams them, so they need not fit into one message.
     pub async fn search_rules(
         &self,
         wanted: &v1::SearchRulesRequest,
     ) -> Result<Vec<v1::RuleGroupStatus>, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let request = self.request(wanted.clone(), Some(attempt.timeout));
             let failed = |status| attempt.error(&status);
             let mut stream = attempt
@@ -75,7 +75,7 @@ impl Client {
         &self,
         wanted: &v1::SearchAlertsRequest,
     ) -> Result<(Vec<v1::AlertStatus>, v1::AlertCounts), ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let request = self.request(wanted.clone(), Some(attempt.timeout));
             let failed = |status| attempt.error(&status);
             let mut stream = attempt
@@ -94,7 +94,8 @@ impl Client {
         .await
     }
 
-    /// As [`Client::set_notify_config`]. Of two templates with one name, that of the later file counts.
+    /// Like [`Client::set_notify_config`], with ordered template files. If two define the same template, the later one
+    /// wins.
     pub async fn set_notify_files(
         &self,
         text: &str,
@@ -107,22 +108,22 @@ impl Client {
         self.apply_config_files(message).await.map(drop)
     }
 
-    /// The routes that would take an alert.
+    /// The routes that match an alert.
     pub async fn routes(&self, request: &v1::FindRoutesRequest) -> Result<Vec<v1::FoundRoute>, ClientError> {
         Ok(self.find_routes(request.clone()).await?.routes)
     }
 
-    /// Renders a text with the templates in force. Nothing is sent.
+    /// Renders a text with the active templates. Nothing is sent.
     pub async fn render(&self, request: &v1::RenderTemplateRequest) -> Result<String, ClientError> {
         Ok(self.render_template(request.clone()).await?.text)
     }
 
-    /// All rule groups of the tenant, and how they are.
+    /// All rule groups of the tenant, with their health.
     pub async fn rules(&self) -> Result<Vec<v1::RuleGroupStatus>, ClientError> {
         Ok(self.list_rules(v1::ListRulesRequest {}).await?.groups)
     }
 
-    /// Gives a namespace the groups of a rule file and no others. An empty file deletes it.
+    /// Replaces the rule groups of a namespace with those of a rule file. An empty file deletes the namespace.
     pub async fn set_rules(
         &self,
         namespace: &str,
@@ -135,17 +136,17 @@ impl Client {
         self.apply_rules(message).await
     }
 
-    /// The alerts that fire, and who is told of them.
+    /// The firing alerts and their receivers.
     pub async fn alerts(&self) -> Result<Vec<v1::ToldAlert>, ClientError> {
         Ok(self.list_alerts(v1::ListAlertsRequest {}).await?.alerts)
     }
 
-    /// All silences, expired ones for some days too.
+    /// All silences, including those that expired in the last few days.
     pub async fn silences(&self) -> Result<Vec<v1::Silence>, ClientError> {
         Ok(self.list_silences(v1::ListSilencesRequest {}).await?.silences)
     }
 
-    /// Makes a silence, or changes it. Returns its id.
+    /// Creates or updates a silence. Returns its id.
     pub async fn set_silence(&self, silence: v1::Silence) -> Result<String, ClientError> {
         let message = v1::PutSilenceRequest {
             silence: Some(silence),
@@ -153,18 +154,18 @@ impl Client {
         Ok(self.put_silence(message).await?.id)
     }
 
-    /// Ends a silence.
+    /// Expires a silence.
     pub async fn end_silence(&self, id: &str) -> Result<(), ClientError> {
         let message = v1::ExpireSilenceRequest { id: id.to_owned() };
         self.expire_silence(message).await.map(drop)
     }
 
-    /// Who is told of what: Alertmanager's configuration, without secrets, and its templates.
+    /// The tenant's Alertmanager configuration, without secrets, and its templates.
     pub async fn notify_config(&self) -> Result<v1::GetConfigResponse, ClientError> {
         self.get_config(v1::GetConfigRequest {}).await
     }
 
-    /// Changes who is told of what. An empty text: nobody is told of anything.
+    /// Replaces the tenant's Alertmanager configuration. An empty text turns notifications off.
     pub async fn set_notify_config(
         &self,
         text: &str,
@@ -177,7 +178,7 @@ impl Client {
         self.apply_config(message).await.map(drop)
     }
 
-    /// What fired and who was told, the oldest first.
+    /// The history of alerts and notifications, oldest first.
     pub async fn alert_events(&self) -> Result<Vec<v1::AlertEvent>, ClientError> {
         Ok(self
             .list_alert_events(v1::ListAlertEventsRequest {})
@@ -185,7 +186,7 @@ impl Client {
             .events)
     }
 
-    /// Sends a harmless notification to a receiver.
+    /// Sends a test notification to a receiver.
     pub async fn test_notification(&self, receiver: &str) -> Result<Vec<v1::IntegrationTest>, ClientError> {
         let message = v1::TestReceiverRequest {
             receiver: receiver.to_owned(),

@@ -18,20 +18,20 @@ use tonic::Request;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::Channel;
 
-/// Most bytes of a tenant's name.
+/// The maximum length of a tenant's name.
 const MAX_TENANT_BYTES: usize = 128;
 
-/// What holds for every call of a client.
+/// The settings that apply to every call of a client.
 #[derive(Debug, Clone)]
 pub(crate) struct CallOptions {
-    /// Without one, the cluster chooses by the credential.
+    /// Without a tenant, the cluster derives it from the credential.
     pub(crate) tenant: Option<MetadataValue<Ascii>>,
     pub(crate) credential: Option<Arc<Bearer>>,
-    /// For a call with all its attempts.
+    /// The timeout of a call, including all its attempts.
     pub(crate) timeout: Duration,
-    /// How long a refused credential is tried again. Without it, until the deadline.
+    /// How long a rejected credential is retried. `None` means until the deadline.
     pub(crate) credential_timeout: Option<Duration>,
-    /// For one attempt of a write or of a status call. Queries may take the whole `timeout`.
+    /// The timeout of one attempt of a write or status call. Queries may take the whole `timeout`.
     pub(crate) attempt_timeout: Duration,
     pub(crate) max_attempts: u32,
     pub(crate) backoff: BackoffOptions,
@@ -56,7 +56,7 @@ pub struct Client {
     backfill: bool,
 }
 
-/// One try of a call at one endpoint.
+/// One attempt of a call at one endpoint.
 #[derive(Debug, Clone)]
 pub(crate) struct Attempt {
     pub(crate) endpoint: Arc<str>,
@@ -94,10 +94,10 @@ impl Attempt {
 
 /// How long one attempt may take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Patience {
-    /// The configured time of an attempt: a slow endpoint is given up for another.
+pub(crate) enum AttemptLimit {
+    /// The configured attempt timeout, after which another endpoint is tried.
     Attempt,
-    /// All that is left to the deadline: the work itself may take long.
+    /// All the time until the deadline, because the work itself may be slow.
     WholeCall,
 }
 
@@ -118,7 +118,7 @@ impl Client {
         Ok(client)
     }
 
-    /// The same client with another deadline of a call with all its attempts.
+    /// The same client with a different timeout for each call, including all its attempts.
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Self {
         let mut client = self.clone();
@@ -126,8 +126,8 @@ impl Client {
         client
     }
 
-    /// The same client, but a call gives up after this time if its token is refused. By default a write is tried
-    /// until its deadline, because somebody may replace the token meanwhile. Streams of writes always do that.
+    /// The same client, but a call whose token is rejected gives up after this time. By default a write is retried
+    /// until its deadline, because the token may be replaced meanwhile. Write streams always do that.
     #[must_use]
     pub fn with_credential_timeout(&self, timeout: Duration) -> Self {
         let mut client = self.clone();
@@ -135,9 +135,9 @@ impl Client {
         client
     }
 
-    /// The same client, but its writes fill in the past: a sample may be any time older than the newest of its
-    /// series. The retention still holds, and a stored sample never changes. A cluster below format level 6 refuses
-    /// such samples as `out_of_order`.
+    /// The same client, but its writes are backfills: a sample may be arbitrarily older than the newest of its series.
+    /// The retention still applies, and a stored sample never changes. A cluster below format level 6 rejects such
+    /// samples as `out_of_order`.
     #[must_use]
     pub fn with_backfill(&self) -> Self {
         let mut client = self.clone();
@@ -158,7 +158,8 @@ impl Client {
         &self.options
     }
 
-    /// Whether this client and the node at `host:port` take each other's certificates. `None`: it has none.
+    /// Checks whether this client and the node at `host:port` accept each other's certificates. Returns `None` if the
+    /// client doesn't use TLS.
     pub async fn try_certificates(&self, address: &str) -> Option<std::io::Result<()>> {
         Some(self.pool().dialer.as_ref()?.knock(address).await)
     }
@@ -184,11 +185,11 @@ impl Client {
         request
     }
 
-    /// Runs `attempt` until it succeeds, fails for good, or the deadline or the attempts are used up.
+    /// Runs `attempt` until it succeeds, fails permanently, or runs out of time or attempts.
     ///
-    /// A failure that is the endpoint's own moves on to an endpoint not tried yet without a pause; else
-    /// the pause grows exponentially with jitter and is at least what the server asks for.
-    pub(crate) async fn call<R, F, Fut>(&self, patience: Patience, attempt: F) -> Result<R, ClientError>
+    /// After a failure of the endpoint itself, an untried endpoint is used at once. Otherwise the pause grows
+    /// exponentially with jitter, and is at least what the server asks for.
+    pub(crate) async fn call<R, F, Fut>(&self, limit: AttemptLimit, attempt: F) -> Result<R, ClientError>
     where
         F: Fn(Attempt) -> Fut,
         Fut: Future<Output = Result<R, ClientError>>,
@@ -201,7 +202,7 @@ impl Client {
         for attempts in 1..=self.options.max_attempts {
             let pick = self.endpoints.pick(&tried);
             let began = Instant::now();
-            let outcome = self.attempt(&pick, patience, deadline, &attempt).await;
+            let outcome = self.attempt(&pick, limit, deadline, &attempt).await;
             self.endpoints.report(&pick, outcome.as_ref().err());
             let error = match outcome
                 .inspect_err(|error| self.endpoints.note_failure(&pick, error, began.elapsed()))
@@ -251,7 +252,7 @@ impl Client {
     async fn attempt<R, F, Fut>(
         &self,
         pick: &Pick<usize>,
-        patience: Patience,
+        limit: AttemptLimit,
         deadline: Instant,
         attempt: &F,
     ) -> Result<R, ClientError>
@@ -261,9 +262,9 @@ impl Client {
     {
         let endpoint = self.endpoints.get(pick);
         let left = deadline.saturating_duration_since(Instant::now());
-        let timeout = match patience {
-            Patience::Attempt => left.min(self.options.attempt_timeout),
-            Patience::WholeCall => left,
+        let timeout = match limit {
+            AttemptLimit::Attempt => left.min(self.options.attempt_timeout),
+            AttemptLimit::WholeCall => left,
         };
         let name = endpoint.name.clone();
         let running = attempt(Attempt {

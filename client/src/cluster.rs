@@ -1,6 +1,6 @@
-//! How the cluster stands, and moving leaders.
+//! Cluster status and administration.
 
-use crate::call::{Client, Patience};
+use crate::call::{AttemptLimit, Client};
 use crate::error::ClientError;
 use quorate_proto::v1;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use std::time::Duration;
 impl Client {
     /// The cluster as one of its nodes sees it.
     pub async fn status(&self) -> Result<v1::StatusResponse, ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let request = self.request(v1::StatusRequest {}, Some(attempt.timeout));
             let reply = attempt.cluster().status(request).await;
             Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
@@ -19,7 +19,7 @@ impl Client {
     /// Checksums of the answering node's replicas, rescanned from storage. With several endpoints any of
     /// them answers: use a client per node to compare replicas. No groups means all.
     pub async fn checksum(&self, groups: &[u32]) -> Result<v1::ChecksumResponse, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let message = v1::ChecksumRequest {
                 groups: groups.to_vec(),
             };
@@ -32,10 +32,10 @@ impl Client {
         .await
     }
 
-    /// Ends a rolling upgrade: nodes write the newest formats that all of them know, whose level is returned. There is
-    /// no way back to a version that lacks them.
+    /// Finalizes a rolling upgrade, and returns the new format level. Nodes then write the newest formats that all of
+    /// them know, and can't be rolled back to a version without them.
     pub async fn finalize(&self) -> Result<u32, ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let request = self.request(v1::FinalizeRequest {}, Some(attempt.timeout));
             let reply = attempt.cluster().finalize(request).await;
             let reply = reply.map_err(|status| attempt.error(&status))?.into_inner();
@@ -44,14 +44,14 @@ impl Client {
         .await
     }
 
-    /// Makes a token that allows `scopes`, such as `write@team-a`. Its text can't be had again.
+    /// Creates a token with `scopes`, such as `write@team-a`. Its secret is returned only once.
     pub async fn create_token(
         &self,
         name: &str,
         scopes: &[String],
         lifetime: Duration,
     ) -> Result<v1::CreateTokenResponse, ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let message = v1::CreateTokenRequest {
                 name: name.to_owned(),
                 scopes: scopes.to_vec(),
@@ -66,9 +66,9 @@ impl Client {
         .await
     }
 
-    /// The tokens that count.
+    /// The valid tokens.
     pub async fn tokens(&self) -> Result<Vec<v1::Token>, ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let request = self.request(v1::ListTokensRequest {}, Some(attempt.timeout));
             let reply = attempt.cluster().list_tokens(request).await;
             Ok(reply
@@ -79,9 +79,9 @@ impl Client {
         .await
     }
 
-    /// Adds somebody who logs in over HTTP with a password, or gives a user another password and other roles.
+    /// Adds a user who logs in over HTTP with a password, or replaces a user's password and roles.
     pub async fn add_user(&self, name: &str, scopes: &[String], password: &str) -> Result<(), ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let message = v1::AddUserRequest {
                 name: name.to_owned(),
                 scopes: scopes.to_vec(),
@@ -94,9 +94,9 @@ impl Client {
         .await
     }
 
-    /// Who logs in with a password.
+    /// The users who log in with a password.
     pub async fn users(&self) -> Result<Vec<v1::User>, ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let request = self.request(v1::ListUsersRequest {}, Some(attempt.timeout));
             let reply = attempt.cluster().list_users(request).await;
             let reply = reply.map_err(|status| attempt.error(&status))?.into_inner();
@@ -105,9 +105,9 @@ impl Client {
         .await
     }
 
-    /// Ends a user's login.
+    /// Removes a user.
     pub async fn remove_user(&self, name: &str) -> Result<(), ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let message = v1::RemoveUserRequest {
                 name: name.to_owned(),
             };
@@ -118,9 +118,9 @@ impl Client {
         .await
     }
 
-    /// Whom each node has refused since it started.
+    /// The requests that each node has denied since it started.
     pub async fn refusals(&self) -> Result<Vec<v1::NodeRefusals>, ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let request = self.request(v1::ListRefusalsRequest {}, Some(attempt.timeout));
             let reply = attempt.cluster().list_refusals(request).await;
             Ok(reply.map_err(|status| attempt.error(&status))?.into_inner().nodes)
@@ -128,9 +128,9 @@ impl Client {
         .await
     }
 
-    /// The last changes that were asked for, the oldest first.
+    /// The audit log of recent changes, oldest first.
     pub async fn changes(&self) -> Result<Vec<v1::Change>, ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let request = self.request(v1::ListChangesRequest {}, Some(attempt.timeout));
             let reply = attempt.cluster().list_changes(request).await;
             let reply = reply.map_err(|status| attempt.error(&status))?.into_inner();
@@ -139,9 +139,9 @@ impl Client {
         .await
     }
 
-    /// Ends a token.
+    /// Revokes a token.
     pub async fn revoke_token(&self, id: &str) -> Result<(), ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let message = v1::RevokeTokenRequest { id: id.to_owned() };
             let reply = attempt
                 .cluster()
@@ -162,7 +162,7 @@ impl Client {
         start_ms: Option<i64>,
         end_ms: Option<i64>,
     ) -> Result<(), ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let message = v1::DeleteSeriesRequest {
                 matches: matches.to_vec(),
                 start_ms,
@@ -175,9 +175,9 @@ impl Client {
         .await
     }
 
-    /// The limits in force for a tenant, or those that count for all.
+    /// The effective limits of a tenant, or the defaults for all tenants.
     pub async fn limits(&self, tenant: Option<&str>) -> Result<v1::LimitsResponse, ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let message = v1::GetLimitsRequest {
                 tenant: tenant.map(str::to_owned),
             };
@@ -190,13 +190,13 @@ impl Client {
         .await
     }
 
-    /// Changes limits by their names, of a tenant or for all. No value gives a tenant's own limit up.
+    /// Changes the limits of a tenant, or the defaults for all tenants. A value of `None` removes a tenant's override.
     pub async fn set_limits(
         &self,
         tenant: Option<&str>,
         changes: &[(String, Option<u64>)],
     ) -> Result<v1::LimitsResponse, ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let change = |(name, value): &(String, Option<u64>)| v1::LimitChange {
                 name: name.clone(),
                 value: *value,
@@ -214,10 +214,10 @@ impl Client {
         .await
     }
 
-    /// The tenant's series by metric and label on the answering node, which of them came and went, and
-    /// where memory and disk go; `limit` entries a list. With several endpoints any of them answers.
+    /// The tenant's cardinality and churn on the responding node, and that node's memory and disk usage. Each list has
+    /// at most `limit` entries. With several endpoints, any of them may respond.
     pub async fn cardinality(&self, limit: u32) -> Result<v1::CardinalityResponse, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let request = self.request(v1::CardinalityRequest { limit }, Some(attempt.timeout));
             let reply = attempt.cluster().cardinality(request).await;
             Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())
@@ -227,7 +227,7 @@ impl Client {
 
     /// Moves a group's leadership to a node that has a caught-up replica of it.
     pub async fn transfer_leader(&self, group: u32, to_node: u64) -> Result<(), ClientError> {
-        self.call(Patience::Attempt, async |attempt| {
+        self.call(AttemptLimit::Attempt, async |attempt| {
             let message = v1::TransferLeaderRequest { group, to_node };
             let reply = attempt
                 .cluster()

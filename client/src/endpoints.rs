@@ -1,4 +1,4 @@
-//! The connections of a client and which of them is asked next.
+//! A client's connections, and the choice of the next endpoint.
 
 use crate::balance::{BackoffOptions, Balancer, Pick, Policy};
 use crate::encoded::EncodedCodec;
@@ -25,8 +25,8 @@ pub(crate) struct Endpoint {
     /// `host:port`.
     pub(crate) name: Arc<str>,
     pub(crate) channel: Channel,
-    /// It is frozen or cut off: finding that out again would cost a call seconds.
-    is_silent: Arc<AtomicBool>,
+    /// Set while the endpoint is frozen or partitioned, which would cost each call seconds to find out.
+    is_unresponsive: Arc<AtomicBool>,
 }
 
 #[derive(Debug)]
@@ -87,7 +87,7 @@ impl Endpoints {
         let now_ms = self.now_ms();
         let mut balancer = self.lock();
         let is_untried = |target: &usize| !tried.contains(target);
-        let answers = |target: &usize| !self.list[*target].is_silent.load(Relaxed);
+        let answers = |target: &usize| !self.list[*target].is_unresponsive.load(Relaxed);
         balancer
             .pick_among(now_ms, |target| is_untried(target) && answers(target))
             .or_else(|| balancer.pick_among(now_ms, is_untried))
@@ -95,14 +95,14 @@ impl Endpoints {
             .expect("a client has at least one endpoint")
     }
 
-    /// Takes note of how long a failed attempt took.
+    /// Records a failed attempt. An endpoint that failed slowly is avoided until it responds again.
     pub(crate) fn note_failure(&self, pick: &Pick<usize>, error: &ClientError, took: Duration) {
         let endpoint = self.get(pick);
-        let is_silent = matches!(error, ClientError::Transport { .. }) && took >= SLOW_FAILURE;
-        if is_silent && self.list.len() > 1 && !endpoint.is_silent.swap(true, Relaxed) {
-            tokio::spawn(await_answer(
+        let is_unresponsive = matches!(error, ClientError::Transport { .. }) && took >= SLOW_FAILURE;
+        if is_unresponsive && self.list.len() > 1 && !endpoint.is_unresponsive.swap(true, Relaxed) {
+            tokio::spawn(await_recovery(
                 endpoint.channel.clone(),
-                Arc::downgrade(&endpoint.is_silent),
+                Arc::downgrade(&endpoint.is_unresponsive),
             ));
         }
     }
@@ -128,10 +128,10 @@ impl Endpoints {
     }
 }
 
-/// Checks the health of a silent endpoint until it gives any answer, or the client is dropped.
-async fn await_answer(channel: Channel, is_silent: Weak<AtomicBool>) {
+/// Sends health checks to an unresponsive endpoint until it gives any response, or the client is dropped.
+async fn await_recovery(channel: Channel, is_unresponsive: Weak<AtomicBool>) {
     let mut grpc = tonic::client::Grpc::new(channel);
-    while is_silent.strong_count() > 0 {
+    while is_unresponsive.strong_count() > 0 {
         let check = async {
             grpc.ready().await.ok()?;
             let (request, path) = (
@@ -146,9 +146,9 @@ async fn await_answer(channel: Channel, is_silent: Weak<AtomicBool>) {
                 .then_some(())
         };
         if let Ok(Some(())) = tokio::time::timeout(KEEP_ALIVE_TIMEOUT, check).await {
-            return is_silent
+            return is_unresponsive
                 .upgrade()
-                .map_or((), |is_silent| is_silent.store(false, Relaxed));
+                .map_or((), |is_unresponsive| is_unresponsive.store(false, Relaxed));
         }
         tokio::time::sleep(HEALTH_CHECK_PAUSE).await;
     }
@@ -164,7 +164,7 @@ fn open_lazily(
         reason: reason.to_owned(),
     };
     let authority = match given.strip_prefix("https://") {
-        Some(_) if dialer.is_none() => return Err(invalid("https needs the authorities to trust")),
+        Some(_) if dialer.is_none() => return Err(invalid("https requires CA certificates")),
         Some(authority) => authority,
         None => given.strip_prefix("http://").unwrap_or(given),
     };
@@ -193,6 +193,6 @@ fn open_lazily(
     Ok(Endpoint {
         name: Arc::from(authority),
         channel,
-        is_silent: Arc::default(),
+        is_unresponsive: Arc::default(),
     })
 }

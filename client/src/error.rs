@@ -1,4 +1,4 @@
-//! What a call can fail with, and which failures another attempt may heal.
+//! The errors of calls, and which of them can be retried.
 
 use quorate_proto::{ERROR_CODE_HEADER, ErrorCode, RETRY_AFTER_MS_HEADER, v1};
 use std::sync::Arc;
@@ -22,8 +22,8 @@ pub enum ClientError {
     /// The tenant can't be sent: it must be 1 to 128 visible ASCII characters.
     #[error("invalid tenant {0:?}")]
     InvalidTenant(String),
-    /// The token can't be sent: it holds other characters than tokens do.
-    #[error("this is no token")]
+    /// The token contains characters that are not allowed in a header.
+    #[error("the token contains invalid characters")]
     InvalidToken,
     /// Certificates or the file of a token can't be used.
     #[error("{0}")]
@@ -31,37 +31,37 @@ pub enum ClientError {
     /// The cluster answered with an error.
     #[error("{endpoint}: {}: {message}", code.name())]
     Server {
-        /// Who answered.
+        /// The node that responded.
         endpoint: Arc<str>,
-        /// What it said.
+        /// The error code.
         code: ErrorCode,
-        /// For people.
+        /// A human-readable message.
         message: String,
-        /// How long it asks to wait before a retry.
+        /// How long the node asks the client to wait before a retry.
         retry_after: Option<Duration>,
     },
-    /// The endpoint could not be reached, the connection broke, or nothing came in time.
+    /// The endpoint was unreachable, the connection broke, or the attempt timed out.
     #[error("{endpoint}: {message}")]
     Transport {
         /// The node that was asked.
         endpoint: Arc<str>,
-        /// For people.
+        /// A human-readable message.
         message: String,
     },
     /// The endpoint answered with something that is not in Quorate's protocol.
     #[error("{endpoint}: unexpected answer: {message}")]
     Protocol {
-        /// Who answered.
+        /// The endpoint that responded.
         endpoint: Arc<str>,
-        /// For people.
+        /// A human-readable message.
         message: String,
     },
     /// The call's deadline passed, usually after several attempts.
     #[error("no success within {timeout:?} and {attempts} attempt(s){}", Self::after(last.as_deref()))]
     DeadlineExceeded {
-        /// The call's whole time.
+        /// The timeout of the whole call.
         timeout: Duration,
-        /// How often it was tried.
+        /// The number of attempts.
         attempts: u32,
         /// What the last finished attempt failed with.
         last: Option<Box<ClientError>>,
@@ -108,8 +108,8 @@ impl ClientError {
         }
     }
 
-    /// Whether the failure is the endpoint's own, so that another endpoint may do better at once.
-    /// A shard without a leader, for example, has none wherever one asks.
+    /// Whether the endpoint itself is at fault, so that another one can be tried at once. A shard without a leader, for
+    /// example, is not the endpoint's fault.
     pub(crate) fn blames_endpoint(&self) -> bool {
         match self {
             ClientError::Transport { .. } | ClientError::Protocol { .. } => true,
@@ -147,7 +147,7 @@ impl ClientError {
         let is_transport = match status.code() {
             // `Cancelled` is what tonic's server says when the request's `grpc-timeout` is over.
             Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled => true,
-            // tonic reports a connection that closes amid a stream so, without a source.
+            // tonic uses these codes, without a source, for a connection that closes during a stream.
             Code::Unknown | Code::Internal => {
                 std::error::Error::source(status).is_some() || is_broken_connection(status.message())
             }
@@ -172,7 +172,7 @@ impl ClientError {
                 message: error.message,
                 retry_after,
             },
-            // A newer server: its flag says what our table can't.
+            // A newer server has sent a code that we don't know, but its flag says whether to retry.
             None if error.retryable => {
                 let message = format!("{}: {}", error.code, error.message);
                 ClientError::Server {

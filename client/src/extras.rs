@@ -1,6 +1,6 @@
 //! Data that is stored beside samples: metadata and exemplars.
 
-use crate::call::{Client, Patience};
+use crate::call::{AttemptLimit, Client};
 use crate::error::ClientError;
 use crate::query::ReadLevel;
 use crate::series::LabelSet;
@@ -11,14 +11,14 @@ use quorate_proto::v1;
 pub struct SeriesExemplars {
     /// The series' labels.
     pub labels: LabelSet,
-    /// The last ones that were kept.
+    /// The most recent exemplars that the cluster still has.
     pub exemplars: Vec<v1::Exemplar>,
 }
 
 impl Client {
-    /// What metrics are, by name: as many of the tenant as the cluster keeps.
+    /// The tenant's metric metadata, by name, up to the cluster's limit.
     pub async fn metadata(&self, level: ReadLevel) -> Result<Vec<v1::MetricMetadata>, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let message = v1::MetadataRequest {
                 read: Some(level.to_proto(attempt.timeout)),
                 ..v1::MetadataRequest::default()
@@ -42,7 +42,7 @@ impl Client {
         end_ms: i64,
         level: ReadLevel,
     ) -> Result<Vec<SeriesExemplars>, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let message = v1::ExemplarsRequest {
                 query: query.to_owned(),
                 start_ms,

@@ -78,7 +78,7 @@ impl ClientBuilder {
         self
     }
 
-    /// Encrypts connections, and takes only servers with a certificate of these authorities, in PEM.
+    /// Enables TLS, and trusts only servers with a certificate from these PEM-encoded authorities.
     #[must_use]
     pub fn authorities(mut self, pem: impl AsRef<[u8]>) -> Self {
         let known = self.tls.get_or_insert_default().ca.get_or_insert_default();
@@ -87,7 +87,7 @@ impl ClientBuilder {
         self
     }
 
-    /// Shows servers a certificate of its own, in PEM with its key. For encrypted connections.
+    /// Authenticates with this PEM-encoded client certificate and key over TLS.
     #[must_use]
     pub fn certificate(mut self, certificate: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Self {
         let tls = self.tls.get_or_insert_default();
@@ -105,13 +105,13 @@ impl ClientBuilder {
         self
     }
 
-    /// Logs in with a token, as `quorate access token add` makes them.
+    /// Authenticates with a token from `quorate access token add`.
     pub fn token(mut self, token: &str) -> Result<Self, ClientError> {
         self.token = Some(Arc::new(Bearer::fixed(token)?));
         Ok(self)
     }
 
-    /// Logs in with the token in a file. A new token there is used within a second.
+    /// Authenticates with the token in a file. A changed file takes effect within a second.
     pub fn token_file(mut self, path: impl Into<PathBuf>) -> Result<Self, ClientError> {
         self.token = Some(Arc::new(Bearer::in_file(path.into())?));
         Ok(self)
@@ -131,7 +131,8 @@ impl ClientBuilder {
         self
     }
 
-    /// Names no tenant. A token or certificate for one tenant then means that tenant, and others mean `default`.
+    /// Sends no tenant. The cluster then uses the tenant of a single-tenant token or certificate, and otherwise
+    /// `default`.
     #[must_use]
     pub fn tenant_of_credential(mut self) -> Self {
         self.tenant = None;
@@ -160,14 +161,14 @@ impl ClientBuilder {
         self
     }
 
-    /// Most attempts of a call; 1 means no retries. Default: as many as the deadline allows.
+    /// The maximum number of attempts of a call; 1 means no retries. Default: as many as the deadline allows.
     #[must_use]
     pub fn max_attempts(mut self, attempts: u32) -> Self {
         self.max_attempts = attempts.max(1);
         self
     }
 
-    /// Largest response message taken, in bytes. Default: 64 MiB.
+    /// The size limit of a response message, in bytes. Default: 64 MiB.
     #[must_use]
     pub fn max_response_bytes(mut self, bytes: usize) -> Self {
         self.max_response_bytes = bytes;
@@ -181,7 +182,7 @@ impl ClientBuilder {
         self
     }
 
-    /// Makes the client. Connections are opened when they are first needed. Needs a tokio runtime.
+    /// Builds the client. Connections are opened on first use. Requires a tokio runtime.
     pub fn connect(self) -> Result<Client, ClientError> {
         let tenant = self.tenant.as_deref().map(tenant_value).transpose()?;
         let dialer = self.tls.as_ref().map(Dialer::new).transpose();

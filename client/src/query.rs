@@ -1,6 +1,6 @@
 //! Queries and their typed answers.
 
-use crate::call::{Attempt, Client, Patience};
+use crate::call::{Attempt, AttemptLimit, Client};
 use crate::error::ClientError;
 use crate::report::ReadReport;
 use crate::series::{LabelSet, Sample, SeriesData};
@@ -17,22 +17,22 @@ pub enum ReadLevel {
     ServerDefault,
     /// Every write acknowledged before the query began is visible on every shard it touches.
     Linearizable,
-    /// No replica read is older than this.
+    /// The data is at most this stale.
     Bounded(Duration),
-    /// Whatever a replica has.
+    /// The data of any replica, however stale.
     Local,
 }
 
-/// What holds for any query.
+/// The options of any query.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct QueryOptions {
     /// How fresh the answer has to be.
     pub read: ReadLevel,
     /// When an instant query is evaluated, milliseconds since the Unix epoch. Default: now, by the server's clock.
     pub time_ms: Option<i64>,
-    /// How far back a sample is taken as current. Default: the server's, 5 minutes.
+    /// The lookback delta: how old a sample may be to count as current. Default: the server's, 5 minutes.
     pub lookback: Option<Duration>,
-    /// Most series to return; 0 means all.
+    /// The maximum number of series to return; 0 means all.
     pub limit: u64,
 }
 
@@ -43,11 +43,11 @@ pub struct RangeWindow {
     pub start_ms: i64,
     /// No step is later.
     pub end_ms: i64,
-    /// Between steps; positive.
+    /// The distance between steps, which must be positive.
     pub step_ms: i64,
 }
 
-/// What questions about labels and series are restricted to.
+/// The options of requests for labels and series.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LabelOptions {
     /// Series selectors, e.g. `up{job="node"}`; none means all series.
@@ -56,7 +56,7 @@ pub struct LabelOptions {
     pub start_ms: i64,
     /// Latest time, milliseconds since the Unix epoch.
     pub end_ms: i64,
-    /// Most results; 0 means all.
+    /// The maximum number of results; 0 means all.
     pub limit: u64,
     /// How fresh the answer has to be.
     pub read: ReadLevel,
@@ -82,22 +82,22 @@ pub struct Answer {
     pub value: Value,
     /// The samples of a vector that are native histograms; the vector has only the others.
     pub histograms: Vec<(LabelSet, v1::Histogram)>,
-    /// What may be wrong with the result.
+    /// Warnings that the result may be wrong.
     pub warnings: Vec<String>,
-    /// What is worth knowing about the query.
+    /// Informational annotations about the query.
     pub infos: Vec<String>,
-    /// What was read.
+    /// The replicas that were read.
     pub report: ReadReport,
 }
 
 /// Label names or values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Strings {
-    /// Sorted.
+    /// The names or values, sorted.
     pub strings: Vec<String>,
-    /// What may be wrong with the result.
+    /// Warnings that the result may be wrong.
     pub warnings: Vec<String>,
-    /// What was read.
+    /// The replicas that were read.
     pub report: ReadReport,
 }
 
@@ -122,7 +122,7 @@ impl ReadLevel {
 impl Client {
     /// Evaluates a PromQL expression at one time.
     pub async fn instant(&self, query: &str, options: &QueryOptions) -> Result<Answer, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let message = v1::InstantRequest {
                 query: query.to_owned(),
                 time_ms: options.time_ms,
@@ -149,7 +149,7 @@ impl Client {
         window: RangeWindow,
         options: &QueryOptions,
     ) -> Result<SeriesAnswer, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             self.open_range(attempt, query, window, options)
                 .await?
                 .collect()
@@ -166,7 +166,7 @@ impl Client {
         window: RangeWindow,
         options: &QueryOptions,
     ) -> Result<SeriesStream, ClientError> {
-        self.call(Patience::WholeCall, |attempt| {
+        self.call(AttemptLimit::WholeCall, |attempt| {
             self.open_range(attempt, query, window, options)
         })
         .await
@@ -181,7 +181,7 @@ impl Client {
         end_ms: i64,
         level: ReadLevel,
     ) -> Result<SeriesAnswer, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             self.open_read(attempt, selector, start_ms, end_ms, level)
                 .await?
                 .collect()
@@ -199,7 +199,7 @@ impl Client {
         end_ms: i64,
         level: ReadLevel,
     ) -> Result<SeriesStream, ClientError> {
-        self.call(Patience::WholeCall, |attempt| {
+        self.call(AttemptLimit::WholeCall, |attempt| {
             self.open_read(attempt, selector, start_ms, end_ms, level)
         })
         .await
@@ -207,7 +207,7 @@ impl Client {
 
     /// The label sets of matching series.
     pub async fn series(&self, options: &LabelOptions) -> Result<(Vec<LabelSet>, ReadReport), ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let message = v1::SeriesRequest {
                 r#match: options.matches.clone(),
                 start_ms: options.start_ms,
@@ -228,7 +228,7 @@ impl Client {
 
     /// The names of labels of matching series.
     pub async fn label_names(&self, options: &LabelOptions) -> Result<Strings, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let message = v1::LabelNamesRequest {
                 r#match: options.matches.clone(),
                 start_ms: options.start_ms,
@@ -253,7 +253,7 @@ impl Client {
 
     /// The values of one label in matching series.
     pub async fn label_values(&self, name: &str, options: &LabelOptions) -> Result<Strings, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let message = v1::LabelValuesRequest {
                 name: name.to_owned(),
                 r#match: options.matches.clone(),

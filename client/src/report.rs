@@ -1,4 +1,4 @@
-//! What was read for an answer.
+//! The report of which replicas a query has read.
 
 use quorate_proto::v1;
 use std::time::Duration;
@@ -19,9 +19,9 @@ pub struct ShardRead {
     pub shard: u32,
     /// The node whose replica was read.
     pub node: u64,
-    /// Applied log index before the first touch.
+    /// The applied log index before the read.
     pub applied_before: u64,
-    /// Applied log index after the last touch.
+    /// The applied log index after the read.
     pub applied_after: u64,
     /// The highest possible age of the data. Unknown for local reads.
     pub staleness: Option<Duration>,

@@ -1,14 +1,14 @@
-//! What the cluster scrapes.
+//! Scrape configurations and targets.
 
-use crate::call::{Client, Patience};
+use crate::call::{AttemptLimit, Client};
 use crate::error::ClientError;
 use quorate_proto::v1;
 
 impl Client {
-    /// Replaces the jobs of a tenant by those in a configuration file of Prometheus, and returns their names. An empty
-    /// file ends its scraping. It needs the role `admin@*`.
+    /// Replaces a tenant's scrape jobs with those of a Prometheus configuration file, and returns their names. An empty
+    /// file stops its scraping. Requires the role `admin@*`.
     pub async fn set_scrape_config(&self, tenant: &str, yaml: &str) -> Result<Vec<String>, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let message = v1::ApplyScrapeConfigRequest {
                 tenant: tenant.to_owned(),
                 yaml: yaml.to_owned(),
@@ -20,9 +20,9 @@ impl Client {
         .await
     }
 
-    /// What is scraped for this client's tenant, without secrets. Empty: nothing.
+    /// The scrape configuration of this client's tenant, without secrets. It is empty if there is none.
     pub async fn scrape_config(&self) -> Result<String, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let request = self.request(v1::GetScrapeConfigRequest {}, Some(attempt.timeout));
             let reply = attempt.scrape().get_scrape_config(request).await;
             Ok(reply.map_err(|status| attempt.error(&status))?.into_inner().yaml)
@@ -30,9 +30,9 @@ impl Client {
         .await
     }
 
-    /// The targets of this client's tenant, and how they are.
+    /// The targets of this client's tenant, with their health.
     pub async fn targets(&self) -> Result<v1::ListTargetsResponse, ClientError> {
-        self.call(Patience::WholeCall, async |attempt| {
+        self.call(AttemptLimit::WholeCall, async |attempt| {
             let request = self.request(v1::ListTargetsRequest {}, Some(attempt.timeout));
             let reply = attempt.scrape().list_targets(request).await;
             Ok(reply.map_err(|status| attempt.error(&status))?.into_inner())

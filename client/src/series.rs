@@ -1,4 +1,4 @@
-//! Series and samples as callers give and get them.
+//! The series and samples that callers write and read.
 
 use quorate_proto::v1::{self, Histogram};
 use std::fmt;
@@ -101,8 +101,8 @@ pub(crate) struct TimeSeriesMessage {
     histograms: Vec<Histogram>,
 }
 
-/// `quorate.v1.Sample` with a value that is always sent: the generated code leaves out what equals zero,
-/// and -0.0 does.
+/// `quorate.v1.Sample` with a value that is always sent. The generated code omits a value that equals zero, which would
+/// lose the sign of -0.0.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 struct SampleMessage {
     #[prost(double, optional, tag = "1")]
@@ -117,7 +117,7 @@ impl Series {
         Self::from_labels([(METRIC_NAME.to_owned(), metric.into())])
     }
 
-    /// A series of these labels, the metric's name among them as `__name__`. The order is free.
+    /// A series with these labels, in any order. The metric name is the label `__name__`.
     pub fn from_labels<N: Into<String>, V: Into<String>>(labels: impl IntoIterator<Item = (N, V)>) -> Self {
         let label = |(name, value): (N, V)| v1::Label {
             name: name.into(),
@@ -157,12 +157,12 @@ impl Series {
         });
     }
 
-    /// Adds a native histogram, with the time that is in it.
+    /// Adds a native histogram, which carries its own timestamp.
     pub fn push_histogram(&mut self, histogram: Histogram) {
         self.0.histograms.push(histogram);
     }
 
-    /// Adds an exemplar. The cluster keeps the last ones, and no result counts them.
+    /// Adds an exemplar. The cluster keeps only the most recent ones, and write results don't count them.
     pub fn push_exemplar(&mut self, exemplar: v1::Exemplar) {
         self.0.exemplars.push(exemplar);
     }

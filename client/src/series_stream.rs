@@ -15,11 +15,11 @@ use tonic::{Status, Streaming};
 pub struct SeriesAnswer {
     /// In label order.
     pub series: Vec<SeriesData>,
-    /// What may be wrong with the result.
+    /// Warnings that the result may be wrong.
     pub warnings: Vec<String>,
-    /// What is worth knowing about the query.
+    /// Informational annotations about the query.
     pub infos: Vec<String>,
-    /// What was read.
+    /// The replicas that were read.
     pub report: ReadReport,
 }
 
@@ -105,7 +105,7 @@ impl SeriesStream {
         self.report.as_ref()
     }
 
-    /// What may be wrong with the result, as far as it has arrived.
+    /// The warnings that have arrived so far.
     pub fn warnings(&self) -> &[String] {
         &self.warnings
     }

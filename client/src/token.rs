@@ -9,7 +9,7 @@ use tonic::metadata::{Ascii, MetadataValue};
 use crate::error::ClientError;
 
 /// A file is read at most once in this time.
-const FRESH: Duration = Duration::from_secs(1);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The value of `authorization`.
 type Header = MetadataValue<Ascii>;
@@ -17,7 +17,7 @@ type Header = MetadataValue<Ascii>;
 #[derive(Debug)]
 pub(crate) enum Bearer {
     Fixed(Header),
-    /// With what it held, and when it was last read.
+    /// A token file, with its last content and the time of the last read.
     File(PathBuf, Mutex<(Header, Instant)>),
 }
 
@@ -37,9 +37,9 @@ impl Bearer {
             Bearer::File(path, last) => {
                 let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
                 let (header, read_at) = &mut *last;
-                if read_at.elapsed() >= FRESH {
+                if read_at.elapsed() >= RELOAD_INTERVAL {
                     *read_at = Instant::now();
-                    // The old one stays while the file is being replaced.
+                    // Keep the old token while the file is being replaced.
                     if let Ok(new) = read(path) {
                         *header = new;
                     }

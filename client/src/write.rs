@@ -1,6 +1,6 @@
 //! Writing samples, one request at a time.
 
-use crate::call::{Attempt, Client, Patience};
+use crate::call::{Attempt, AttemptLimit, Client};
 use crate::encoded::EncodedCodec;
 use crate::error::ClientError;
 use crate::series::{Series, TimeSeriesMessage};
@@ -23,7 +23,7 @@ pub struct WriteResult {
     pub samples_stored: u64,
     /// Samples that were stored already with the same bits.
     pub samples_duplicate: u64,
-    /// Samples refused for good, by reason.
+    /// Samples that were permanently rejected, by reason.
     pub rejections: Vec<Rejection>,
 }
 
@@ -42,12 +42,12 @@ pub struct Receipt {
     pub samples: u64,
 }
 
-/// Samples refused for good; a retry can't help them.
+/// Samples that were permanently rejected. Retrying them doesn't help.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rejection {
     /// Machine-readable, e.g. `too_old`.
     pub reason: String,
-    /// How many.
+    /// The number of samples.
     pub samples: u64,
     /// The first one: series, timestamp, bound.
     pub first: String,
@@ -91,20 +91,20 @@ impl Client {
     /// again is harmless.
     pub async fn write(&self, series: Vec<Series>) -> Result<WriteResult, ClientError> {
         let encoded = encode(0, series);
-        self.call(Patience::Attempt, |attempt| {
+        self.call(AttemptLimit::Attempt, |attempt| {
             self.write_once(attempt, encoded.clone())
         })
         .await
     }
 
-    /// Stores what metrics are. Of a metric that is described again, the last description counts.
+    /// Stores metric metadata. Newer metadata of a metric replaces the older.
     pub async fn describe(&self, metadata: Vec<v1::MetricMetadata>) -> Result<(), ClientError> {
         let message = WriteRequestMessage {
             metadata,
             ..WriteRequestMessage::default()
         };
         let encoded = Bytes::from(message.encode_to_vec());
-        self.call(Patience::Attempt, |attempt| {
+        self.call(AttemptLimit::Attempt, |attempt| {
             self.write_once(attempt, encoded.clone())
         })
         .await

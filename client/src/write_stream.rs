@@ -26,9 +26,9 @@ const WRITE_STREAM: &str = "/quorate.v1.Write/WriteStream";
 
 /// Writes without waiting for each acknowledgement. At most a bounded number of messages is in flight.
 ///
-/// When the connection breaks or stalls, every message without an acknowledgement is sent again on
-/// another endpoint. Messages may therefore be applied in another order than they were sent; samples of one
-/// series that must not be judged out of order belong into one message or wait for its acknowledgement.
+/// When the connection breaks or stalls, every unacknowledged message is sent again to another endpoint. Messages may
+/// therefore be applied out of order. If the samples of a series must stay in order, put them into one message, or wait
+/// for each acknowledgement before sending the next.
 #[derive(Debug)]
 pub struct WriteStream {
     queue: mpsc::Sender<Message>,
@@ -116,7 +116,7 @@ struct Message {
     sequence: u64,
     encoded: Bytes,
     deadline: Instant,
-    /// Failures answered so far.
+    /// The number of failed attempts so far.
     attempts: u32,
     retry_at: Instant,
     last: Option<ClientError>,
@@ -145,11 +145,11 @@ struct Driver {
     client: Client,
     max_in_flight: usize,
     messages: mpsc::Receiver<Message>,
-    /// More messages may come.
+    /// Whether more messages may come.
     open: bool,
     /// On the current connection, in the order sent, which is the order of its responses.
     sent: VecDeque<Message>,
-    /// Failed for now, to be sent again at their time.
+    /// Messages that wait to be sent or retried.
     waiting: VecDeque<Message>,
 }
 
@@ -183,7 +183,7 @@ impl Driver {
                 let pause = self.client.pause(failures, &error);
                 tokio::time::sleep(pause.min(self.time_left())).await;
             }
-            self.take_back(error);
+            self.requeue(error);
         }
     }
 
@@ -198,7 +198,7 @@ impl Driver {
         true
     }
 
-    /// To the earliest deadline of all messages.
+    /// The time until the earliest deadline of any message.
     fn time_left(&self) -> Duration {
         let deadlines = self
             .sent
@@ -209,8 +209,8 @@ impl Driver {
         earliest.saturating_duration_since(Instant::now())
     }
 
-    /// Prepares all unacknowledged messages for the next connection, in their first order.
-    fn take_back(&mut self, error: ClientError) {
+    /// Requeues all unacknowledged messages for the next connection, in their original order.
+    fn requeue(&mut self, error: ClientError) {
         let now = Instant::now();
         let mut messages: Vec<Message> = self.sent.drain(..).chain(self.waiting.drain(..)).collect();
         messages.sort_by_key(|message| message.sequence);
@@ -316,7 +316,7 @@ impl Driver {
             } else if message.retry_at > now {
                 self.waiting.push_back(message);
             } else {
-                // The channel holds as many as may be in flight, so only a closed one refuses.
+                // The channel has room for all messages in flight, so this fails only if it is closed.
                 let taken = connection.requests.try_send(message.encoded.clone());
                 self.sent.push_back(message);
                 taken.map_err(|_| ClientError::Transport {
@@ -359,8 +359,8 @@ impl Driver {
                 message.last = Some(error.clone());
                 self.waiting.push_back(message);
                 // A stream keeps the token that it began with.
-                let wants_token = error.code() == Some(crate::ErrorCode::CredentialRefused);
-                if wants_token || (error.blames_endpoint() && self.client.pool().len() > 1) {
+                let needs_new_token = error.code() == Some(crate::ErrorCode::CredentialRefused);
+                if needs_new_token || (error.blames_endpoint() && self.client.pool().len() > 1) {
                     return Err(error);
                 }
             }

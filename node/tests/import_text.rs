@@ -106,7 +106,7 @@ fn text_is_taken_whole_or_refused_aloud() {
     std::fs::write(&place, text("today", "# EOF\n")).unwrap();
     let other = succeeds(&cluster, &import, b"");
     assert!(
-        other.contains("is not what an import was interrupted in"),
+        other.contains("has changed since the interrupted import"),
         "{other}"
     );
     assert_eq!(count(&cluster, "today"), 101_000);

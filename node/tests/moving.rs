@@ -306,7 +306,7 @@ fn prometheus_gets_everything_in_spite_of_lost_answers_and_a_killed_export() {
     let last = said(&runs[2]);
     assert!(runs[2].status.success(), "{last}");
     has(&said(&runs[0]), "502 Bad Gateway");
-    has(&last, "an interrupted export goes on");
+    has(&last, "resuming an interrupted export");
     assert_eq!(refused, 9, "three requests are sent twice, and probed");
     assert_eq!(
         number(&prometheus.address, "sum(count_over_time(litres[1d]))"),

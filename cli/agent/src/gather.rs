@@ -1,4 +1,4 @@
-//! One round of gathering, on threads that may block, in a bounded time.
+//! Collects one round of metrics on blocking threads, with a timeout.
 
 use std::future::Future;
 use std::pin::pin;
@@ -10,53 +10,53 @@ use super::points::Points;
 use super::process::Target;
 use super::{host, process};
 
-/// A blocking source with at most one read under way: one that hangs costs its metrics, not the round.
+/// A blocking source with at most one read in flight. If it hangs, only its own metrics are missing from the round.
 #[derive(Debug)]
-pub(super) struct Patient<T>(Option<JoinHandle<T>>);
+pub(super) struct BlockingSource<T>(Option<JoinHandle<T>>);
 
-impl<T: Send + 'static> Patient<T> {
+impl<T: Send + 'static> BlockingSource<T> {
     pub(super) fn new() -> Self {
         Self(None)
     }
 
-    /// What `read` returns, or none when it, or an earlier read that still runs, takes longer than `patience`.
+    /// Returns the result of `read`, or `None` if it or an unfinished earlier read takes longer than `timeout`.
     pub(super) async fn read(
         &mut self,
-        patience: Duration,
+        timeout: Duration,
         read: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {
         let fresh = self.0.is_none();
         let running = self.0.get_or_insert_with(|| tokio::task::spawn_blocking(read));
-        let ended = within(patience, running).await?;
+        let ended = within(timeout, running).await?;
         self.0 = None;
-        // The result of an earlier read is from an earlier time.
+        // The result of an earlier read is out of date.
         ended.ok().filter(|_| fresh)
     }
 }
 
-async fn within<F: Future>(patience: Duration, future: F) -> Option<F::Output> {
-    tokio::time::timeout(patience, pin!(future)).await.ok()
+async fn within<F: Future>(timeout: Duration, future: F) -> Option<F::Output> {
+    tokio::time::timeout(timeout, pin!(future)).await.ok()
 }
 
-/// The metrics of this machine and of all targets, with `job`, `instance` and `up`.
+/// Collects the metrics of the host and of all targets, with `job`, `instance` and `up`.
 pub(super) struct Gatherer {
     pub(super) host_instance: String,
-    host: Patient<(Points, Points)>,
-    file_systems: Patient<Points>,
+    host: BlockingSource<(Points, Points)>,
+    file_systems: BlockingSource<Points>,
 }
 
 impl Gatherer {
     pub(super) fn new(host_instance: String) -> Self {
         Self {
             host_instance,
-            host: Patient::new(),
-            file_systems: Patient::new(),
+            host: BlockingSource::new(),
+            file_systems: BlockingSource::new(),
         }
     }
 
-    pub(super) async fn gather(&mut self, targets: &[Target], now_ms: i64, patience: Duration) -> Points {
+    pub(super) async fn gather(&mut self, targets: &[Target], now_ms: i64, timeout: Duration) -> Points {
         let targets = targets.to_vec();
-        let read = self.host.read(patience, move || {
+        let read = self.host.read(timeout, move || {
             let mut points = Points::default();
             for target in targets {
                 points.extend(of_node(&target));
@@ -64,7 +64,7 @@ impl Gatherer {
             (host::gather(now_ms), points)
         });
         let (host, file_systems) =
-            tokio::join!(read, self.file_systems.read(patience, host::gather_file_systems));
+            tokio::join!(read, self.file_systems.read(timeout, host::gather_file_systems));
         let mut all = Points::default();
         let mut own = Points::default();
         own.plain("up", f64::from(u8::from(host.is_some())));
@@ -98,9 +98,9 @@ mod tests {
     const LONG: Duration = Duration::from_secs(20);
 
     #[tokio::test]
-    async fn a_source_that_hangs_is_asked_once_and_comes_back() {
+    async fn a_source_that_hangs_is_read_once_and_recovers() {
         let (release, blocked) = mpsc::channel::<()>();
-        let mut source = Patient::new();
+        let mut source = BlockingSource::new();
         let hang = move || {
             blocked.recv().unwrap();
             1

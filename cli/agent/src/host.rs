@@ -46,17 +46,17 @@ const PSEUDO_FILE_SYSTEMS: [&str; 27] = [
 /// Mount points that node_exporter leaves out by default, with all below. Debian's package leaves out `/mnt` and
 /// `/media` too, where many machines have their data.
 const SYSTEM_MOUNTS: [&str; 3] = ["/dev", "/proc", "/sys"];
-/// What is mounted below these, one for each container or service.
-const PASSING_MOUNTS: [&str; 3] = [
+/// Directories with one mount for each container or service.
+const TRANSIENT_MOUNTS: [&str; 3] = [
     "/run/credentials/",
     "/var/lib/docker/",
     "/var/lib/containers/storage/",
 ];
 
-/// A source of metrics, one of node_exporter's collectors. It says whether it could be read.
+/// The equivalent of a node_exporter collector. It returns `None` if its source can't be read.
 type Source = fn(&mut Points) -> Option<()>;
 
-/// All but the file systems, which can block.
+/// All sources except the file systems, which can block.
 const SOURCES: [(&str, Source); 8] = [
     ("stat", read_stat),
     ("meminfo", read_meminfo),
@@ -316,7 +316,7 @@ fn holds_data(file_system: &str, mount_point: &str) -> bool {
     };
     !PSEUDO_FILE_SYSTEMS.contains(&file_system)
         && !SYSTEM_MOUNTS.iter().any(below)
-        && !PASSING_MOUNTS
+        && !TRANSIENT_MOUNTS
             .iter()
             .any(|parent| mount_point.starts_with(parent))
 }
@@ -435,8 +435,8 @@ mod tests {
         let mut text = String::new();
         // The log line comes just before the port is bound.
         for _ in 0..1_000 {
-            if let Ok(mut answer) = ureq::get(format!("http://{address}/metrics")).call() {
-                answer.body_mut().as_reader().read_to_string(&mut text).unwrap();
+            if let Ok(mut response) = ureq::get(format!("http://{address}/metrics")).call() {
+                response.body_mut().as_reader().read_to_string(&mut text).unwrap();
                 break;
             }
             std::thread::yield_now();
@@ -480,7 +480,7 @@ mod tests {
                 "{metric} is not as node_exporter has it"
             );
         }
-        // Everything that the real one has in the families we cover, but for what only netlink and udev tell.
+        // We export all of its metrics in the families that we cover, except those that need netlink or udev.
         let families = [
             "node_cpu_",
             "node_memory_",

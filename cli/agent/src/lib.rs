@@ -1,5 +1,7 @@
-//! The built-in collector: this machine's metrics under node_exporter's names, those of node
-//! processes, and `up`, pushed to the cluster by the client. The [`Agent`] also scrapes, and has a buffer on disk.
+//! Metric collection outside a node.
+//!
+//! The [`Collector`] of `quorate dev` pushes host metrics under node_exporter's names, metrics of node processes, and
+//! `up`. The [`Agent`] also scrapes targets, and buffers samples on disk.
 
 mod agent;
 mod gather;
@@ -9,6 +11,6 @@ mod proc_text;
 mod process;
 mod push;
 
-pub use agent::{Agent, AgentOptions, Receivers};
+pub use agent::{Agent, AgentOptions, RemoteWrite};
 pub use process::Target;
 pub use push::{Collector, CollectorOptions, CollectorStats};

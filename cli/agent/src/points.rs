@@ -1,4 +1,4 @@
-//! One round's metrics, and what became of the series of the round before.
+//! The metrics of one round, and stale markers for the series that disappeared since the previous round.
 
 use std::collections::BTreeMap;
 
@@ -6,14 +6,14 @@ use quorate_client::Series;
 use quorate_scrape::Requests;
 use quorate_series::{LabelsBuilder, STALE_NAN_BITS};
 
-/// A name and its labels; the value is apart, so that this can be a key.
+/// The identity of a series: its metric name and labels.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SeriesName {
     pub(super) metric: String,
     pub(super) labels: Vec<(&'static str, String)>,
 }
 
-/// Metrics of one target, each series once.
+/// The metrics of one target, with one value for each series.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Points(BTreeMap<SeriesName, f64>);
 
@@ -34,7 +34,7 @@ impl Points {
         );
     }
 
-    /// Adds another target's metrics or this one's of another source.
+    /// Merges in the metrics of another target or source.
     pub(super) fn extend(&mut self, other: Points) {
         self.0.extend(other.0);
     }
@@ -56,14 +56,14 @@ impl Points {
         self.0.iter().map(|(name, value)| (name, *value)).chain(ended)
     }
 
-    /// What to write, for the client.
+    /// Converts the metrics and stale markers for the gRPC client.
     pub(super) fn to_series(&self, before: &Points, timestamp_ms: i64) -> Vec<Series> {
         self.with_markers(before)
             .map(|(name, value)| series(name, timestamp_ms, value))
             .collect()
     }
 
-    /// What to write, for remote write.
+    /// Converts the metrics and stale markers into remote-write requests.
     pub(super) fn to_requests(&self, before: &Points, timestamp_ms: i64) -> Requests {
         let mut requests = Requests::default();
         for (name, value) in self.with_markers(before) {

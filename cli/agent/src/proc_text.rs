@@ -1,4 +1,4 @@
-//! Readers of the `/proc` files whose lines node_exporter turns into metrics by their own names.
+//! Parsers for the `/proc` files whose field names become node_exporter's metric names.
 
 /// User-visible ticks a second in `/proc/stat`: a fixed part of Linux's ABI on every architecture.
 const TICKS_PER_SECOND: f64 = 100.0;
@@ -11,7 +11,7 @@ const CPU_MODES: [&str; 8] = [
 /// The modes of node_cpu_guest_seconds_total, in the order of the columns that follow.
 const GUEST_MODES: [&str; 2] = ["user", "nice"];
 
-/// What `/proc/stat` says.
+/// The content of `/proc/stat`.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Stat {
     /// (cpu number, mode, seconds)

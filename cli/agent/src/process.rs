@@ -4,12 +4,12 @@ use procfs::process::Process;
 
 use super::points::Points;
 
-/// A node to watch.
+/// A node process to monitor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
-    /// Its HTTP address, the label `instance`.
+    /// Its HTTP address, which becomes the `instance` label.
     pub instance: String,
-    /// Its process; none while it is down.
+    /// Its process id, or `None` while it is down.
     pub pid: Option<u32>,
 }
 

@@ -13,23 +13,23 @@ use super::gather::Gatherer;
 use super::points::Points;
 use super::process::Target;
 
-/// Rounds that may wait for their acknowledgement, while a shard elects a leader for example. A round that comes on
-/// top is dropped and counted.
+/// How many rounds may wait for their acknowledgement, for example during an election. Further rounds are dropped and
+/// counted.
 const MAX_PUSHES_IN_FLIGHT: usize = 60;
 
-/// Longest wait for what was pushed when the collector stops.
+/// How long a stopping collector waits for pushes in flight.
 const LAST_PUSHES_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How the collector works.
+/// The settings of the collector.
 #[derive(Debug, Clone)]
 pub struct CollectorOptions {
-    /// Between rounds.
+    /// The time between rounds.
     pub interval: Duration,
-    /// The label `instance` of this machine's metrics, by habit `hostname:9100`.
+    /// The `instance` label of the host metrics, by convention `hostname:9100`.
     pub host_instance: String,
 }
 
-/// What became of the rounds so far.
+/// The outcomes of the rounds so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct CollectorStats {
     /// Rounds acknowledged.
@@ -67,7 +67,7 @@ impl Collector {
         Self { counters, stop, task }
     }
 
-    /// What became of the rounds so far.
+    /// The outcomes of the rounds so far.
     pub fn stats(&self) -> CollectorStats {
         let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         CollectorStats {
@@ -78,7 +78,7 @@ impl Collector {
         }
     }
 
-    /// Stops after a short wait for what was pushed already.
+    /// Stops after a short wait for pushes in flight.
     pub async fn stop(self) {
         self.stop.send_replace(true);
         // A panic in the loop has been reported by the panic hook.
@@ -93,7 +93,7 @@ async fn run(
     counters: Arc<Counters>,
     mut stopped: watch::Receiver<bool>,
 ) {
-    let places = Arc::new(Semaphore::new(MAX_PUSHES_IN_FLIGHT));
+    let permits = Arc::new(Semaphore::new(MAX_PUSHES_IN_FLIGHT));
     let mut gatherer = Gatherer::new(options.host_instance);
     let mut before = Points::default();
     let mut pushes = JoinSet::new();
@@ -110,7 +110,7 @@ async fn run(
         let now_ms = now_ms();
         let mut points = gatherer.gather(&watched, now_ms, options.interval).await;
         points.extend(own_metrics(&counters).of_target("quorate-collector", &gatherer.host_instance));
-        let Ok(place) = places.clone().try_acquire_owned() else {
+        let Ok(permit) = permits.clone().try_acquire_owned() else {
             counters.dropped.fetch_add(1, Ordering::Relaxed);
             continue;
         };
@@ -130,7 +130,7 @@ async fn run(
                     tracing::warn!(%error, "a round of host metrics was lost");
                 }
             }
-            drop(place);
+            drop(permit);
         });
     }
     let last = async { while pushes.join_next().await.is_some() {} };

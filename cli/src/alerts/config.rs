@@ -13,24 +13,24 @@ use crate::table::counted;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ConfigCommand {
-    /// Check a configuration and its templates, and report every mistake with its line.
+    /// Check a configuration file and its templates, and report every error with its line.
     Check {
-        /// The file, such as alertmanager.yml.
+        /// The Alertmanager configuration file.
         file: PathBuf,
     },
-    /// Give a configuration to the cluster, with the templates that it names.
+    /// Apply a configuration file, together with the templates that it references.
     Apply {
-        /// The file, such as alertmanager.yml.
+        /// The Alertmanager configuration file.
         file: PathBuf,
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Print the configuration in force, without secrets.
+    /// Print the active configuration, without secrets.
     Show {
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Delete the configuration: nobody is notified any more.
+    /// Delete the configuration. No more notifications are sent.
     Delete {
         #[command(flatten)]
         connect: ConnectArgs,
@@ -44,14 +44,14 @@ pub(super) async fn run(command: ConfigCommand) -> anyhow::Result<()> {
         ConfigCommand::Show { connect } => {
             let config = connect.client().await?.notify_config().await?;
             if config.text.is_empty() {
-                print::note("nobody is notified of alerts; `quorate alerts config apply FILE` changes that");
+                print::note("no receivers are configured; add them with `quorate alerts config apply FILE`");
             }
             print::text(config.text)
         }
         ConfigCommand::Delete { connect } => {
             let client = connect.client().await?;
             client.set_notify_config("", HashMap::new()).await?;
-            print::line("nobody is notified of alerts any more")
+            print::line("deleted the configuration; no more notifications are sent")
         }
     }
 }
@@ -89,7 +89,7 @@ async fn apply(path: &Path, connect: &ConnectArgs) -> anyhow::Result<()> {
         applied => applied?,
     }
     print::line(format!(
-        "alerts go to {} now",
+        "applied the configuration with {}",
         counted(file.config.receivers.len() as u64, "receiver")
     ))
 }

@@ -1,4 +1,4 @@
-//! `quorate alerts history`: what fired, who was notified, and why somebody wasn't.
+//! `quorate alerts history`: past alerts and notifications.
 
 use std::collections::{HashMap, HashSet};
 use std::str::Chars;
@@ -16,27 +16,27 @@ use crate::print::{self, one_line};
 use crate::table::{self, show_labels};
 use crate::time::{millis, now_ms, show_second};
 
-/// Events in a table, unless more are asked for.
+/// The default number of events in the table.
 const TABLE_ROWS: usize = 200;
 
 /// Flags of `quorate alerts history`.
 #[derive(Debug, Args)]
 pub(super) struct HistoryArgs {
-    /// Only alerts with these labels, such as DiskFull or severity=page, and the groups that can hold them.
+    /// Show only alerts that match, such as DiskFull or severity=page, and the groups that can contain them.
     matchers: Vec<String>,
-    /// Only events of this receiver.
+    /// Show only events of this receiver.
     #[arg(long, value_name = "NAME")]
     receiver: Option<String>,
-    /// Only events of these kinds, separated by commas.
+    /// Show only events of these comma-separated kinds.
     #[arg(long, value_delimiter = ',', value_parser = ["fired", "resolved", "notified", "failed", "quiet"])]
     kind: Vec<String>,
-    /// Only since then.
+    /// Show only events newer than this, such as 2h.
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     since: Option<Duration>,
-    /// Most events to show, the newest ones. Default: 200, and all with --json.
+    /// The maximum number of events to show; the newest are kept. Default: 200, or all with --json.
     #[arg(long, value_name = "NUMBER")]
     limit: Option<usize>,
-    /// Print a line of JSON for each.
+    /// Print one line of JSON for each event.
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -71,7 +71,7 @@ pub(super) async fn run(args: HistoryArgs) -> anyhow::Result<()> {
         );
     }
     match (recorded, events.len(), older.len()) {
-        (0, ..) => print::line("nothing has happened yet"),
+        (0, ..) => print::line("no events yet"),
         (_, 0, _) => print::line("no event matches"),
         (.., 0) => print::line(describe(shown)),
         (_, all, _) => print::line(format!(
@@ -125,7 +125,7 @@ fn read_labels(mut text: &str) -> Option<LabelsBuilder> {
     text.is_empty().then_some(labels)
 }
 
-/// The character that follows a backslash. Alerts are written with Rust's escapes, and group keys with Go's.
+/// Reads the escape sequence after a backslash. Alerts use Rust's escapes, and group keys use Go's.
 fn read_escape(characters: &mut Chars<'_>) -> Option<char> {
     let digits: String = match characters.next()? {
         'u' if characters.as_str().starts_with('{') => {
@@ -144,7 +144,7 @@ fn read_escape(characters: &mut Chars<'_>) -> Option<char> {
     char::from_u32(u32::from_str_radix(&digits, 16).ok()?)
 }
 
-/// What stands in each pair of braces. Those in quotes are text.
+/// Returns the content of each pair of braces, ignoring braces inside quotes.
 pub(super) fn in_braces(text: &str) -> Vec<&str> {
     let (mut parts, mut start) = (Vec::new(), 0);
     let (mut in_quotes, mut is_escaped) = (false, false);
@@ -160,7 +160,7 @@ pub(super) fn in_braces(text: &str) -> Vec<&str> {
     parts
 }
 
-/// Keeps the events of alerts that match, and of groups that match or that such an alert fits into.
+/// Keeps the events of matching alerts, and of groups that match or could contain such an alert.
 fn keep_matching(events: &mut Vec<AlertEvent>, matchers: &[Matcher]) {
     let texts: HashSet<&str> = events.iter().map(|event| event.subject.as_str()).collect();
     let subjects: Vec<_> = texts
@@ -168,7 +168,7 @@ fn keep_matching(events: &mut Vec<AlertEvent>, matchers: &[Matcher]) {
         .filter_map(|text| Some((text, Subject::read(text)?)))
         .collect();
     let mut kept = HashSet::new();
-    // The alerts that match: all of them under `None`, and those that have a label under that.
+    // An index of the matching alerts by label pair. The key `None` lists all of them.
     let mut alerts: HashMap<Option<(&str, &str)>, Vec<&Labels>> = HashMap::new();
     for (text, subject) in &subjects {
         if let Subject::Alert(labels) = subject
@@ -192,13 +192,13 @@ fn keep_matching(events: &mut Vec<AlertEvent>, matchers: &[Matcher]) {
         let fewest = keys
             .map(|key| alerts.get(&key).map_or(&[][..], Vec::as_slice))
             .min_by_key(|all| all.len());
-        // The event of its alert may be too old to be kept.
-        let says_so = matchers.iter().all(|matcher| {
+        // The alert's own event may have expired, so the group's labels are checked too.
+        let labels_match = matchers.iter().all(|matcher| {
             labels
                 .get(matcher.name())
                 .is_some_and(|value| matcher.matches(value))
         });
-        if says_so || fewest.unwrap_or_default().iter().any(fits) {
+        if labels_match || fewest.unwrap_or_default().iter().any(fits) {
             kept.insert((*text).to_owned());
         }
     }

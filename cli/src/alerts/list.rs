@@ -1,4 +1,4 @@
-//! `quorate alerts list`: what fires, and how far its notifications are.
+//! `quorate alerts list`: firing alerts and the state of their notifications.
 
 use clap::Args;
 use quorate_client::{AlertCounts, AlertStatus, Client, Delivery, SearchAlertsRequest};
@@ -10,21 +10,22 @@ use crate::print::{self, one_line};
 use crate::table::{self, counted, show_labels};
 use crate::time::show_second;
 
-/// Alerts in a table, unless more are asked for.
+/// The default number of alerts in the table.
 const TABLE_ROWS: u32 = 100;
 
 /// Flags of `quorate alerts list`.
 #[derive(Debug, Args)]
 pub(super) struct ListArgs {
-    /// Only alerts with these labels, such as DiskFull, severity=page or instance=~"db.*".
+    /// Show only alerts that match, such as DiskFull, severity=page or instance=~"db.*".
     matchers: Vec<String>,
-    /// Only alerts and notifications for this receiver.
+    /// Show only alerts and notifications for this receiver.
     #[arg(long, value_name = "NAME")]
     receiver: Option<String>,
-    /// Only alerts with a notification in this state.
+    /// Show only alerts with a notification in this state.
     #[arg(long, value_parser = ["pending", "delivered", "retrying", "muted"])]
     state: Option<String>,
-    /// Most alerts to show; those whose notifications fail come first. Default: 100, and all with --json.
+    /// The maximum number of alerts to show; those with failing notifications come first. Default: 100, or all with
+    /// --json.
     #[arg(long, value_name = "NUMBER")]
     limit: Option<u32>,
     /// Print JSON.
@@ -37,14 +38,14 @@ pub(super) struct ListArgs {
 pub(super) async fn run(args: ListArgs) -> anyhow::Result<()> {
     matchers::parse(&args.matchers)?;
     let wanted = SearchAlertsRequest {
-        matchers: matchers::spelled_out(&args.matchers),
+        matchers: matchers::expand(&args.matchers),
         receiver: args.receiver.unwrap_or_default(),
         state: args.state.unwrap_or_default(),
         limit: args.limit.or((!args.json).then_some(TABLE_ROWS)),
     };
     let (alerts, counts) = search(&args.connect.client().await?, &wanted).await?;
     if args.json {
-        // Each alert becomes text at once, since a tree of JSON takes many times the memory.
+        // Serialise each alert immediately, because a JSON tree takes many times the memory.
         let alerts: Vec<String> = alerts
             .into_iter()
             .map(|alert| as_json(alert).to_string())
@@ -52,8 +53,8 @@ pub(super) async fn run(args: ListArgs) -> anyhow::Result<()> {
         return print::line(format_args!("[{}]", alerts.join(",")));
     }
     match (counts.total, filters(&wanted).as_str()) {
-        (0, "") => print::line("nothing fires"),
-        (0, filters) => print::line(format!("nothing fires that matches {filters}")),
+        (0, "") => print::line("no alerts are firing"),
+        (0, filters) => print::line(format!("no firing alerts match {filters}")),
         _ => print::line(describe(alerts, counts)),
     }
 }

@@ -4,8 +4,8 @@ use anyhow::anyhow;
 use quorate_alerting::notify::parse_matchers;
 use quorate_series::Matcher;
 
-/// The arguments in the syntax of matchers. A first one without an operator is the name of an alert.
-pub(super) fn spelled_out(arguments: &[String]) -> Vec<String> {
+/// Rewrites the arguments as matchers. A first argument without an operator is an alert name.
+pub(super) fn expand(arguments: &[String]) -> Vec<String> {
     let mut texts = arguments.to_vec();
     if let Some(first) = texts.first_mut() {
         let (name, labels) = first.split_at(first.find('{').unwrap_or(first.len()));
@@ -19,10 +19,10 @@ pub(super) fn spelled_out(arguments: &[String]) -> Vec<String> {
     texts
 }
 
-/// The matchers that the arguments stand for.
+/// Parses the arguments as matchers.
 pub(super) fn parse(arguments: &[String]) -> anyhow::Result<Vec<Matcher>> {
     let mut matchers = Vec::new();
-    for text in spelled_out(arguments) {
+    for text in expand(arguments) {
         matchers
             .extend(parse_matchers(&text).map_err(|error| anyhow!("{error}; expected one like job=node"))?);
     }
@@ -37,7 +37,7 @@ mod tests {
     fn only_the_first_argument_may_be_a_name() {
         let spelled = |arguments: &str| {
             let arguments: Vec<String> = arguments.split(' ').map(str::to_owned).collect();
-            parse(&arguments).ok().map(|_| spelled_out(&arguments).join(" "))
+            parse(&arguments).ok().map(|_| expand(&arguments).join(" "))
         };
         assert_eq!(
             spelled("DiskFull job=a").unwrap(),

@@ -1,4 +1,4 @@
-//! `quorate alerts` and `quorate silence`: what fires, who is notified, and what is kept quiet.
+//! `quorate alerts` and `quorate silence`: alerts, notifications and silences.
 
 mod config;
 mod history;
@@ -15,7 +15,7 @@ pub use self::silence::{SilenceArgs, run_silence};
 use crate::connect::ConnectArgs;
 use crate::print::{self, one_line};
 
-/// How the result of a test begins if the notification arrived, though not as it was meant.
+/// The prefix of a test result whose notification was delivered with a warning.
 const DELIVERED_BUT: &str = "delivered, but ";
 
 /// Flags of `quorate alerts`.
@@ -30,23 +30,23 @@ pub struct AlertsArgs {
 
 #[derive(Debug, Subcommand)]
 enum AlertsCommand {
-    /// Show what fires, and how far its notifications are. This is the default.
+    /// List firing alerts and the state of their notifications. This is the default.
     List(list::ListArgs),
-    /// Who is notified of what: Alertmanager's configuration.
+    /// Manage routes and receivers, in Alertmanager's configuration format.
     #[command(subcommand)]
     Config(config::ConfigCommand),
-    /// Send a harmless notification to a receiver, and say what came back.
+    /// Send a test notification to a receiver, and print the result.
     Test {
-        /// Its name in the configuration.
+        /// The receiver's name in the configuration.
         receiver: String,
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Show what fired, who was notified, and why somebody wasn't.
+    /// Show past alerts and notifications, including those that failed or were suppressed.
     History(history::HistoryArgs),
-    /// Show which routes would take an alert with these labels.
+    /// Show which routes match an alert with these labels.
     Route(preview::RouteArgs),
-    /// Show how a template renders. Nothing is sent.
+    /// Render a notification template without sending anything.
     Render(preview::RenderArgs),
 }
 
@@ -64,22 +64,19 @@ pub async fn run(args: AlertsArgs) -> anyhow::Result<()> {
 
 async fn test(receiver: &str, connect: &ConnectArgs) -> anyhow::Result<()> {
     let tested = connect.client().await?.test_notification(receiver).await?;
-    ensure!(
-        !tested.is_empty(),
-        "receiver {receiver} has no way to tell anybody"
-    );
+    ensure!(!tested.is_empty(), "receiver {receiver} has no integrations");
     let mut all_arrived = true;
     for integration in &tested {
         let (kind, error) = (&integration.kind, one_line(&integration.error));
         if error.is_empty() {
             print::line(format!("{kind}: delivered"))?;
-        } else if let Some(flaw) = error.strip_prefix(DELIVERED_BUT) {
-            print::line(format!("{kind}: delivered, with a warning: {flaw}"))?;
+        } else if let Some(warning) = error.strip_prefix(DELIVERED_BUT) {
+            print::line(format!("{kind}: delivered, with a warning: {warning}"))?;
         } else {
             all_arrived = false;
             print::line(format!("{kind}: {error}"))?;
         }
     }
-    ensure!(all_arrived, "not everything was delivered");
+    ensure!(all_arrived, "some notifications were not delivered");
     Ok(())
 }

@@ -23,9 +23,9 @@ use crate::print::{self, one_line};
 use crate::table::show_labels;
 use crate::time::{now_ms, parse_time, parse_timestamp};
 
-/// Most bytes of a file with alerts.
+/// The size limit of a file with alerts.
 const MAX_ALERTS_BYTES: u64 = 16 << 20;
-/// For how long an example alert has been firing.
+/// How long an example alert has been firing.
 const EXAMPLE_AGE_MS: i64 = 10 * 60_000;
 
 /// Flags of `quorate alerts route`.
@@ -34,13 +34,13 @@ pub(super) struct RouteArgs {
     /// The labels of the alert, such as DiskFull severity=page.
     #[arg(required = true)]
     labels: Vec<String>,
-    /// A configuration file. Default: the configuration in force.
+    /// The configuration file to use. Default: the cluster's active configuration.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// The time for time intervals: RFC 3339, Unix seconds, or from now, such as +8h. Default: now.
+    /// The time at which to evaluate time intervals: RFC 3339, Unix seconds, or relative, such as +8h. Default: now.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     time: Option<i64>,
-    /// Fail unless the routes have exactly these receivers, in order and separated by commas.
+    /// Fail unless the matching routes have exactly these comma-separated receivers, in this order.
     #[arg(long, value_delimiter = ',', value_name = "RECEIVER")]
     expect: Vec<String>,
     /// Print JSON.
@@ -53,26 +53,26 @@ pub(super) struct RouteArgs {
 /// Flags of `quorate alerts render`.
 #[derive(Debug, Args)]
 pub(super) struct RenderArgs {
-    /// The name of a template, such as slack.default.title, or a text with {{ }} in it.
+    /// The name of a template, such as slack.default.title, or template text that contains {{ }}.
     template: String,
     /// The labels of one alert, such as DiskFull severity=page. Default: two example alerts.
     labels: Vec<String>,
-    /// An annotation of the alerts. May be repeated.
+    /// An annotation to add to the alerts. Can be repeated.
     #[arg(long = "annotation", value_name = "NAME=TEXT")]
     annotations: Vec<String>,
-    /// A file with alerts in JSON: from `quorate alerts --json`, Alertmanager's API, or the body of a webhook.
+    /// A JSON file with alerts: the output of `quorate alerts --json` or of Alertmanager's API, or a webhook body.
     #[arg(long, value_name = "FILE", conflicts_with = "labels")]
     alerts: Option<PathBuf>,
-    /// Take the alerts as resolved.
+    /// Treat the alerts as resolved.
     #[arg(long)]
     resolved: bool,
-    /// Escape values as in the HTML of a mail.
+    /// Escape values as in an HTML email.
     #[arg(long)]
     html: bool,
-    /// A configuration file, with the templates that it names. Default: the configuration in force.
+    /// The configuration file whose templates to use. Default: the cluster's active configuration.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// What the template sees as .ExternalURL.
+    /// The value of .ExternalURL in the template.
     #[arg(long, default_value = "https://quorate.example.org", value_name = "URL")]
     external_url: String,
     #[command(flatten)]
@@ -308,7 +308,7 @@ fn parse_alerts(text: &str) -> anyhow::Result<Examples> {
     } else {
         (serde_json::from_str(text)?, None)
     };
-    // Go writes the year 1 for no time.
+    // Go writes an unset time as the year 1.
     let time_ms = |text: Option<String>| match text {
         Some(text) => parse_timestamp(&text)
             .map(|time_ms| time_ms.max(0))

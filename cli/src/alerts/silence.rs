@@ -1,4 +1,4 @@
-//! `quorate silence`: keeps alerts quiet for a while.
+//! `quorate silence`: manages silences.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::print::{self, one_line};
 use crate::table::{self, counted};
 use crate::time::{millis, now_ms, parse_time, show_second};
 
-/// How long the alerts of a new silence are counted. It is in force already, and nobody should wait for a remark.
+/// The timeout for counting the alerts that a new silence matches. It is short, because the silence is already active.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Flags of `quorate silence`.
@@ -25,17 +25,17 @@ pub struct SilenceArgs {
 
 #[derive(Debug, Subcommand)]
 enum SilenceCommand {
-    /// Keep alerts quiet for a while. Prints the id of the silence.
+    /// Create a silence and print its id.
     #[command(alias = "create")]
     Add(AddArgs),
-    /// Let a silence end later.
+    /// Extend a silence.
     Extend {
-        /// Its id, as `list` shows it.
+        /// The silence's id, as shown by `list`.
         id: String,
-        /// By how much.
+        /// How much time to add.
         #[arg(long, value_parser = parse_duration, default_value = "1h", value_name = "DURATION")]
         duration: Duration,
-        /// Until when, instead of --duration.
+        /// The new end time, instead of --duration.
         #[arg(long, value_parser = parse_time, value_name = "TIME", conflicts_with = "duration")]
         end: Option<i64>,
         #[command(flatten)]
@@ -43,7 +43,7 @@ enum SilenceCommand {
     },
     /// List silences.
     List {
-        /// Those that are over too.
+        /// Include expired silences.
         #[arg(long)]
         all: bool,
         /// Print JSON.
@@ -52,10 +52,10 @@ enum SilenceCommand {
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// End silences now. `list --all` still shows them.
+    /// Expire silences now. `list --all` still shows them.
     #[command(aliases = ["expire", "remove"])]
     Delete {
-        /// Their ids, as `list` shows them.
+        /// The ids of the silences, as shown by `list`.
         #[arg(required = true)]
         ids: Vec<String>,
         #[command(flatten)]
@@ -65,22 +65,22 @@ enum SilenceCommand {
 
 #[derive(Debug, Args)]
 struct AddArgs {
-    /// What they have in common, such as DiskFull, severity=page or instance=~"db.*".
+    /// Matchers for the alerts to silence, such as DiskFull, severity=page or instance=~"db.*".
     #[arg(required = true)]
     matchers: Vec<String>,
-    /// When it begins: RFC 3339, Unix seconds, or from now, such as +2h. Default: now.
+    /// The start time: RFC 3339, Unix seconds, or relative, such as +2h. Default: now.
     #[arg(long, value_parser = parse_time, value_name = "TIME")]
     start: Option<i64>,
-    /// For how long.
+    /// How long the silence lasts.
     #[arg(long, value_parser = parse_duration, default_value = "1h", value_name = "DURATION")]
     duration: Duration,
-    /// When it ends, instead of --duration.
+    /// The end time, instead of --duration.
     #[arg(long, value_parser = parse_time, value_name = "TIME", conflicts_with = "duration")]
     end: Option<i64>,
-    /// Why.
+    /// The reason for the silence.
     #[arg(long, default_value = "", value_name = "TEXT")]
     comment: String,
-    /// Who wants it.
+    /// The name to record as the creator.
     #[arg(long, env = "USER", default_value = "", value_name = "NAME")]
     author: String,
     #[command(flatten)]
@@ -122,7 +122,7 @@ fn last_ms() -> i64 {
 
 async fn add(args: AddArgs) -> anyhow::Result<()> {
     matchers::parse(&args.matchers)?;
-    let matchers = matchers::spelled_out(&args.matchers);
+    let matchers = matchers::expand(&args.matchers);
     let starts_at_ms = args.start.unwrap_or_else(now_ms);
     let ends_at_ms = args
         .end
@@ -143,7 +143,7 @@ async fn add(args: AddArgs) -> anyhow::Result<()> {
         limit: Some(0),
         ..SearchAlertsRequest::default()
     };
-    // A token may allow silences and no reading.
+    // A token may be allowed to create silences but not to read alerts.
     let matches = match client.with_timeout(COUNT_TIMEOUT).search_alerts(&wanted).await {
         Ok((_, counts)) => format!("it matches {} now", counted(counts.total.into(), "firing alert")),
         Err(_) => "the alerts that it matches could not be counted".to_owned(),
@@ -171,7 +171,7 @@ async fn extend(client: &Client, id: &str, duration: Duration, end_ms: Option<i6
         .min(last_ms());
     ensure!(
         ends_at_ms >= silence.ends_at_ms,
-        "the silence ends later already, at {old_end}"
+        "the silence already ends later, at {old_end}"
     );
     silence.ends_at_ms = ends_at_ms;
     print::line(client.set_silence(silence).await?)?;
@@ -181,9 +181,9 @@ async fn extend(client: &Client, id: &str, duration: Duration, end_ms: Option<i6
 
 fn describe(silences: &[Silence]) -> String {
     if silences.is_empty() {
-        return "nothing is silenced".to_owned();
+        return "no silences".to_owned();
     }
-    let mut rows = table::table(["id", "matchers", "state", "ends", "by", "why"], &[]);
+    let mut rows = table::table(["id", "matchers", "state", "ends", "created by", "comment"], &[]);
     for silence in silences {
         let state = match silence.state.as_str() {
             "pending" => format!("begins {}", show_second(silence.starts_at_ms)),

@@ -1,4 +1,4 @@
-//! Whether this machine has what a configuration names. Files are read by the code that a node reads them with.
+//! Checks the files, directories and addresses that a configuration names, with the same code that a node uses.
 
 use std::io::ErrorKind;
 use std::net::UdpSocket;
@@ -14,13 +14,13 @@ use crate::print;
 use crate::seed::read_seed;
 use crate::time::now_ms;
 
-/// Fails if the data directory belongs to another node, or to another cluster than the given one. The server's code
-/// knows that, which commands don't import.
+/// Fails if the data directory belongs to another node, or to a cluster other than the given one. It is passed in,
+/// because this crate doesn't import the server's code.
 pub type CheckData = fn(&Config, Option<&str>) -> anyhow::Result<()>;
 
 type Warnings = anyhow::Result<Vec<String>>;
 
-/// Prints warnings, and fails with all that keeps a node from starting or from working.
+/// Prints warnings, and fails with every error that would keep a node from starting or working.
 pub(super) fn check(loaded: &Loaded, check_data: CheckData) -> anyhow::Result<()> {
     let config = &loaded.config;
     let tls = Tls::open(config);
@@ -35,17 +35,17 @@ pub(super) fn check(loaded: &Loaded, check_data: CheckData) -> anyhow::Result<()
         Ok(scrape_folders(loaded)),
         Ok(addresses(config)),
     ];
-    let mut mistakes = Vec::new();
+    let mut diagnostics = Vec::new();
     for outcome in outcomes {
         match outcome {
             Ok(warnings) => print::warnings(&warnings),
-            Err(error) => mistakes.push(format!("{error:#}")),
+            Err(error) => diagnostics.push(format!("{error:#}")),
         }
     }
     ensure!(
-        mistakes.is_empty(),
+        diagnostics.is_empty(),
         "the configuration can't be used on this machine:\n{}\n--syntax-only checks the file of another machine",
-        mistakes.join("\n")
+        diagnostics.join("\n")
     );
     Ok(())
 }
@@ -53,20 +53,21 @@ pub(super) fn check(loaded: &Loaded, check_data: CheckData) -> anyhow::Result<()
 fn certificates(tls: &Tls, config: &Config) -> Warnings {
     let (http, grpc) = (config.advertised_http(), config.advertised_grpc());
     let mut hosts = vec![&*grpc.host];
-    // With that file, the HTTP port may have another certificate.
+    // With `web_config_file`, the HTTP port may use a different certificate.
     if config.web_config_file.is_none() && http.host != grpc.host {
         hosts.push(&*http.host);
     }
     tls.check(&hosts, now_ms())
 }
 
-/// A node makes the folder if it is missing. It may run as another user than this command, so rights are only warned of.
+/// A node creates the directory if it is missing. It may run as a different user, so missing permissions are only a
+/// warning.
 fn data_dir(dir: &Path) -> Warnings {
     let dir = std::path::absolute(dir).context("data_dir")?;
     let existing = dir.ancestors().find(|path| path.symlink_metadata().is_ok());
     let existing = existing.unwrap_or(&dir);
     let (dir, shown) = (dir.display(), existing.display());
-    ensure!(existing.is_dir(), "data_dir {dir}: {shown} is not a folder");
+    ensure!(existing.is_dir(), "data_dir {dir}: {shown} is not a directory");
     let denied = access(existing, Access::WRITE_OK | Access::EXEC_OK).err();
     let warning = denied.map(|error| format!("data_dir {dir}: this user can't write to {shown}: {error}"));
     Ok(warning.into_iter().collect())
@@ -91,7 +92,7 @@ fn kafka(config: &KafkaConfig) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The default need not exist.
+/// Warns about missing directories, unless they are the default.
 fn scrape_folders(loaded: &Loaded) -> Vec<String> {
     let folders = loaded.config.scrape.folders();
     if folders == Config::default().scrape.folders() {
@@ -103,7 +104,7 @@ fn scrape_folders(loaded: &Loaded) -> Vec<String> {
         .collect()
 }
 
-/// The ports aren't tried: the node may be running, or about to start.
+/// Checks only the IP addresses, not the ports, because the node may be running.
 fn addresses(config: &Config) -> Vec<String> {
     let listed = [
         ("http_listen", config.http_listen),
@@ -115,7 +116,7 @@ fn addresses(config: &Config) -> Vec<String> {
     foreign
         .map(|(key, address)| {
             format!(
-                "{key}: {} is no address of this machine, so the node can't start here",
+                "{key}: {} is not an address of this machine, so the node can't start here",
                 address.ip()
             )
         })

@@ -1,4 +1,5 @@
-//! `quorate config`: is a node's configuration right? And `quorate check`, which has all checks with the verb first.
+//! `quorate config`, which checks a node's configuration, and `quorate check`, which offers all checks in promtool's
+//! word order.
 
 mod machine;
 
@@ -14,32 +15,32 @@ use crate::table::counted;
 /// `quorate config …`
 #[derive(Debug, Subcommand)]
 pub enum ConfigCommand {
-    /// Report every mistake in a configuration file with its line, then check the certificates, folders and files that
-    /// it names. Nothing is changed.
+    /// Check a configuration file and the certificates, directories and files that it names. Every error is reported
+    /// with its line.
     Check(ConfigArgs),
-    /// Print a configuration file with every key, its default and its meaning.
+    /// Print an example configuration file with every key, its default and its description.
     Example,
 }
 
 /// `quorate check …`
 #[derive(Debug, Subcommand)]
 pub enum CheckCommand {
-    /// The same as `config check`.
+    /// Same as `config check`.
     Config(ConfigArgs),
-    /// The same as `config example`.
+    /// Same as `config example`.
     Example,
-    /// The same as `scrape check`.
+    /// Same as `scrape check`.
     Scrape {
-        /// The file.
+        /// The Prometheus configuration file.
         file: PathBuf,
     },
-    /// The same as `cleaning check`.
+    /// Same as `cleaning check`.
     Cleaning(crate::cleaning::CheckArgs),
-    /// The same as `rules check`.
+    /// Same as `rules check`.
     Rules(crate::rules::CheckArgs),
-    /// The same as `alerts config check`.
+    /// Same as `alerts config check`.
     Alerts {
-        /// The file.
+        /// The Alertmanager configuration file.
         file: PathBuf,
     },
 }
@@ -47,9 +48,9 @@ pub enum CheckCommand {
 /// Flags of `quorate config check`.
 #[derive(Debug, Args)]
 pub struct ConfigArgs {
-    /// The file. It alone is judged, without the environment.
+    /// The configuration file. Environment variables are ignored.
     file: PathBuf,
-    /// Don't look at what the file names, as for the file of another machine.
+    /// Check only the file itself, not the paths and addresses in it. Use this for another machine's file.
     #[arg(long)]
     syntax_only: bool,
 }
@@ -81,17 +82,18 @@ fn check_config(args: &ConfigArgs, check_data: CheckData) -> anyhow::Result<()> 
         file: Some((&name, &text)),
         ..Sources::default()
     };
-    let loaded = config::load(&sources).map_err(|mistakes| anyhow::anyhow!(config::report(&mistakes)))?;
+    let loaded =
+        config::load(&sources).map_err(|diagnostics| anyhow::anyhow!(config::report(&diagnostics)))?;
     if !args.syntax_only {
         machine::check(&loaded, check_data)?;
     }
     print::text(summary(&loaded))
 }
 
-/// What the configuration amounts to.
+/// A summary of the effective configuration.
 fn summary(loaded: &Loaded) -> String {
     let config: &Config = &loaded.config;
-    let mut out = String::from("the configuration is right\n");
+    let mut out = String::from("the configuration is valid\n");
     let nodes: Vec<String> = config
         .cluster_nodes()
         .iter()
@@ -104,11 +106,19 @@ fn summary(loaded: &Loaded) -> String {
         ),
         (
             "HTTP",
-            format!("{}, for others {}", config.http_listen, config.advertised_http()),
+            format!(
+                "{}, advertised as {}",
+                config.http_listen,
+                config.advertised_http()
+            ),
         ),
         (
             "gRPC",
-            format!("{}, for others {}", config.grpc_listen, config.advertised_grpc()),
+            format!(
+                "{}, advertised as {}",
+                config.grpc_listen,
+                config.advertised_grpc()
+            ),
         ),
         ("cluster", nodes.join(", ")),
         (

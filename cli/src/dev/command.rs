@@ -16,48 +16,50 @@ use crate::print;
 const DEFAULT_NODES: u64 = 3;
 const MAX_NODES: u64 = 64;
 
-/// A restarted node answers after it has read its log.
+/// A restarted node responds only after it has replayed its log.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 const RESTART_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Run a cluster on this machine. Stops with Ctrl-C; started again, it has its data and its ports.
+/// Run a development cluster on this machine. Stop it with Ctrl-C; it keeps its data and ports for the next start.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct DevArgs {
     #[command(subcommand)]
     command: Option<DevCommand>,
-    /// How many nodes. Default: 3, or as many as the directory has already.
+    /// The number of nodes. Default: 3, or the number that the directory already has.
     #[arg(long)]
     nodes: Option<u64>,
-    /// Where the nodes' data, configuration and logs are. Default: ~/.local/share/quorate/dev
+    /// The directory for the nodes' data, configuration and logs. Default: ~/.local/share/quorate/dev
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// Don't collect this machine's metrics.
+    /// Don't collect host metrics.
     #[arg(long)]
     no_collector: bool,
-    /// Print one line of JSON when the cluster is up, and nothing else. OpenTelemetry's ports 4317 and 4318 stay closed.
-    /// A new --dir then gets any free ports instead of 7400 and 7401.
+    /// Print only one line of JSON, once the cluster is up. The OpenTelemetry ports 4317 and 4318 are not opened, and a
+    /// new --dir gets arbitrary free ports instead of 7400 and 7401.
     #[arg(long)]
     json: bool,
-    /// The first node's HTTP port; the others follow. Default: as at the last start, else 7400, 7410, … if they are free.
+    /// The first node's HTTP port; other nodes use the ports after it. Default: the ports of the last start, or else
+    /// 7400, 7410, … if they are free.
     #[arg(long, value_name = "PORT")]
     http_port: Option<u16>,
-    /// The first node's gRPC port; the others follow. Default: as at the last start, else 7401, 7411, … if they are free.
+    /// The first node's gRPC port; other nodes use the ports after it. Default: the ports of the last start, or else
+    /// 7401, 7411, … if they are free.
     #[arg(long, value_name = "PORT")]
     grpc_port: Option<u16>,
 }
 
 #[derive(Debug, Subcommand)]
 enum DevCommand {
-    /// Start a node of a running development cluster again. One that still runs is stopped first.
+    /// Restart a node of a running development cluster, or start one that has stopped.
     Restart {
         /// The cluster's directory. Default: ~/.local/share/quorate/dev
         #[arg(long)]
         dir: Option<PathBuf>,
-        /// The node.
+        /// The node's id.
         id: u64,
     },
-    /// Become a node of a development cluster.
+    /// Run as a node of a development cluster.
     #[command(hide = true)]
     Exec {
         #[arg(long)]
@@ -86,18 +88,18 @@ async fn cluster(args: DevArgs) -> anyhow::Result<()> {
     let dir = args.dir.clone().map_or_else(default_dir, Ok)?;
     let directory = Directory::open(&dir)?;
     let nodes = directory.node_count(args.nodes, DEFAULT_NODES)?;
-    let mut kept = directory.ports().unwrap_or_else(|error| {
-        print::warnings(&[format!("the ports are chosen anew: {error:#}")]);
-        ports::Kept::default()
+    let mut saved = directory.ports().unwrap_or_else(|error| {
+        print::warnings(&[format!("choosing new ports: {error:#}")]);
+        ports::SavedPorts::default()
     });
-    // Programs start many clusters at once, which would race for well-known ports.
-    let wishes = ports::Wishes {
+    // Scripts start many clusters at once, and those would race for the default ports.
+    let preferences = ports::Preferences {
         given: [args.http_port, args.grpc_port],
-        usual: (!args.json || args.dir.is_none()).then(ports::usual),
+        defaults: (!args.json || args.dir.is_none()).then(ports::defaults),
     };
-    let (mut addresses, notes) = ports::choose(nodes, wishes, &mut kept)?;
+    let (mut addresses, notes) = ports::choose(nodes, preferences, &mut saved)?;
     print::warnings(&notes);
-    directory.keep_ports(&kept)?;
+    directory.save_ports(&saved)?;
     if !args.json {
         ports::add_if_free(&mut addresses, &ports::OTLP);
     }
@@ -136,9 +138,9 @@ async fn serve(supervisor: &mut Supervisor, announcement: &str, collect: bool) -
 
 async fn restart(dir: Option<PathBuf>, id: u64) -> anyhow::Result<()> {
     let dir = dir.map_or_else(default_dir, Ok)?;
-    let node = control::ask(&dir, &Request::Restart(id)).await?;
+    let node = control::request_restart(&dir, &Request::Restart(id)).await?;
     let deadline = Instant::now() + RESTART_TIMEOUT;
-    while !ready::answers(node.grpc.clone()).await {
+    while !ready::is_responding(node.grpc.clone()).await {
         ensure!(
             Instant::now() < deadline,
             "node {id} (pid {}) doesn't answer; see {}",

@@ -1,4 +1,4 @@
-//! What `quorate dev restart` and the running supervisor say to each other: one line of JSON each way.
+//! The protocol between `quorate dev restart` and the running supervisor: one line of JSON in each direction.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,7 +17,7 @@ const MAX_LINE_BYTES: u64 = 64 << 10;
 /// A caller has this long to send its line.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A restart of a running node waits for its orderly end.
+/// Restarting a running node includes its graceful shutdown.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(40);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,7 +33,7 @@ pub(super) enum Reply {
     Failed(String),
 }
 
-/// A request with the way back to its caller.
+/// A request, and the connection on which to reply.
 #[derive(Debug)]
 pub(super) struct Call {
     pub(super) request: Request,
@@ -47,10 +47,11 @@ impl Call {
     }
 }
 
-/// Answers on the directory's socket: each request comes out of the returned channel. Needs the directory's lock.
+/// Listens on the directory's socket and passes requests to the returned channel. The caller must hold the directory's
+/// lock.
 pub(super) fn listen(dir: &Path) -> anyhow::Result<mpsc::Receiver<Call>> {
     let path = socket(dir);
-    // Left by a supervisor that was killed: we hold the lock, so nobody listens there.
+    // A killed supervisor may have left the socket behind. We hold the lock, so it is not in use.
     let _gone = std::fs::remove_file(&path);
     let listener =
         UnixListener::bind(&path).with_context(|| format!("can't listen at {}", path.display()))?;
@@ -58,7 +59,7 @@ pub(super) fn listen(dir: &Path) -> anyhow::Result<mpsc::Receiver<Call>> {
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             let read = tokio::time::timeout(REQUEST_TIMEOUT, receive(stream)).await;
-            // A connection without a request is somebody looking whether we run.
+            // A connection without a request only checks whether the supervisor is running.
             if let Ok(Ok(call)) = read
                 && calls.send(call).await.is_err()
             {
@@ -81,8 +82,8 @@ async fn receive(stream: UnixStream) -> anyhow::Result<Call> {
     })
 }
 
-/// Asks the supervisor of the cluster in `dir`.
-pub(super) async fn ask(dir: &Path, request: &Request) -> anyhow::Result<NodeEntry> {
+/// Sends a request to the supervisor of the cluster in `dir`.
+pub(super) async fn request_restart(dir: &Path, request: &Request) -> anyhow::Result<NodeEntry> {
     let stream = UnixStream::connect(socket(dir)).await;
     let stream = stream.with_context(|| format!("no `quorate dev` runs in {}", dir.display()))?;
     let (read, mut write) = stream.into_split();
@@ -107,7 +108,7 @@ mod tests {
     async fn a_request_reaches_the_supervisor_and_its_answer_the_caller() {
         let temp = tempfile::tempdir().unwrap();
         assert!(
-            ask(temp.path(), &Request::Restart(1)).await.is_err(),
+            request_restart(temp.path(), &Request::Restart(1)).await.is_err(),
             "nobody listens yet"
         );
         let mut calls = listen(temp.path()).unwrap();
@@ -127,8 +128,10 @@ mod tests {
             }
         };
         let caller = async {
-            let first = ask(temp.path(), &Request::Restart(2)).await.unwrap();
-            let second = ask(temp.path(), &Request::Restart(2)).await.unwrap_err();
+            let first = request_restart(temp.path(), &Request::Restart(2)).await.unwrap();
+            let second = request_restart(temp.path(), &Request::Restart(2))
+                .await
+                .unwrap_err();
             (first, second.to_string())
         };
         let ((), (first, second)) = tokio::join!(supervisor, caller);

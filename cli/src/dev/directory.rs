@@ -1,4 +1,4 @@
-//! The directory of a development cluster: what is where, who owns it, and how others find it.
+//! The directory of a development cluster: its layout, its lock, and the files by which commands find the cluster.
 
 use std::fs::{self, File, TryLockError};
 use std::os::unix::net::UnixStream;
@@ -7,17 +7,17 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 
-use super::ports::Kept;
+use super::ports::SavedPorts;
 
 const PORTS_FILE: &str = "ports.json";
 
 /// Largest `cluster.json` that is read.
 const MAX_CLUSTER_FILE_BYTES: u64 = 1 << 20;
 
-/// A running development cluster, as `cluster.json` and `quorate dev --json` tell it.
+/// A running development cluster, as written to `cluster.json` and printed by `quorate dev --json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterFile {
-    /// By id.
+    /// The nodes, ordered by id.
     pub nodes: Vec<NodeEntry>,
 }
 
@@ -26,13 +26,13 @@ pub struct ClusterFile {
 pub struct NodeEntry {
     /// The node's id.
     pub id: u64,
-    /// Its process, or the last it had.
+    /// The id of its current or last process.
     pub pid: u32,
     /// Where it serves HTTP, `host:port`.
     pub http: String,
     /// Where it serves gRPC, `host:port`.
     pub grpc: String,
-    /// Its configuration, log and data.
+    /// The directory with its configuration, log and data.
     pub dir: PathBuf,
 }
 
@@ -50,7 +50,7 @@ pub fn default_dir() -> anyhow::Result<PathBuf> {
 
 /// The cluster that runs in `dir`, if one does.
 pub fn running_cluster(dir: &Path) -> Option<ClusterFile> {
-    // The file alone could be of a supervisor that was killed; its socket answers only while it runs.
+    // A killed supervisor leaves the file behind, but its socket accepts connections only while it runs.
     UnixStream::connect(socket(dir)).ok()?;
     let path = dir.join("cluster.json");
     let small = fs::metadata(&path).ok()?.len() <= MAX_CLUSTER_FILE_BYTES;
@@ -103,19 +103,19 @@ impl Directory {
         self.path.join(format!("node-{id}"))
     }
 
-    /// How many nodes to start: as asked, but never another number than the directory has already.
-    pub(super) fn node_count(&self, asked: Option<u64>, default: u64) -> anyhow::Result<u64> {
+    /// The number of nodes to start. It must match the number that the directory already has.
+    pub(super) fn node_count(&self, requested: Option<u64>, default: u64) -> anyhow::Result<u64> {
         let existing = (1..).take_while(|id| self.node(*id).is_dir()).last();
-        match (existing, asked) {
-            (Some(existing), Some(asked)) => {
+        match (existing, requested) {
+            (Some(existing), Some(requested)) => {
                 let dir = self.path.display();
                 ensure!(
-                    existing == asked,
-                    "{dir} holds a cluster of {existing} nodes, not {asked}"
+                    existing == requested,
+                    "{dir} holds a cluster of {existing} nodes, not {requested}"
                 );
                 Ok(existing)
             }
-            (existing, asked) => Ok(existing.or(asked).unwrap_or(default)),
+            (existing, requested) => Ok(existing.or(requested).unwrap_or(default)),
         }
     }
 
@@ -125,17 +125,17 @@ impl Directory {
     }
 
     /// The ports of earlier starts.
-    pub(super) fn ports(&self) -> anyhow::Result<Kept> {
+    pub(super) fn ports(&self) -> anyhow::Result<SavedPorts> {
         let path = self.path.join(PORTS_FILE);
         if !path.exists() {
-            return Ok(Kept::default());
+            return Ok(SavedPorts::default());
         }
         serde_json::from_str(&quorate_config::read_file(&path)?)
             .with_context(|| format!("can't read {}", path.display()))
     }
 
-    /// Keeps them for the next start.
-    pub(super) fn keep_ports(&self, ports: &Kept) -> anyhow::Result<()> {
+    /// Saves the ports for the next start.
+    pub(super) fn save_ports(&self, ports: &SavedPorts) -> anyhow::Result<()> {
         self.store(PORTS_FILE, ports)
     }
 
@@ -149,9 +149,9 @@ impl Directory {
     }
 
     /// Removes what only a running cluster has.
-    pub(super) fn retract(&self) {
+    pub(super) fn unpublish(&self) {
         for path in [self.path.join("cluster.json"), socket(&self.path)] {
-            // Without the socket's answer a left-over file is not believed.
+            // A leftover file is harmless: it is ignored unless the socket accepts connections.
             let _gone = fs::remove_file(path);
         }
     }
@@ -203,7 +203,7 @@ mod tests {
         assert_eq!(running_cluster(temp.path()), Some(cluster));
         drop(listener);
         assert_eq!(running_cluster(temp.path()), None);
-        directory.retract();
+        directory.unpublish();
         assert!(!temp.path().join("cluster.json").exists());
     }
 }

@@ -15,13 +15,13 @@ use tokio::sync::oneshot;
 
 use super::ports::Addresses;
 
-/// A node's orderly shutdown takes at most 20 s by its own configuration.
+/// A node's graceful shutdown takes at most 20 s by default.
 const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Shards of a development cluster.
 pub(super) const SHARDS: u32 = 8;
 
-/// Keys that only the written file may set: a variable in the user's environment would beat it.
+/// Keys that the generated file sets. Their environment variables are removed, because they would override it.
 const CONFIGURED: [&str; 14] = [
     "config",
     "node_id",
@@ -49,7 +49,7 @@ const RULES: [(&str, &str); 2] = [
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stop {
     /// SIGTERM, and SIGKILL if it takes too long.
-    Orderly,
+    Graceful,
     /// SIGKILL.
     Now,
 }
@@ -75,8 +75,8 @@ pub(super) fn configuration(id: u64, own: &Addresses, data_dir: &Path, nodes: &[
     text
 }
 
-/// Writes a node's configuration file and returns its path. Nodes encrypt what they say to each other if there are
-/// certificates beside their folders.
+/// Writes a node's configuration file and returns its path. Nodes use TLS if there are certificates next to their
+/// directories.
 pub(super) fn configure(dir: &Path, id: u64, nodes: &[Addresses]) -> anyhow::Result<PathBuf> {
     let own = usize::try_from(id)
         .ok()
@@ -106,12 +106,12 @@ pub(super) fn configure(dir: &Path, id: u64, nodes: &[Addresses]) -> anyhow::Res
 
 /// Starts a node that knows the supervisor's token. Its output goes to `dir/log`.
 ///
-/// Call this on a thread that lives as long as the supervisor: the kernel ends the node when it ends.
+/// Call this on a thread that lives as long as the supervisor: the kernel kills the node when that thread exits.
 pub(super) fn start(dir: &Path, token: &str) -> anyhow::Result<Child> {
     let log_path = dir.join("log");
     let log = File::options().create(true).append(true).open(&log_path);
     let log = log.with_context(|| format!("can't open {}", log_path.display()))?;
-    let own_program = std::env::current_exe().context("can't find this program's own file")?;
+    let own_program = std::env::current_exe().context("can't find the path of this executable")?;
     let mut command = Command::new(own_program);
     for key in CONFIGURED {
         command.env_remove(environment_variable(key));
@@ -130,20 +130,20 @@ pub(super) fn start(dir: &Path, token: &str) -> anyhow::Result<Child> {
         .stdin(Stdio::null())
         .stdout(log.try_clone()?)
         .stderr(log)
-        // A Ctrl-C in the terminal is for the supervisor, which then stops the nodes in order.
+        // Ctrl-C in the terminal must reach only the supervisor, which then stops the nodes gracefully.
         .process_group(0)
         .spawn()
         .with_context(|| format!("can't start the node in {}", dir.display()))
 }
 
-/// Becomes the node: asks the kernel to be killed with the supervisor, then executes the server.
-/// Done in the node's own process before its start because that needs no code between fork and exec.
+/// Asks the kernel to kill this process when the supervisor dies, then executes the server. Doing this in a subcommand
+/// avoids running code between fork and exec.
 pub(super) fn become_server(parent: u32, config: &Path) -> anyhow::Result<()> {
-    set_parent_process_death_signal(Some(Signal::KILL)).context("can't bind to the supervisor's life")?;
-    // It may have died before the line above.
+    set_parent_process_death_signal(Some(Signal::KILL)).context("can't set the parent death signal")?;
+    // The supervisor may have died before the call above.
     let now = getppid().map(|pid| pid.as_raw_nonzero().get().unsigned_abs());
     ensure!(now == Some(parent), "the supervisor is gone");
-    let own_program = std::env::current_exe().context("can't find this program's own file")?;
+    let own_program = std::env::current_exe().context("can't find the path of this executable")?;
     let error = std::process::Command::new(own_program)
         .arg("server")
         .arg("--config")
@@ -152,13 +152,13 @@ pub(super) fn become_server(parent: u32, config: &Path) -> anyhow::Result<()> {
     Err(error).context("can't execute the server")
 }
 
-/// Waits for the node's end, which a message through `stop` brings about.
+/// Waits for the node to exit. A message on `stop` terminates it.
 pub(super) async fn end(mut child: Child, mut stop: oneshot::Receiver<Stop>) -> std::io::Result<ExitStatus> {
-    let asked = tokio::select! {
+    let requested = tokio::select! {
         status = child.wait() => return status,
-        asked = &mut stop => asked.unwrap_or(Stop::Now),
+        requested = &mut stop => requested.unwrap_or(Stop::Now),
     };
-    if asked == Stop::Orderly {
+    if requested == Stop::Graceful {
         signal(&child, Signal::TERM)?;
         if let Ok(status) = tokio::time::timeout(STOP_TIMEOUT, child.wait()).await {
             return status;
@@ -169,7 +169,7 @@ pub(super) async fn end(mut child: Child, mut stop: oneshot::Receiver<Stop>) -> 
 }
 
 fn signal(child: &Child, signal: Signal) -> std::io::Result<()> {
-    // A child that was waited for has no id: its number may belong to another process by now.
+    // A child that has been reaped has no id, because its pid may have been reused.
     let pid = child
         .id()
         .and_then(|id| i32::try_from(id).ok())
@@ -254,10 +254,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_node_ends_by_the_signal_asked_for() {
-        let orderly = Command::new("sleep").arg("1000").spawn().unwrap();
+        let graceful = Command::new("sleep").arg("1000").spawn().unwrap();
         let (stop, stopped) = oneshot::channel();
-        stop.send(Stop::Orderly).unwrap();
-        let status = end(orderly, stopped).await.unwrap();
+        stop.send(Stop::Graceful).unwrap();
+        let status = end(graceful, stopped).await.unwrap();
         assert_eq!(
             std::os::unix::process::ExitStatusExt::signal(&status),
             Some(Signal::TERM.as_raw())

@@ -1,4 +1,4 @@
-//! Which ports the nodes get.
+//! Chooses the ports of the nodes.
 
 use std::net::{Ipv4Addr, TcpListener};
 
@@ -15,7 +15,7 @@ pub(super) struct Addresses {
     pub(super) also: Vec<(&'static str, String)>,
 }
 
-/// Where OpenTelemetry's SDKs send unless they are told otherwise.
+/// The default ports of OpenTelemetry's SDKs.
 pub(super) const OTLP: [(&str, u16); 2] = [("grpc", 4317), ("http", 4318)];
 
 /// Gives the first node those of the `wanted` ports that are free.
@@ -34,59 +34,60 @@ pub(super) fn add_if_free(nodes: &mut [Addresses], wanted: &[(&'static str, u16)
     }
 }
 
-/// Between a node's ports and the next one's, where one is too little.
+/// The distance between the ports of two nodes, if consecutive ports would collide.
 const STEP: u64 = 10;
 
-/// The ports that a directory's nodes had.
+/// The ports that a directory's nodes used in earlier starts.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Kept {
-    /// For each node its own port, then the one that stood in when that was taken.
+pub(super) struct SavedPorts {
+    /// For each node its regular port, then the fallback that it used when that one was taken.
     http: Vec<Vec<u16>>,
     grpc: Vec<Vec<u16>>,
 }
 
-/// Which ports are wanted, each for HTTP and then for gRPC.
+/// The preferred ports of the first node, each as HTTP and gRPC.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Wishes {
-    /// The first node's, by flags. They are taken or the start fails.
+pub(super) struct Preferences {
+    /// Ports from flags. If they are taken, the start fails.
     pub(super) given: [Option<u16>; 2],
-    /// The first node's in a new directory, if they are free.
-    pub(super) usual: Option<[u16; 2]>,
+    /// The defaults for a new directory, used if they are free.
+    pub(super) defaults: Option<[u16; 2]>,
 }
 
-/// The ports of a server, which the documentation uses.
-pub(super) fn usual() -> [u16; 2] {
+/// A server's default ports, which the documentation uses.
+pub(super) fn defaults() -> [u16; 2] {
     let config = Config::default();
     [config.http_listen.port(), config.grpc_listen.port()]
 }
 
-/// Addresses for `nodes` nodes, and a note for each port that is not the wanted one. `kept` learns of them.
+/// Returns addresses for `nodes` nodes, and a warning for each preferred port that was taken. Records the choice in
+/// `saved`.
 pub(super) fn choose(
     nodes: u64,
-    wishes: Wishes,
-    kept: &mut Kept,
+    preferences: Preferences,
+    saved: &mut SavedPorts,
 ) -> anyhow::Result<(Vec<Addresses>, Vec<String>)> {
-    ensure!(!wishes.given.contains(&Some(0)), "0 is not a port");
-    let step = match wishes.given {
+    ensure!(!preferences.given.contains(&Some(0)), "0 is not a port");
+    let step = match preferences.given {
         [Some(http), Some(grpc)] if u64::from(http.abs_diff(grpc)) < nodes => STEP,
         _ => 1,
     };
     let nth =
         |first: u16, offset: u64| u16::try_from(u64::from(first) + offset).context("the ports end at 65535");
     let mut slots = Vec::new();
-    for (column, known) in [&mut kept.http, &mut kept.grpc].into_iter().enumerate() {
+    for (column, known) in [&mut saved.http, &mut saved.grpc].into_iter().enumerate() {
         known.resize(usize::try_from(nodes)?, Vec::new());
         for (node, known) in (0..).zip(known) {
-            let given = wishes.given[column]
+            let given = preferences.given[column]
                 .map(|first| nth(first, node * step))
                 .transpose()?;
-            let usual = wishes
-                .usual
+            let defaults = preferences
+                .defaults
                 .map(|first| nth(first[column], node * STEP))
                 .transpose()?;
             let wanted = match given {
                 Some(port) => vec![port],
-                None if known.is_empty() => usual.into_iter().collect(),
+                None if known.is_empty() => defaults.into_iter().collect(),
                 None => known.clone(),
             };
             slots.push(Slot {
@@ -99,7 +100,7 @@ pub(super) fn choose(
             });
         }
     }
-    // In this order, so that no port goes to a node that has less claim to it than another.
+    // Bind explicit ports first, then regular ones, then fallbacks, so that no node takes another's port.
     slots.sort_by_key(|slot| !slot.is_given);
     for choice in 0..2 {
         for slot in slots.iter_mut().filter(|slot| slot.held.is_none()) {
@@ -116,7 +117,7 @@ pub(super) fn choose(
     }
     let (mut columns, mut notes) = ([Vec::new(), Vec::new()], Vec::new());
     for slot in &mut slots {
-        columns[slot.column].push(format!("127.0.0.1:{}", slot.settle(&mut notes)?));
+        columns[slot.column].push(format!("127.0.0.1:{}", slot.resolve(&mut notes)?));
     }
     let [http, grpc] = columns;
     let addresses = http.into_iter().zip(grpc).map(|(http, grpc)| Addresses {
@@ -130,10 +131,10 @@ pub(super) fn choose(
 /// One port of one node.
 struct Slot<'a> {
     column: usize,
-    /// From 0.
+    /// The node's index, from 0.
     node: u64,
     is_given: bool,
-    /// The best first.
+    /// The candidate ports, in order of preference.
     wanted: Vec<u16>,
     known: &'a mut Vec<u16>,
     /// Held until all are chosen, so that no port is chosen twice.
@@ -141,8 +142,8 @@ struct Slot<'a> {
 }
 
 impl Slot<'_> {
-    /// Takes any free port if it has none, and remembers the port.
-    fn settle(&mut self, notes: &mut Vec<String>) -> anyhow::Result<u16> {
+    /// Falls back to any free port, and records the result.
+    fn resolve(&mut self, notes: &mut Vec<String>) -> anyhow::Result<u16> {
         let held = self
             .held
             .take()
@@ -173,29 +174,29 @@ mod tests {
     use super::*;
 
     fn choose(nodes: u64, http: Option<u16>, grpc: Option<u16>) -> anyhow::Result<Vec<Addresses>> {
-        let wishes = Wishes {
+        let preferences = Preferences {
             given: [http, grpc],
-            usual: None,
+            defaults: None,
         };
-        Ok(super::choose(nodes, wishes, &mut Kept::default())?.0)
+        Ok(super::choose(nodes, preferences, &mut SavedPorts::default())?.0)
     }
 
     #[test]
-    fn usual_ports_are_taken_and_kept_and_a_stand_in_is_named() {
+    fn default_ports_are_used_and_saved_and_a_fallback_is_reported() {
         // Below the ports that the kernel hands out.
         let base = 10_000 + (std::process::id() % 400) as u16 * 20;
-        let wishes = Wishes {
+        let preferences = Preferences {
             given: [None; 2],
-            usual: Some([base, base + 1]),
+            defaults: Some([base, base + 1]),
         };
-        let start = |kept: &mut Kept| super::choose(2, wishes, kept).unwrap();
-        let mut kept = Kept::default();
-        let (first, notes) = start(&mut kept);
+        let start = |saved: &mut SavedPorts| super::choose(2, preferences, saved).unwrap();
+        let mut saved = SavedPorts::default();
+        let (first, notes) = start(&mut saved);
         assert_eq!(notes, [""; 0]);
         assert_eq!(first[1].grpc, format!("127.0.0.1:{}", base + 11));
 
         let other = TcpListener::bind(("127.0.0.1", base)).unwrap();
-        let (second, notes) = start(&mut kept);
+        let (second, notes) = start(&mut saved);
         let port = second[0].http.rsplit(':').next().unwrap();
         assert_eq!(
             notes,
@@ -204,12 +205,12 @@ mod tests {
             )]
         );
         assert_eq!((&second[0].grpc, &second[1]), (&first[0].grpc, &first[1]));
-        assert_eq!(start(&mut kept).0, second);
-        let mut new = Kept::default();
+        assert_eq!(start(&mut saved).0, second);
+        let mut new = SavedPorts::default();
         let (elsewhere, _) = start(&mut new);
 
         drop(other);
-        assert_eq!(start(&mut kept), (first, Vec::new()));
+        assert_eq!(start(&mut saved), (first, Vec::new()));
         assert_eq!(start(&mut new), (elsewhere, Vec::new()));
     }
 

@@ -1,4 +1,4 @@
-//! Has the cluster come up?
+//! Checks whether the cluster is ready.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,16 +11,16 @@ use tokio::time::timeout;
 use super::directory::NodeEntry;
 use super::node::SHARDS;
 
-/// Longest wait for a node's answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_millis(1_000);
+/// The timeout of a request to a node.
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// How far the cluster is.
+/// The progress of the cluster's start.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Progress {
-    /// Nodes that take requests.
+    /// The number of nodes that are ready.
     pub(super) ready: usize,
     pub(super) nodes: usize,
-    /// The node that leads each group, as the nodes tell it; group 0 is `meta`.
+    /// The leader of each group, as the nodes report it. Group 0 is the meta group.
     pub(super) leaders: BTreeMap<u32, u64>,
 }
 
@@ -36,7 +36,7 @@ impl Progress {
         format!("{ready} of {nodes} nodes are ready, {shards} of {SHARDS} shards have a leader")
     }
 
-    /// From what the ready ones among `nodes` say.
+    /// Combines the statuses of the nodes that are ready.
     fn from_statuses(nodes: usize, statuses: &[StatusResponse]) -> Self {
         let groups = statuses.iter().flat_map(|status| &status.groups);
         let leaders = groups
@@ -50,9 +50,9 @@ impl Progress {
     }
 }
 
-/// Asks all nodes at once.
+/// Polls all nodes concurrently.
 pub(super) async fn progress(nodes: &[NodeEntry], token: &str) -> Progress {
-    let asked = nodes.iter().map(|node| {
+    let requests = nodes.iter().map(|node| {
         let (http, grpc, token) = (node.http.clone(), node.grpc.clone(), token.to_owned());
         tokio::spawn(async move {
             if is_ready(&http).await {
@@ -62,24 +62,24 @@ pub(super) async fn progress(nodes: &[NodeEntry], token: &str) -> Progress {
             }
         })
     });
-    let asked: Vec<_> = asked.collect();
+    let requests: Vec<_> = requests.collect();
     let mut statuses = Vec::new();
-    for answer in asked {
+    for answer in requests {
         statuses.extend(answer.await.ok().flatten());
     }
     Progress::from_statuses(nodes.len(), &statuses)
 }
 
-/// Whether a node answers for the cluster, be it that it wants a token.
-pub(super) async fn answers(grpc: String) -> bool {
-    let refusal = status(grpc, None).await.err();
-    refusal.is_none_or(|error| error.code() == Some(ErrorCode::Unauthenticated))
+/// Whether a node responds to status requests. A demand for a token counts as a response.
+pub(super) async fn is_responding(grpc: String) -> bool {
+    let error = status(grpc, None).await.err();
+    error.is_none_or(|error| error.code() == Some(ErrorCode::Unauthenticated))
 }
 
 async fn status(grpc: String, token: Option<&str>) -> Result<StatusResponse, ClientError> {
     let mut builder = Client::builder()
         .endpoint(grpc)
-        .timeout(ANSWER_TIMEOUT)
+        .timeout(REQUEST_TIMEOUT)
         .max_attempts(1);
     if let Some(token) = token {
         builder = builder.token(token)?;
@@ -87,16 +87,16 @@ async fn status(grpc: String, token: Option<&str>) -> Result<StatusResponse, Cli
     builder.connect()?.status().await
 }
 
-/// Whether a node's `/-/ready` says so. gRPC answers for the cluster a moment before HTTP takes requests.
+/// Whether a node's `/-/ready` succeeds. gRPC responds slightly before HTTP accepts requests.
 async fn is_ready(http: &str) -> bool {
-    let ask = async {
+    let probe = async {
         let mut stream = TcpStream::connect(http).await?;
         stream.write_all(b"GET /-/ready HTTP/1.0\r\n\r\n").await?;
         let mut status_line = [0; "HTTP/1.x 200".len()];
         stream.read_exact(&mut status_line).await?;
         std::io::Result::Ok(status_line.ends_with(b" 200"))
     };
-    matches!(timeout(ANSWER_TIMEOUT, ask).await, Ok(Ok(true)))
+    matches!(timeout(REQUEST_TIMEOUT, probe).await, Ok(Ok(true)))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What `quorate dev` prints for people.
+//! The human-readable output of `quorate dev`.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
@@ -29,7 +29,7 @@ impl LiveLine {
         } else {
             writeln!(stderr, "{text}")
         };
-        // Nobody reads stderr: then there is nobody to tell either.
+        // If stderr is closed, there is nowhere to report that.
         let _unread = shown;
         text.clone_into(&mut self.last);
     }
@@ -41,7 +41,7 @@ impl LiveLine {
     }
 }
 
-/// The running cluster and what one can do with it.
+/// A table of the running cluster, and commands to try.
 pub(super) fn overview(
     dir: &Path,
     cluster: &ClusterFile,
@@ -78,7 +78,7 @@ pub(super) fn overview(
         format!(" --endpoint {}", first.grpc)
     };
     let quorate = program();
-    text.push_str(&format!("  {:<12} http://{}/\n", "in a browser", first.http));
+    text.push_str(&format!("  {:<12} http://{}/\n", "web UI", first.http));
     for (protocol, address) in addresses.iter().flat_map(|node| &node.also) {
         text.push_str(&format!("  OTLP by {protocol} http://{address}\n"));
     }
@@ -93,7 +93,7 @@ pub(super) fn overview(
             "over HTTP",
             format!("curl 'http://{}/api/v1/query?query=up'", first.http),
         ),
-        ("look at it", format!("{quorate} cluster status{endpoint}")),
+        ("status", format!("{quorate} cluster status{endpoint}")),
         ("kill a node", format!("kill -9 {}", last.pid)),
         ("restart it", restart_command(dir, last.id)),
         (
@@ -139,7 +139,7 @@ fn is_default(dir: &Path) -> bool {
         .is_some_and(|default| default == dir)
 }
 
-/// A path as a shell takes it.
+/// Quotes a path for a shell.
 fn quoted(path: &Path) -> String {
     let text = path.to_string_lossy();
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+".contains(c);
@@ -177,7 +177,7 @@ mod tests {
             "kill -9 102",
             r" dev restart --dir '/it'\''s here' 2",
             "--endpoint 127.0.0.1:51",
-            "in a browser http://127.0.0.1:1/",
+            "web UI       http://127.0.0.1:1/",
         ] {
             assert!(text.contains(part), "{part} is not in\n{text}");
         }

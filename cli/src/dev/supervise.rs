@@ -1,4 +1,4 @@
-//! The supervisor: starts the nodes, tells what happens to them, restarts one when asked, ends them all.
+//! The supervisor: starts the nodes, reports their exits, restarts them on request, and stops them.
 
 use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
@@ -43,7 +43,7 @@ pub(super) struct Supervisor {
     targets: watch::Sender<Vec<Target>>,
     calls: mpsc::Receiver<Call>,
     interrupts: Interrupts,
-    /// Lets the supervisor in when the cluster needs tokens. The nodes have only its hash.
+    /// The supervisor's token, for when access control is on. The nodes know only its hash.
     token: String,
 }
 
@@ -62,7 +62,7 @@ impl Interrupts {
 impl Supervisor {
     /// Writes every node's configuration and starts it.
     pub(super) fn start(directory: Directory, addresses: &[Addresses]) -> anyhow::Result<Self> {
-        // First of all: a signal from now on ends the nodes in order.
+        // Install the handlers first, so that a signal from now on stops the nodes gracefully.
         let interrupts = Interrupts(signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
         let entry = |(id, own): (u64, &Addresses)| NodeEntry {
             id,
@@ -101,7 +101,7 @@ impl Supervisor {
         self.directory.path()
     }
 
-    /// Waits until every shard has a leader; none when a signal asks to stop before.
+    /// Waits until every shard has a leader. Returns `None` if a signal arrives first.
     pub(super) async fn wait_ready(&mut self) -> anyhow::Result<Option<Progress>> {
         let mut line = LiveLine::default();
         let deadline = Instant::now() + READY_TIMEOUT;
@@ -111,8 +111,8 @@ impl Supervisor {
                 progress = ready::progress(&self.cluster.nodes, &self.token) => progress,
                 Some(exit) = self.exits.join_next() => {
                     line.close();
-                    let (id, how) = exit.context("a task of the supervisor failed")?;
-                    bail!("node {id} {} while the cluster came up\n{}", describe(&how), self.tail(id));
+                    let (id, status) = exit.context("a task of the supervisor failed")?;
+                    bail!("node {id} {} while the cluster came up\n{}", describe(&status), self.tail(id));
                 }
                 () = self.interrupts.next() => {
                     line.close();
@@ -160,10 +160,10 @@ impl Supervisor {
             tokio::select! {
                 () = self.interrupts.next() => return Ok(()),
                 Some(exit) = self.exits.join_next() => {
-                    let (id, how) = exit.context("a task of the supervisor failed")?;
+                    let (id, status) = exit.context("a task of the supervisor failed")?;
                     self.note_exit(id);
                     let again = restart_command(self.path(), id);
-                    print::note(format_args!("node {id} {}; start it again with `{again}`", describe(&how)));
+                    print::note(format_args!("node {id} {}; start it again with `{again}`", describe(&status)));
                 }
                 Some(call) = self.calls.recv() => {
                     let Request::Restart(id) = call.request;
@@ -182,37 +182,37 @@ impl Supervisor {
         }
     }
 
-    /// Ends all nodes: in order, or by SIGKILL after a bound or a second signal.
+    /// Stops all nodes gracefully, or with SIGKILL after a timeout or a second signal.
     pub(super) async fn stop(mut self) {
         for (_, stop) in std::mem::take(&mut self.running) {
-            // An error says that it has ended already.
-            let _ended = stop.send(Stop::Orderly);
+            // An error means that the node has already exited.
+            let _ended = stop.send(Stop::Graceful);
         }
         loop {
             tokio::select! {
                 exit = self.exits.join_next() => if exit.is_none() { break },
                 () = self.interrupts.next() => {
                     print::note("killing the nodes");
-                    // Dropping its task leaves a child running; the kernel kills it when we are gone.
+                    // Dropping its task leaves a child running; the kernel kills it when this process exits.
                     self.exits.abort_all();
                 }
             }
         }
-        self.directory.retract();
+        self.directory.unpublish();
     }
 
     async fn restart(&mut self, id: u64) -> anyhow::Result<NodeEntry> {
         let at = self.cluster.nodes.iter().position(|node| node.id == id);
         let at = at.with_context(|| format!("there is no node {id}"))?;
         if let Some(stop) = self.running.remove(&id) {
-            let _ended = stop.send(Stop::Orderly);
+            let _ended = stop.send(Stop::Graceful);
             while let Some(exit) = self.exits.join_next().await {
-                let (ended, how) = exit.context("a task of the supervisor failed")?;
+                let (ended, status) = exit.context("a task of the supervisor failed")?;
                 if ended == id {
                     break;
                 }
                 self.note_exit(ended);
-                print::note(format_args!("node {ended} {}", describe(&how)));
+                print::note(format_args!("node {ended} {}", describe(&status)));
             }
         }
         self.start_node(at)?;
@@ -255,13 +255,13 @@ impl Supervisor {
         let dir = self.directory.node(id);
         match node::log_tail(&dir, LOG_TAIL_LINES) {
             Ok(tail) => format!("the end of {}/log:\n{tail}", dir.display()),
-            Err(error) => format!("its log {}/log tells nothing: {error}", dir.display()),
+            Err(error) => format!("its log {}/log can't be read: {error}", dir.display()),
         }
     }
 }
 
-fn describe(how: &std::io::Result<ExitStatus>) -> String {
-    match how {
+fn describe(status: &std::io::Result<ExitStatus>) -> String {
+    match status {
         Ok(status) => format!("ended ({status})"),
         Err(error) => format!("was lost ({error})"),
     }

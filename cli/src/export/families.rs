@@ -1,4 +1,4 @@
-//! Which metrics make up a family in OpenMetrics, where the series of one stand together below what describes them.
+//! Groups metrics into OpenMetrics families, whose series must be written together below their metadata.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -10,7 +10,7 @@ const UNKNOWN: i32 = 0;
 const COUNTER: i32 = 1;
 const INFO: i32 = 6;
 
-/// The endings of series' names, by type.
+/// The suffixes of series names, by metric type.
 const SUFFIXES: [&[&str]; 8] = [
     &[],
     &["_total", "_created"],
@@ -27,17 +27,17 @@ const SUFFIXES: [&[&str]; 8] = [
 pub(super) struct Family {
     /// The name in OpenMetrics: that of a counter is without `_total`.
     pub(super) name: String,
-    /// What it is, if anything is known.
-    pub(super) about: Option<MetricMetadata>,
-    /// Its metrics, by their own names.
+    /// Its metadata, if there is any.
+    pub(super) meta: Option<MetricMetadata>,
+    /// The names of its metrics.
     pub(super) metrics: Vec<String>,
 }
 
 impl Family {
     /// The name of its type.
     pub(super) fn type_name(&self) -> Option<&'static str> {
-        let about = self.about.as_ref()?;
-        let position = usize::try_from(about.r#type).ok()?;
+        let meta = self.meta.as_ref()?;
+        let position = usize::try_from(meta.r#type).ok()?;
         METRIC_TYPES.get(position).copied()
     }
 
@@ -51,22 +51,22 @@ impl Family {
     }
 }
 
-/// By the name of the family.
+/// Indexes metadata by family name.
 pub(super) fn by_name(metadata: Vec<MetricMetadata>) -> HashMap<String, MetricMetadata> {
-    let named = |about: MetricMetadata| (about.metric_family_name.clone(), about);
+    let named = |meta: MetricMetadata| (meta.metric_family_name.clone(), meta);
     metadata.into_iter().map(named).collect()
 }
 
-/// Puts metrics together, in order of the families' names.
+/// Groups metrics into families, sorted by name.
 pub(super) fn group(metrics: &[String], metadata: Vec<MetricMetadata>) -> Vec<Family> {
     let known = by_name(metadata);
     let names: BTreeSet<&str> = metrics.iter().map(String::as_str).collect();
     let mut families: BTreeMap<String, Family> = BTreeMap::new();
     for metric in metrics {
-        let (name, about) = place(metric, &known, &names);
+        let (name, meta) = family_of(metric, &known, &names);
         let family = families.entry(name.clone()).or_insert_with(|| Family {
             name,
-            about,
+            meta,
             metrics: Vec::new(),
         });
         family.metrics.push(metric.clone());
@@ -74,44 +74,44 @@ pub(super) fn group(metrics: &[String], metadata: Vec<MetricMetadata>) -> Vec<Fa
     families.into_values().collect()
 }
 
-/// The family of a metric: its name, and what is known of it.
-fn place(
+/// The name and metadata of a metric's family.
+fn family_of(
     metric: &str,
     known: &HashMap<String, MetricMetadata>,
     names: &BTreeSet<&str>,
 ) -> (String, Option<MetricMetadata>) {
-    let Some(about) = described(metric, known) else {
+    let Some(meta) = described(metric, known) else {
         return (metric.to_owned(), None);
     };
-    let described = about.metric_family_name.as_str();
-    let suffix = match about.r#type {
+    let described = meta.metric_family_name.as_str();
+    let suffix = match meta.r#type {
         COUNTER => "_total",
         INFO => "_info",
-        _ => return (described.to_owned(), Some(about.clone())),
+        _ => return (described.to_owned(), Some(meta.clone())),
     };
     let name = described.strip_suffix(suffix).unwrap_or(described);
-    // A counter has to end so, and two families can't have one name.
+    // A counter needs the suffix, and two families can't share a name.
     if !name.is_empty() && metric != name && !names.contains(name) {
-        return (name.to_owned(), Some(about.clone()));
+        return (name.to_owned(), Some(meta.clone()));
     }
     let unknown = MetricMetadata {
         r#type: UNKNOWN,
-        ..about.clone()
+        ..meta.clone()
     };
     (metric.to_owned(), Some(unknown))
 }
 
-/// What is known of a metric, under its own name or that of its family.
+/// The metadata of a metric, found under its own name or its family's.
 pub(super) fn described<'a>(
     metric: &str,
     known: &'a HashMap<String, MetricMetadata>,
 ) -> Option<&'a MetricMetadata> {
-    if let Some(about) = known.get(metric) {
-        return Some(about);
+    if let Some(meta) = known.get(metric) {
+        return Some(meta);
     }
     (COUNTER..).zip(&SUFFIXES[1..]).find_map(|(kind, suffixes)| {
         let family = suffixes.iter().find_map(|suffix| metric.strip_suffix(suffix))?;
-        let of_kind = |about: &&MetricMetadata| about.r#type == kind;
+        let of_kind = |meta: &&MetricMetadata| meta.r#type == kind;
         let total = || known.get(&format!("{family}_total")).filter(of_kind);
         known.get(family).filter(of_kind).or_else(total)
     })
@@ -123,20 +123,20 @@ mod tests {
 
     #[test]
     fn metrics_stand_with_their_family() {
-        let about = |name: &str, kind| MetricMetadata {
+        let meta = |name: &str, kind| MetricMetadata {
             metric_family_name: name.into(),
             r#type: kind,
             ..MetricMetadata::default()
         };
         let metadata = vec![
-            about("requests_total", 1),
-            about("scraped", 1),
-            about("legacy", 1),
-            about("both_total", 1),
-            about("took", 3),
-            about("quantiles", 5),
-            about("build_info", 6),
-            about("temperature", 2),
+            meta("requests_total", 1),
+            meta("scraped", 1),
+            meta("legacy", 1),
+            meta("both_total", 1),
+            meta("took", 3),
+            meta("quantiles", 5),
+            meta("build_info", 6),
+            meta("temperature", 2),
         ];
         let mut metrics: Vec<String> = [
             "requests_total",

@@ -1,4 +1,4 @@
-//! What exports of every form have: their series and times, a saved state, progress and counts.
+//! What all export formats share: the selection, the checkpoint, progress and totals.
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher as _, RandomState};
@@ -9,32 +9,33 @@ use serde::{Deserialize, Serialize};
 
 use super::source::Source;
 use crate::import::progress::Progress;
-use crate::keeper::Keeper;
 use crate::print;
+use crate::state_file::StateFile;
 use crate::table::counted;
 
-/// Series are counted up to so many, since each takes memory.
+/// Series are counted only up to this number, because each takes memory.
 const COUNTED_SERIES: usize = 1_000_000;
 
 /// The state file, JSON.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct State<P> {
-    /// A hash of the cluster, the tenant and the flags, which may hold a password: another export must not go on here.
+    /// A hash of the cluster, the tenant and the flags, so that a different export doesn't resume from this state. The
+    /// flags are hashed because they may contain a password.
     pub(super) export: u64,
-    /// The times of the first run, so that `now` stays the same. The start is moved up to the first samples.
+    /// The time range of the first run, so that `now` keeps its meaning. The start is advanced to the first samples.
     pub(super) start_ms: i64,
     pub(super) end_ms: i64,
-    /// Exported by all runs.
+    /// The samples that all runs have exported.
     pub(super) samples: u64,
     pub(super) position: P,
 }
 
-/// One run of an export. `P` says how far it is.
+/// One run of an export. `P` is its position.
 pub(super) struct Job<P> {
     pub(super) source: Source,
     pub(super) state: State<P>,
-    keeper: Keeper,
-    /// `None` where it would be mixed with the output.
+    state_file: StateFile,
+    /// `None` if progress would be mixed with the output.
     progress: Option<Progress>,
     /// Samples that earlier runs have exported.
     pub(super) samples_before: u64,
@@ -44,12 +45,17 @@ pub(super) struct Job<P> {
 }
 
 impl<P: Serialize> Job<P> {
-    pub(super) fn new(source: Source, state: State<P>, keeper: Keeper, progress: Option<Progress>) -> Job<P> {
+    pub(super) fn new(
+        source: Source,
+        state: State<P>,
+        state_file: StateFile,
+        progress: Option<Progress>,
+    ) -> Job<P> {
         Job {
             source,
             samples_before: state.samples,
             state,
-            keeper,
+            state_file,
             progress,
             series: HashSet::new(),
             hasher: RandomState::new(),
@@ -61,17 +67,17 @@ impl<P: Serialize> Job<P> {
     }
 
     pub(super) fn save(&self) -> anyhow::Result<()> {
-        self.keeper.save(&self.state)
+        self.state_file.save(&self.state)
     }
 
     pub(super) fn forget(&self) {
-        self.keeper.forget();
+        self.state_file.forget();
     }
 
-    pub(super) fn say_resumed(&self, place: &str) {
-        if let Some(path) = self.keeper.path() {
+    pub(super) fn note_resumed(&self, place: &str) {
+        if let Some(path) = self.state_file.path() {
             print::note(format_args!(
-                "an interrupted export goes on at {place}; to begin anew, remove {}",
+                "resuming an interrupted export at {place}; to start over, remove {}",
                 path.display()
             ));
         }
@@ -90,18 +96,18 @@ impl<P: Serialize> Job<P> {
         }
     }
 
-    /// Says what was exported, or adds to the error how to go on.
+    /// Prints the totals, or adds to the error how to resume.
     pub(super) fn end(&self, done: anyhow::Result<()>) -> anyhow::Result<()> {
         self.progress.iter().for_each(Progress::end);
         if let Err(error) = done {
             anyhow::ensure!(
-                !self.keeper.path().is_some_and(|path| path.exists()),
-                "{error:#}\nexported so far: {}; the same command goes on from there",
+                !self.state_file.path().is_some_and(|path| path.exists()),
+                "{error:#}\nexported so far: {}; run the same command again to resume",
                 counted(self.state.samples, "sample")
             );
             return Err(error);
         }
-        self.keeper.forget();
+        self.state_file.forget();
         let more = if self.series.len() > COUNTED_SERIES {
             "more than "
         } else {

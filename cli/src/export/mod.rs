@@ -1,4 +1,4 @@
-//! `quorate export`: samples as OpenMetrics text, or sent on by remote write.
+//! `quorate export`: exports samples as OpenMetrics text or by remote write.
 
 mod families;
 mod job;
@@ -21,55 +21,54 @@ use serde::de::DeserializeOwned;
 use xxhash_rust::xxh3::xxh3_64;
 
 use self::job::{Job, State};
-use self::openmetrics::LeftOut;
+use self::openmetrics::Skipped;
 use self::receiver::Receiver;
 use self::source::{START_TIMESTAMPS, Source};
 use super::connect::{ConnectArgs, ReadArgs};
 use super::time::{now_ms, parse_time};
 use crate::import::progress::Progress;
-use crate::keeper::{Keeper, among_own_files, beside};
 use crate::print;
+use crate::state_file::{StateFile, beside, in_state_dir};
 use crate::table::counted;
 
-/// How the name of a state file ends.
-const STATE_ENDING: &str = ".quorate-export";
-/// Times are kept within this, so that sums of them don't overflow. It is some 285,000 years.
+/// The suffix of a state file.
+const STATE_SUFFIX: &str = ".quorate-export";
+/// Times are clamped to about 285,000 years, so that sums don't overflow.
 const FARTHEST_MS: i64 = 9_000_000_000_000_000;
 
-/// Export samples as OpenMetrics text, or send them on by remote write
+/// Export samples as OpenMetrics text or by remote write
 ///
-/// An export is read in pieces of bounded size, and takes as long as it needs: --timeout is for one piece. What is
-/// written meanwhile may be in some pieces and not in others. An interrupted export to a file or by remote write goes
-/// on where it was when the same command is run again.
+/// Data is read in batches of bounded size, and --timeout applies to each batch. The export is not a snapshot: samples
+/// that are written meanwhile may be missing. An interrupted export to a file or by remote write resumes when you run
+/// the same command again.
 #[derive(Debug, Args)]
 #[group(id = "target", required = true, multiple = false, args = ["openmetrics", "remote_write"])]
 pub struct ExportArgs {
-    /// Write OpenMetrics text to a file, or to stdout with `-`, with what is known of each metric and with exemplars.
-    /// Markers of staleness have no form in it and are left out. Native histograms have none either: if there are any,
-    /// the export ends with an error.
+    /// Write OpenMetrics text with metadata and exemplars to this file, or to stdout if it is `-`. The format can't
+    /// represent stale markers, which are skipped, or native histograms, which make the export fail.
     #[arg(long, value_name = "FILE")]
     openmetrics: Option<PathBuf>,
-    /// With --openmetrics: succeed although native histograms are left out.
+    /// With --openmetrics, skip native histograms instead of failing.
     #[arg(long, conflicts_with = "remote_write")]
     without_native_histograms: bool,
-    /// Send everything to a remote-write endpoint, such as http://host:9090/api/v1/write, in order of time and with
-    /// metadata and exemplars. Native histograms are sent as float histograms.
+    /// Send samples, metadata and exemplars in time order to a remote-write endpoint, such as
+    /// http://host:9090/api/v1/write. Native histograms are sent as float histograms.
     #[arg(long, value_name = "URL")]
     remote_write: Option<String>,
-    /// With --remote-write: a file that says how to connect and log in there, with the keys of Prometheus's http_config,
-    /// such as basic_auth and tls_config.
+    /// With --remote-write, a file with the endpoint's credentials and TLS settings in the format of Prometheus's
+    /// http_config.
     #[arg(long, value_name = "FILE", conflicts_with = "openmetrics")]
     http_config_file: Option<PathBuf>,
-    /// Only series that match this selector, may be repeated. Default: all.
+    /// Export only series that match this selector. Can be repeated. Default: all series.
     #[arg(long = "match", value_name = "SELECTOR")]
     matches: Vec<String>,
-    /// The first time: RFC 3339, Unix seconds, or such as now-1h. Default: the beginning.
+    /// The start time: RFC 3339, Unix seconds, or relative, such as now-1h. Default: the oldest sample.
     #[arg(long, value_parser = given_time, allow_hyphen_values = true, value_name = "TIME")]
     start: Option<GivenTime>,
-    /// The last time. Default: now.
+    /// The end time. Default: now.
     #[arg(long, value_parser = given_time, allow_hyphen_values = true, value_name = "TIME")]
     end: Option<GivenTime>,
-    /// Where to note how far the export has come. Default: beside the file, or under ~/.local/state.
+    /// The file in which progress is saved for resuming. Default: next to the output file, or under ~/.local/state.
     #[arg(long, value_name = "FILE")]
     state: Option<PathBuf>,
     #[command(flatten)]
@@ -78,7 +77,7 @@ pub struct ExportArgs {
     connect: ConnectArgs,
 }
 
-/// A time as it was given, and what that means now.
+/// A time flag, as it was written and as it evaluates now.
 #[derive(Debug, Clone)]
 struct GivenTime {
     text: String,
@@ -128,7 +127,7 @@ pub async fn run(args: ExportArgs) -> anyhow::Result<()> {
 /// An export that has not begun.
 struct Export<'a> {
     args: &'a ExportArgs,
-    /// Is the same when the same command is run again.
+    /// The same for every run of the same command.
     id: u64,
     source: Source,
     start_ms: i64,
@@ -139,10 +138,10 @@ impl Export<'_> {
     async fn send(self, url: &str) -> anyhow::Result<()> {
         let args = self.args;
         let receiver = Receiver::new(url, args.http_config_file.as_deref(), args.connect.timeout())?;
-        let place = among_own_files(Path::new(&format!("remote-write-{:016x}", self.id)), STATE_ENDING);
-        let keeper = Keeper::choose(args.state.as_deref(), [place])?;
-        let state = self.saved(&keeper)?;
-        let mut job = self.job(keeper, state, Some(Progress::new())).await?;
+        let place = in_state_dir(Path::new(&format!("remote-write-{:016x}", self.id)), STATE_SUFFIX);
+        let state_file = StateFile::choose(args.state.as_deref(), [place])?;
+        let state = self.saved(&state_file)?;
+        let mut job = self.job(state_file, state, Some(Progress::new())).await?;
         let done = to_receiver::export(&mut job, receiver).await;
         job.end(done)?;
         note_start_timestamps(&job, "remote write 1.0").await;
@@ -155,7 +154,7 @@ impl Export<'_> {
         let is_file = !is_stdout && !path.metadata().is_ok_and(|found| !found.is_file());
         ensure!(
             is_file || args.state.is_none(),
-            "--state is for files: what goes into a pipe can't be written from the middle"
+            "--state is for files: an export into a pipe can't be resumed"
         );
         let failure = || format!("can't write {}", path.display());
         let (job, done) = if is_file {
@@ -164,13 +163,13 @@ impl Export<'_> {
             let file = file.open(path).with_context(failure)?;
             let path = std::path::absolute(path)?;
             let places = [
-                Some(beside(&path, STATE_ENDING)),
-                among_own_files(&path, STATE_ENDING),
+                Some(beside(&path, STATE_SUFFIX)),
+                in_state_dir(&path, STATE_SUFFIX),
             ];
-            let keeper = Keeper::choose(args.state.as_deref(), places)?;
-            let state = self.saved::<to_text::Position>(&keeper)?;
+            let state_file = StateFile::choose(args.state.as_deref(), places)?;
+            let state = self.saved::<to_text::Position>(&state_file)?;
             let state = state.filter(|state| state.position.is_in(&file));
-            let mut job = self.job(keeper, state, Some(Progress::new())).await?;
+            let mut job = self.job(state_file, state, Some(Progress::new())).await?;
             job.state.position.go_to(&file).with_context(failure)?;
             let done = to_text::export(&mut job, &file, Some(&file)).await;
             (job, done)
@@ -181,7 +180,7 @@ impl Export<'_> {
                 Box::new(File::create(path).with_context(failure)?)
             };
             let progress = (!std::io::stdout().is_terminal() || !is_stdout).then(Progress::new);
-            let mut job = self.job(Keeper::nowhere(), None, progress).await?;
+            let mut job = self.job(StateFile::none(), None, progress).await?;
             let done = to_text::export(&mut job, out, None).await;
             (job, done)
         };
@@ -189,7 +188,7 @@ impl Export<'_> {
             Ok(exemplars) => job.end(Ok(())).map(|()| exemplars)?,
             Err(error) => {
                 return match error.downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
-                    // Who reads the output has seen enough.
+                    // The reader has closed the pipe, as `head` does.
                     Some(std::io::ErrorKind::BrokenPipe) if is_stdout => Ok(()),
                     Some(_) => job.end(Err(error.context(failure()))),
                     None => job.end(Err(error)),
@@ -205,8 +204,8 @@ impl Export<'_> {
     }
 
     /// The state that an interrupted run of this export has left, if any.
-    fn saved<P: DeserializeOwned>(&self, keeper: &Keeper) -> anyhow::Result<Option<State<P>>> {
-        let state: Option<State<P>> = keeper.load("an export")?;
+    fn saved<P: DeserializeOwned>(&self, state_file: &StateFile) -> anyhow::Result<Option<State<P>>> {
+        let state: Option<State<P>> = state_file.load("an export")?;
         let is_own = |state: &State<P>| state.export == self.id;
         if let Some(path) = &self.args.state {
             ensure!(
@@ -220,14 +219,14 @@ impl Export<'_> {
 
     async fn job<P: Serialize + Default>(
         self,
-        keeper: Keeper,
+        state_file: StateFile,
         saved: Option<State<P>>,
         progress: Option<Progress>,
     ) -> anyhow::Result<Job<P>> {
         let state = match saved {
             Some(state) => state,
             None => {
-                keeper.forget();
+                state_file.forget();
                 let first = self.source.first_hour(self.start_ms..=self.end_ms).await?;
                 State {
                     export: self.id,
@@ -238,11 +237,11 @@ impl Export<'_> {
                 }
             }
         };
-        Ok(Job::new(self.source, state, keeper, progress))
+        Ok(Job::new(self.source, state, state_file, progress))
     }
 }
 
-/// Says that start timestamps were left out, if there are any. The export is complete, so it doesn't fail for that.
+/// Reports skipped start timestamps. They don't make the export fail.
 async fn note_start_timestamps<P: Serialize>(job: &Job<P>, form: &str) {
     if job.source.selects_start_timestamps() {
         return;
@@ -250,7 +249,7 @@ async fn note_start_timestamps<P: Serialize>(job: &Job<P>, form: &str) {
     match job.source.metrics(job.times_ms(), START_TIMESTAMPS).await {
         Ok(metrics) if metrics.is_empty() => {}
         Ok(metrics) => print::note(format_args!(
-            "the start timestamps of {} were left out: {form} has no form for them; another Quorate takes them by \
+            "the start timestamps of {} were left out: {form} can't represent them; to send them to another Quorate, use \
              --match '{{{START_TIMESTAMPS}}}'",
             counted(metrics.len() as u64, "metric")
         )),
@@ -260,15 +259,15 @@ async fn note_start_timestamps<P: Serialize>(job: &Job<P>, form: &str) {
     }
 }
 
-/// Says what is not in a text.
-fn report(left_out: LeftOut, exemplars: u64, may_lack_histograms: bool) -> anyhow::Result<()> {
-    let LeftOut {
+/// Reports what the text format could not represent.
+fn report(left_out: Skipped, exemplars: u64, may_lack_histograms: bool) -> anyhow::Result<()> {
+    let Skipped {
         stale,
         histograms,
         units,
     } = left_out;
     if stale > 0 {
-        print::note(format_args!("{stale} markers of staleness were left out"));
+        print::note(format_args!("{stale} stale markers were left out"));
     }
     if exemplars > 0 {
         print::note(format_args!(
@@ -278,12 +277,12 @@ fn report(left_out: LeftOut, exemplars: u64, may_lack_histograms: bool) -> anyho
     }
     if units > 0 {
         print::note(format_args!(
-            "{units} units were left out: in OpenMetrics, a unit has to be the end of its metric's name"
+            "{units} units were left out: in OpenMetrics, a unit must be a suffix of its metric's name"
         ));
     }
     if histograms > 0 {
         let fact =
-            format!("{histograms} native histograms were left out: OpenMetrics text has no form for them");
+            format!("{histograms} native histograms were left out: OpenMetrics text can't represent them");
         ensure!(
             may_lack_histograms,
             "{fact}; --without-native-histograms allows that, --remote-write sends them"

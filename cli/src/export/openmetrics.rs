@@ -15,17 +15,17 @@ pub(super) struct Written {
     /// The family of the last sample.
     family: Option<String>,
     pub(super) exemplars: u64,
-    pub(super) left_out: LeftOut,
+    pub(super) left_out: Skipped,
 }
 
-/// What OpenMetrics text has no form for.
+/// Counts of what OpenMetrics text can't represent.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct LeftOut {
-    /// Markers of staleness.
+pub(super) struct Skipped {
+    /// Stale markers.
     pub(super) stale: u64,
     /// Native histograms.
     pub(super) histograms: u64,
-    /// Units that are not the end of their family's name.
+    /// Units that are not a suffix of their family's name.
     pub(super) units: u64,
 }
 
@@ -40,7 +40,7 @@ pub(super) struct Writer<W> {
 }
 
 impl<W: Write> Writer<W> {
-    /// Goes on behind what is `written`.
+    /// Continues after what has been `written`.
     pub(super) fn new(out: W, exemplars: Exemplars, written: Written) -> Writer<W> {
         Writer {
             out,
@@ -74,7 +74,7 @@ impl<W: Write> Writer<W> {
                 continue;
             }
             write!(self.out, "{labels} {} {}", number(*value), seconds(*timestamp_ms))?;
-            // An exemplar came with the first sample after it.
+            // An exemplar is attached to the first sample at or after its timestamp.
             let exemplar = exemplars
                 .as_mut()
                 .and_then(|waiting| waiting.pop_front_if(|exemplar| exemplar.timestamp <= *timestamp_ms));
@@ -100,8 +100,8 @@ impl<W: Write> Writer<W> {
 }
 
 /// The lines that describe a family.
-fn heading(family: &Family, left_out: &mut LeftOut) -> String {
-    let (Some(about), Some(kind)) = (&family.about, family.type_name()) else {
+fn heading(family: &Family, left_out: &mut Skipped) -> String {
+    let (Some(meta), Some(kind)) = (&family.meta, family.type_name()) else {
         return String::new();
     };
     let name = match is_plain(&family.name, true) {
@@ -109,8 +109,8 @@ fn heading(family: &Family, left_out: &mut LeftOut) -> String {
         false => quoted(&family.name),
     };
     let mut text = format!("# TYPE {name} {kind}\n");
-    // A unit is the end of the name, or it is wrong.
-    let unit = about.unit.as_str();
+    // OpenMetrics requires the unit to be a suffix of the name.
+    let unit = meta.unit.as_str();
     let named = family
         .name
         .strip_suffix(unit)
@@ -119,8 +119,8 @@ fn heading(family: &Family, left_out: &mut LeftOut) -> String {
         text += &format!("# UNIT {name} {unit}\n");
     }
     left_out.units += u64::from(!unit.is_empty() && !named);
-    if !about.help.is_empty() {
-        text += &format!("# HELP {name} {}\n", escaped(&about.help));
+    if !meta.help.is_empty() {
+        text += &format!("# HELP {name} {}\n", escaped(&meta.help));
     }
     text
 }
@@ -154,7 +154,7 @@ fn label_text<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     }
 }
 
-/// Each label as it stands in braces.
+/// Formats each label as `name="value"`.
 fn pair_texts<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
     let text = |(name, value): (&str, &str)| match is_plain(name, false) {
         true => format!("{name}={}", quoted(value)),
@@ -168,7 +168,7 @@ pub(super) fn quoted(text: &str) -> String {
     format!("\"{}\"", escaped(text))
 }
 
-/// What stands in the quotes of a string.
+/// Escapes a string for use between quotes.
 fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
@@ -224,7 +224,7 @@ mod tests {
 
     #[test]
     fn a_family_is_described_once_and_exemplars_stand_at_the_sample_they_came_with() {
-        let about = MetricMetadata {
+        let meta = MetricMetadata {
             r#type: 1,
             metric_family_name: "took_seconds_total".into(),
             help: "Says \"hi\",\nand \\.".into(),
@@ -232,7 +232,7 @@ mod tests {
         };
         let family = Family {
             name: "took_seconds".into(),
-            about: Some(about),
+            meta: Some(meta),
             metrics: vec!["took_seconds_total".into()],
         };
         let labels: LabelSet = [("__name__", "took_seconds_total"), ("a", "b")]
@@ -257,7 +257,7 @@ mod tests {
         let mut writer = Writer::new(&mut out, exemplars, Written::default());
         assert_eq!(writer.series(&family, &series).unwrap(), 2);
         writer.end().unwrap();
-        let left_out = LeftOut {
+        let left_out = Skipped {
             stale: 1,
             histograms: 0,
             units: 0,

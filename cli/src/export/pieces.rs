@@ -1,4 +1,4 @@
-//! Cuts metrics and their time into pieces that fit into memory and into one query of a node.
+//! Splits metrics and time ranges into pieces that fit into memory and into one query.
 
 use std::collections::{HashMap, VecDeque};
 use std::ops::RangeInclusive;
@@ -6,19 +6,20 @@ use std::ops::RangeInclusive;
 use quorate_client::{LabelSet, SeriesData};
 use serde::{Deserialize, Serialize};
 
-/// The most memory that a piece may take. Pieces are planned for half of it.
+/// The memory limit of a piece. Pieces are planned for half of it.
 pub(super) const PIECE_BYTES: f64 = (64 << 20) as f64;
-/// The most that the names of a piece take in a selector.
+/// The size limit of the metric names in a piece's selector.
 const NAMES_BYTES: usize = 8 << 10;
-/// A shorter piece of one metric has about the same series, so their labels are no reason to cut it.
+/// Below this duration, splitting a single metric's piece doesn't reduce the number of series, so labels are not
+/// counted.
 const SHORT_MS: i64 = 60_000;
-/// What an allocation takes beside its content, with its pointer and lengths.
+/// The overhead of an allocation, including its pointer and lengths.
 const ALLOCATION_BYTES: usize = 40;
-/// What is left of an expected size when the metric turns out smaller. Sizes fall slowly: a piece that is too large
-/// is read in vain.
+/// The factor by which a size estimate shrinks when a metric turns out smaller. Estimates fall slowly, because reading
+/// a piece that is too large is wasted work.
 const DECAY: f64 = 0.75;
 
-/// The samples of some metrics at some times.
+/// The samples of some metrics in a time range.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Piece {
     /// Never empty.
@@ -29,12 +30,12 @@ pub(super) struct Piece {
 }
 
 impl Piece {
-    /// Whether there is a smaller one.
+    /// Whether the piece can be split further.
     pub(super) fn can_be_cut(&self) -> bool {
         self.metrics.len() > 1 || self.start_ms < self.end_ms
     }
 
-    /// The memory of a series, as far as a smaller piece would save it.
+    /// The memory of a series that a smaller piece would save.
     pub(super) fn bytes_of(&self, series: &SeriesData) -> f64 {
         let cells = |histogram: &quorate_client::Histogram| {
             let spans = histogram.positive_spans.len() + histogram.negative_spans.len();
@@ -60,14 +61,14 @@ pub(super) struct Plan {
     metrics: VecDeque<String>,
     start_ms: i64,
     end_ms: i64,
-    /// Where the first metric goes on.
+    /// The start of the first metric's next piece.
     next_ms: i64,
-    /// The bytes that a metric is expected to take from start to end; 0 if it is not here.
+    /// The estimated size of each metric over the whole time range. A missing entry means 0.
     expected: HashMap<String, f64>,
 }
 
 impl Plan {
-    /// Goes on to these metrics and times, which are expected to be like the last ones.
+    /// Starts on these metrics and this time range, keeping the size estimates of the previous one.
     pub(super) fn begin(&mut self, metrics: Vec<String>, times_ms: &RangeInclusive<i64>) {
         let known = |metric: &String| self.expected.remove_entry(metric);
         self.expected = metrics.iter().filter_map(known).collect();
@@ -76,7 +77,7 @@ impl Plan {
         self.next_ms = self.start_ms;
     }
 
-    /// Puts first what is left of the metric that an earlier run ended in.
+    /// Moves the rest of the metric at which an earlier run stopped to the front.
     pub(super) fn resume_after(&mut self, last: &Piece) {
         if let [metric] = &last.metrics[..]
             && last.end_ms < self.end_ms
@@ -87,12 +88,12 @@ impl Plan {
         }
     }
 
-    /// How many metrics are left, in fractions too.
+    /// How many metrics are left, including a fraction of the current one.
     pub(super) fn left(&self) -> f64 {
         self.metrics.len() as f64 - (self.next_ms - self.start_ms) as f64 / self.length_ms()
     }
 
-    /// The piece to read now. It stays so until [`Plan::done`] or [`Plan::too_large`].
+    /// The next piece to read. It stays the same until [`Plan::done`] or [`Plan::too_large`] is called.
     pub(super) fn next(&self) -> Option<Piece> {
         let first = self.metrics.front()?;
         let mut piece = Piece {
@@ -125,7 +126,7 @@ impl Plan {
         }
     }
 
-    /// Moves past a piece, in which `found` was.
+    /// Advances past a piece, and updates the estimates from the series `found` in it.
     pub(super) fn done(&mut self, piece: &Piece, found: &[SeriesData]) {
         let mut bytes: HashMap<&str, f64> = HashMap::new();
         for series in found {
@@ -162,21 +163,21 @@ impl Plan {
 mod tests {
     use super::*;
 
-    /// Goes through a plan whose metrics take so many bytes each millisecond. Returns the pieces that fit, and how many
+    /// Runs a plan whose metrics have the given bytes per millisecond. Returns the pieces that fit, and the number that
     /// didn't.
     fn walk(plan: &mut Plan, bytes_per_ms: impl Fn(&str) -> f64) -> (Vec<Piece>, usize) {
-        let (mut pieces, mut in_vain) = (Vec::new(), 0);
+        let (mut pieces, mut wasted) = (Vec::new(), 0);
         while let Some(piece) = plan.next() {
             let rate: f64 = piece.metrics.iter().map(|metric| bytes_per_ms(metric)).sum();
             if piece.can_be_cut() && rate * (piece.end_ms - piece.start_ms + 1) as f64 > PIECE_BYTES {
                 plan.too_large(&piece);
-                in_vain += 1;
+                wasted += 1;
             } else {
                 plan.done(&piece, &[]);
                 pieces.push(piece);
             }
         }
-        (pieces, in_vain)
+        (pieces, wasted)
     }
 
     fn names(count: usize) -> Vec<String> {
@@ -187,7 +188,7 @@ mod tests {
     fn every_time_of_every_metric_is_in_one_piece_and_in_order() {
         let mut plan = Plan::default();
         plan.begin(names(3_000), &(-5..=3_599_994));
-        let (pieces, in_vain) = walk(&mut plan, |metric| if metric == "m1700" { 400.0 } else { 0.001 });
+        let (pieces, wasted) = walk(&mut plan, |metric| if metric == "m1700" { 400.0 } else { 0.001 });
         let mut next_ms: HashMap<String, i64> = names(3_000).into_iter().map(|name| (name, -5)).collect();
         for piece in &pieces {
             assert!(piece.metrics.join("|").len() <= NAMES_BYTES);
@@ -199,7 +200,7 @@ mod tests {
             }
         }
         assert!(next_ms.values().all(|next_ms| *next_ms == 3_599_995));
-        assert!(pieces.len() + in_vain < 100, "{} and {in_vain}", pieces.len());
+        assert!(pieces.len() + wasted < 100, "{} and {wasted}", pieces.len());
     }
 
     #[test]

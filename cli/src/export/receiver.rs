@@ -11,44 +11,44 @@ use quorate_outgoing::{Client, Error, HttpConfig, MaskedUrl, Request};
 
 use crate::import::progress::warn;
 
-/// Tries of a request before the export fails. The pauses between them take a minute.
-const TRIES: u32 = 10;
+/// Attempts per request before the export fails. The pauses between them add up to a minute.
+const MAX_ATTEMPTS: u32 = 10;
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const LONGEST_PAUSE: Duration = Duration::from_secs(15);
-/// The longest `Retry-After` that is followed.
+/// The longest `Retry-After` that is honoured.
 const LONGEST_WAIT: Duration = Duration::from_secs(300);
-/// The least time that a request is given.
+/// The minimum timeout of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// More than any error says.
+/// Enough for any error message.
 const MAX_ANSWER_BYTES: usize = 1 << 20;
 
-const BEHIND: &str = "the receiver has newer samples. A Prometheus takes older ones if it is empty and scrapes nothing, \
+const BEHIND: &str = "the receiver has newer samples. Prometheus accepts older ones if it is empty and scrapes nothing, \
                       or within its storage.tsdb.out_of_order_time_window";
 
-/// Takes one request at a time, so that a series stays in order.
+/// A remote-write endpoint. Requests are sent one at a time, so that each series stays in order.
 pub(super) struct Receiver {
     client: Client,
     url: MaskedUrl,
     timeout: Duration,
-    /// Something was taken. From then on a receiver that is away is waited for.
+    /// Whether a request has succeeded. From then on, connection errors are retried.
     known: bool,
 }
 
-/// Why a try failed.
+/// Why an attempt failed.
 enum Failure {
-    /// Nobody is there.
-    Absent(anyhow::Error),
-    /// It was not taken now, and may be after this time, if the receiver names one.
+    /// The connection failed.
+    Unreachable(anyhow::Error),
+    /// The request was not accepted. It can be retried, after the given time if there is one.
     Throttled(anyhow::Error, Option<Duration>),
-    /// The same, but it may have been taken.
-    Passing(anyhow::Error, Option<Duration>),
+    /// Like `Throttled`, but the request may have been accepted.
+    Transient(anyhow::Error, Option<Duration>),
     /// The receiver has these or newer samples of a series.
     OutOfOrder(anyhow::Error),
-    Final(anyhow::Error),
+    Permanent(anyhow::Error),
 }
 
 impl Receiver {
-    /// At this URL, as a file in the form of Prometheus's `http_config` says.
+    /// A receiver at `url`. `config` is a file in the format of Prometheus's `http_config`.
     pub(super) fn new(url: &str, config: Option<&Path>, timeout: Duration) -> anyhow::Result<Receiver> {
         let (config, folder) = match config {
             None => (HttpConfig::default(), Path::new("")),
@@ -69,11 +69,12 @@ impl Receiver {
         })
     }
 
-    /// Sends a `prometheus.WriteRequest`. `in_doubt` says whether the receiver may have it already, and is set by a try
-    /// that leaves that open. Prometheus refuses what it gets twice as out of order: that answer gives `false` then.
+    /// Sends a `prometheus.WriteRequest`. `in_doubt` says whether the receiver may already have it, and is set by an
+    /// attempt with an unknown outcome. Prometheus rejects a repeated request as out of order; in that case this
+    /// returns `false`.
     pub(super) async fn send(&mut self, request: &[u8], in_doubt: &mut bool) -> anyhow::Result<bool> {
         let body = Bytes::from(snap::raw::Encoder::new().compress_vec(request)?);
-        let (mut pause, mut tries) = (FIRST_PAUSE, 1);
+        let (mut pause, mut attempts) = (FIRST_PAUSE, 1);
         loop {
             let (error, wait) = match self.post(body.clone()).await {
                 Ok(()) => {
@@ -81,22 +82,22 @@ impl Receiver {
                     return Ok(true);
                 }
                 Err(Failure::OutOfOrder(_)) if *in_doubt => return Ok(false),
-                Err(Failure::Absent(error)) if self.known => (error, None),
-                Err(Failure::Absent(error) | Failure::OutOfOrder(error) | Failure::Final(error)) => {
+                Err(Failure::Unreachable(error)) if self.known => (error, None),
+                Err(Failure::Unreachable(error) | Failure::OutOfOrder(error) | Failure::Permanent(error)) => {
                     return Err(error);
                 }
                 Err(Failure::Throttled(error, wait)) => (error, wait),
-                Err(Failure::Passing(error, wait)) => {
+                Err(Failure::Transient(error, wait)) => {
                     *in_doubt = true;
                     (error, wait)
                 }
             };
-            if tries == TRIES {
-                return Err(error).with_context(|| format!("{TRIES} tries"));
+            if attempts == MAX_ATTEMPTS {
+                return Err(error).with_context(|| format!("failed after {MAX_ATTEMPTS} attempts"));
             }
             warn(format_args!("{error:#}; trying again"));
             tokio::time::sleep(pause.max(wait.unwrap_or_default().min(LONGEST_WAIT))).await;
-            (pause, tries) = (LONGEST_PAUSE.min(pause * 2), tries + 1);
+            (pause, attempts) = (LONGEST_PAUSE.min(pause * 2), attempts + 1);
         }
     }
 
@@ -116,15 +117,20 @@ impl Receiver {
             max_answer_bytes: MAX_ANSWER_BYTES,
         };
         let response = self.client.send(request).await.map_err(|error| match &error {
-            Error::Connect { .. } => Failure::Absent(error.into()),
-            _ if error.is_passing() => Failure::Passing(error.into(), None),
-            _ => Failure::Final(error.into()),
+            Error::Connect { .. } => Failure::Unreachable(error.into()),
+            _ if error.is_passing() => Failure::Transient(error.into(), None),
+            _ => Failure::Permanent(error.into()),
         })?;
         if response.status.is_success() {
             return Ok(());
         }
-        let said = String::from_utf8_lossy(&response.body);
-        let answer = format!("{} answered {}: {:.1000}", self.url, response.status, said.trim());
+        let message = String::from_utf8_lossy(&response.body);
+        let answer = format!(
+            "{} answered {}: {:.1000}",
+            self.url,
+            response.status,
+            message.trim()
+        );
         let answer = answer.trim_end_matches(": ").to_owned();
         let seconds = response
             .headers
@@ -134,18 +140,19 @@ impl Receiver {
         let behind = || anyhow::anyhow!("{answer}\n{BEHIND}");
         Err(match response.status.as_u16() {
             408 | 429 => Failure::Throttled(anyhow::Error::msg(answer), wait),
-            500.. => Failure::Passing(anyhow::Error::msg(answer), wait),
-            _ if is_out_of_order(response.status, &said) => Failure::OutOfOrder(behind()),
-            400 if said.contains("out of bounds") || said.contains("too old sample") => {
-                Failure::Final(behind())
+            500.. => Failure::Transient(anyhow::Error::msg(answer), wait),
+            _ if is_out_of_order(response.status, &message) => Failure::OutOfOrder(behind()),
+            400 if message.contains("out of bounds") || message.contains("too old sample") => {
+                Failure::Permanent(behind())
             }
-            _ => Failure::Final(anyhow::Error::msg(answer)),
+            _ => Failure::Permanent(anyhow::Error::msg(answer)),
         })
     }
 }
 
-/// In the words of Prometheus, Thanos and Mimir. Quorate takes the same samples twice, and has other words.
-fn is_out_of_order(status: StatusCode, said: &str) -> bool {
+/// Recognises the messages of Prometheus, Thanos and Mimir. Quorate accepts repeated samples, and words its errors
+/// differently.
+fn is_out_of_order(status: StatusCode, message: &str) -> bool {
     [StatusCode::BAD_REQUEST, StatusCode::CONFLICT].contains(&status)
-        && (said.contains("out of order") || said.contains("sample-out-of-order"))
+        && (message.contains("out of order") || message.contains("sample-out-of-order"))
 }

@@ -11,16 +11,17 @@ use quorate_client::{Exemplar, Histogram, LabelSet, MetricMetadata, SeriesData};
 const REQUEST_SAMPLES: u64 = 10_000;
 /// Bytes after which a request is sent however few samples it has.
 const REQUEST_BYTES: usize = 1 << 20;
-/// The most numbers in a run, and the most native histograms: one may hold thousands of buckets.
+/// The most floats in a run. Runs of native histograms are shorter, because one may have thousands of buckets.
 const RUN_NUMBERS: usize = 5_000;
 const RUN_HISTOGRAMS: usize = 50;
 
-/// A `prometheus.WriteRequest` in the making.
+/// A `prometheus.WriteRequest` that is being built.
 #[derive(Default)]
 pub(super) struct Body {
     pub(super) bytes: Vec<u8>,
     pub(super) samples: u64,
-    /// Where the series with several samples lie in `bytes`. Prometheus takes a single sample a second time.
+    /// The ranges in `bytes` of series with several samples. Prometheus accepts a single sample again, so those are no
+    /// use as probes.
     long_series: Vec<Range<usize>>,
 }
 
@@ -69,7 +70,8 @@ impl Body {
         }
     }
 
-    /// Requests with its first and its last series alone, which a Prometheus refuses if it has taken the whole.
+    /// Requests with only the first or the last series. Prometheus rejects them if it has already accepted the whole
+    /// request.
     pub(super) fn probes(&self) -> impl Iterator<Item = &[u8]> {
         let mut series = self.long_series.iter();
         let ends = series.next().into_iter().chain(series.next_back());
@@ -104,8 +106,9 @@ impl Run<'_> {
     }
 }
 
-/// The samples in time order. Prometheus 2 stores what a request has kind by kind, and drops what is out of order
-/// then. It takes an empty float histogram, such as a stale marker, for one of integers, so those are a kind too.
+/// Splits a series into runs in time order. Prometheus 2 stores a request's samples type by type, and then drops those
+/// that are out of order. It treats an empty float histogram, such as a stale marker, as an integer histogram, so those
+/// form runs of their own.
 pub(super) fn runs(series: &SeriesData) -> impl Iterator<Item = Run<'_>> {
     let (mut timestamps_ms, mut values) = (&series.timestamps_ms[..], &series.values[..]);
     let mut histograms = &series.histograms[..];

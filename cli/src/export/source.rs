@@ -1,4 +1,4 @@
-//! What an export asks of the cluster. Each answer is taken whole, so no query waits for where the samples go.
+//! The queries of an export. Each response is read completely, so that a slow destination never holds a query open.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -12,10 +12,10 @@ use super::openmetrics::{Exemplars, quoted};
 use super::pieces::{PIECE_BYTES, Piece, Plan};
 use crate::import::progress::warn;
 
-/// A Prometheus takes nothing that is more than this behind its newest sample.
+/// Prometheus rejects samples that are more than this older than its newest one.
 const HOUR_MS: i64 = 3_600_000;
-/// Queries in a row that may fail before the export does.
-const TRIES: u32 = 8;
+/// The number of consecutive failed queries after which the export fails.
+const MAX_ATTEMPTS: u32 = 8;
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 /// Selects the series that hold the start timestamps of others.
 pub(super) const START_TIMESTAMPS: &str = "__start_timestamp__=\"ms\"";
@@ -33,7 +33,7 @@ pub(super) fn hour_around(time_ms: i64) -> RangeInclusive<i64> {
     hours_from(time_ms - time_ms.rem_euclid(HOUR_MS), 1, i64::MAX)
 }
 
-/// From a time to the end of so many hours, its own included, or to `end_ms`.
+/// The range from `start_ms` to the end of `hours` whole hours, counting its own, but at most to `end_ms`.
 fn hours_from(start_ms: i64, hours: i64, end_ms: i64) -> RangeInclusive<i64> {
     start_ms..=end_ms.min((start_ms.div_euclid(HOUR_MS) + hours) * HOUR_MS - 1)
 }
@@ -53,7 +53,8 @@ impl Source {
         })
     }
 
-    /// The first hour among these times that may have samples, with its metrics. Steps double over what is empty.
+    /// Finds the first hour in the range that may have samples, and its metrics. The step doubles while ranges are
+    /// empty.
     pub(super) async fn first_hour(
         &self,
         times_ms: RangeInclusive<i64>,
@@ -61,18 +62,18 @@ impl Source {
         let (mut start_ms, end_ms) = times_ms.into_inner();
         let (mut hours, mut is_near, mut failures) = (1, false, Failures::default());
         while start_ms <= end_ms {
-            let asked_ms = hours_from(start_ms, hours, end_ms);
-            match self.ask_metrics(&asked_ms, "").await {
+            let range_ms = hours_from(start_ms, hours, end_ms);
+            match self.query_metrics(&range_ms, "").await {
                 Ok(metrics) if metrics.is_empty() => {
-                    start_ms = asked_ms.end() + 1;
+                    start_ms = range_ms.end() + 1;
                     is_near &= hours > 1;
                     hours = if is_near { hours / 2 } else { hours * 2 };
                     failures = Failures::default();
                 }
-                Ok(metrics) if hours == 1 => return Ok(Some((asked_ms, metrics))),
+                Ok(metrics) if hours == 1 => return Ok(Some((range_ms, metrics))),
                 Ok(_) => (hours, is_near) = (hours / 2, true),
                 Err(error) => {
-                    failures.forgive(error, hours > 1).await?;
+                    failures.retry(error, hours > 1).await?;
                     hours = (hours / 2).max(1);
                 }
             }
@@ -90,14 +91,14 @@ impl Source {
         let (mut hours, mut failures) = ((end_ms - start_ms) / HOUR_MS + 2, Failures::default());
         let mut metrics = BTreeSet::new();
         while start_ms <= end_ms {
-            let asked_ms = hours_from(start_ms, hours, end_ms);
-            match self.ask_metrics(&asked_ms, more).await {
+            let range_ms = hours_from(start_ms, hours, end_ms);
+            match self.query_metrics(&range_ms, more).await {
                 Ok(found) => {
                     metrics.extend(found);
-                    (start_ms, failures) = (asked_ms.end() + 1, Failures::default());
+                    (start_ms, failures) = (range_ms.end() + 1, Failures::default());
                 }
                 Err(error) => {
-                    failures.forgive(error, hours > 1).await?;
+                    failures.retry(error, hours > 1).await?;
                     hours = (hours / 2).max(1);
                 }
             }
@@ -105,7 +106,7 @@ impl Source {
         Ok(metrics.into_iter().collect())
     }
 
-    async fn ask_metrics(
+    async fn query_metrics(
         &self,
         times_ms: &RangeInclusive<i64>,
         more: &str,
@@ -113,7 +114,7 @@ impl Source {
         let options = LabelOptions {
             matches: self.selectors(more).collect(),
             start_ms: *times_ms.start(),
-            end_ms: asked_end(*times_ms.end()),
+            end_ms: query_end(*times_ms.end()),
             read: self.read,
             ..LabelOptions::default()
         };
@@ -124,20 +125,20 @@ impl Source {
     pub(super) async fn next(&self, plan: &mut Plan) -> anyhow::Result<Option<(Piece, Vec<SeriesData>)>> {
         let mut failures = Failures::default();
         while let Some(piece) = plan.next() {
-            let most_bytes = if piece.can_be_cut() {
+            let max_bytes = if piece.can_be_cut() {
                 PIECE_BYTES
             } else {
                 f64::INFINITY
             };
-            match self.read(&piece, most_bytes).await {
+            match self.read(&piece, max_bytes).await {
                 Ok(Some(found)) => {
                     plan.done(&piece, &found);
                     return Ok(Some((piece, found)));
                 }
                 Ok(None) => {}
                 Err(error) => {
-                    let forgiven = failures.forgive(error, piece.can_be_cut()).await;
-                    forgiven.with_context(|| describe(&piece))?;
+                    let retried = failures.retry(error, piece.can_be_cut()).await;
+                    retried.with_context(|| describe(&piece))?;
                 }
             }
             plan.too_large(&piece);
@@ -145,25 +146,25 @@ impl Source {
         Ok(None)
     }
 
-    /// Reads a piece that an earlier run could read.
+    /// Reads a piece again that an earlier run has read.
     pub(super) async fn again(&self, piece: &Piece) -> anyhow::Result<Vec<SeriesData>> {
         let mut failures = Failures::default();
         loop {
             match self.read(piece, f64::INFINITY).await {
                 Ok(found) => return Ok(found.unwrap_or_default()),
                 Err(error) => failures
-                    .forgive(error, false)
+                    .retry(error, false)
                     .await
                     .with_context(|| describe(piece))?,
             }
         }
     }
 
-    /// `None` if it takes more than `most_bytes`.
-    async fn read(&self, piece: &Piece, most_bytes: f64) -> Result<Option<Vec<SeriesData>>, ClientError> {
+    /// `None` if it takes more than `max_bytes`.
+    async fn read(&self, piece: &Piece, max_bytes: f64) -> Result<Option<Vec<SeriesData>>, ClientError> {
         let (mut all, mut bytes) = (Vec::new(), 0.0);
         for selector in self.selectors(&any_of(&piece.metrics)) {
-            let end_ms = asked_end(piece.end_ms);
+            let end_ms = query_end(piece.end_ms);
             let mut stream = self
                 .client
                 .read_stream(&selector, piece.start_ms, end_ms, self.read)
@@ -176,7 +177,7 @@ impl Source {
                     .histograms
                     .retain(|histogram| histogram.timestamp <= piece.end_ms);
                 bytes += piece.bytes_of(&series);
-                if bytes > most_bytes {
+                if bytes > max_bytes {
                     return Ok(None);
                 }
                 match found.last_mut() {
@@ -199,15 +200,15 @@ impl Source {
     /// All exemplars at these times. `max_exemplars_per_shard` bounds them.
     pub(super) async fn exemplars(&self, times_ms: &RangeInclusive<i64>) -> anyhow::Result<Exemplars> {
         let failure = "can't read the exemplars";
-        match self.ask_exemplars(times_ms, "").await {
-            // Those of many shards are more than a client takes in one answer.
+        match self.query_exemplars(times_ms, "").await {
+            // The exemplars of many shards can exceed the client's message size, so fall back to one metric at a time.
             Err(ClientError::Protocol { .. }) => {}
             answer => return answer.context(failure),
         }
         let mut all = Exemplars::new();
         for metric in self.metrics(times_ms.clone(), "").await? {
             all.extend(
-                self.ask_exemplars(times_ms, &any_of(&[metric]))
+                self.query_exemplars(times_ms, &any_of(&[metric]))
                     .await
                     .context(failure)?,
             );
@@ -215,7 +216,7 @@ impl Source {
         Ok(all)
     }
 
-    async fn ask_exemplars(
+    async fn query_exemplars(
         &self,
         times_ms: &RangeInclusive<i64>,
         more: &str,
@@ -225,7 +226,7 @@ impl Source {
             let found = self.client.exemplars(
                 &selector,
                 *times_ms.start(),
-                asked_end(*times_ms.end()),
+                query_end(*times_ms.end()),
                 self.read,
             );
             let found = found.await?;
@@ -238,7 +239,7 @@ impl Source {
         Ok(all)
     }
 
-    /// Whether start timestamps are asked for as series.
+    /// Whether the selectors explicitly select start timestamp series.
     pub(super) fn selects_start_timestamps(&self) -> bool {
         self.selectors
             .iter()
@@ -253,8 +254,8 @@ impl Source {
     }
 }
 
-/// To a node, an end of 0 means that there is none.
-fn asked_end(end_ms: i64) -> i64 {
+/// A node treats an end of 0 as unbounded.
+fn query_end(end_ms: i64) -> i64 {
     if end_ms == 0 { 1 } else { end_ms }
 }
 
@@ -268,17 +269,17 @@ fn describe(piece: &Piece) -> String {
 struct Failures(u32);
 
 impl Failures {
-    /// Returns when the query is to be tried again, for less if it `can_be_cut`.
-    async fn forgive(&mut self, error: ClientError, can_be_cut: bool) -> anyhow::Result<()> {
+    /// Returns `Ok` if the query should be retried, with a smaller piece if it `can_be_cut`.
+    async fn retry(&mut self, error: ClientError, can_be_cut: bool) -> anyhow::Result<()> {
         if error.code() == Some(ErrorCode::QueryLimit) {
             anyhow::ensure!(
                 can_be_cut,
-                "{error}; export these series in several parts, by --match"
+                "{error}; export these series in several parts with --match"
             );
             return Ok(());
         }
         self.0 += 1;
-        if !error.is_retryable() || self.0 == TRIES {
+        if !error.is_retryable() || self.0 == MAX_ATTEMPTS {
             return Err(error.into());
         }
         warn(format_args!("{error}; trying again"));
@@ -287,7 +288,7 @@ impl Failures {
     }
 }
 
-/// The matchers of a selector, as they stand in braces.
+/// The matchers of a selector, without the braces.
 fn matchers_of(selector: &str) -> anyhow::Result<String> {
     let matchers = quorate_query::parse_selector(selector)
         .map_err(|error| anyhow::anyhow!("--match {selector}: {error}"))?;
@@ -302,7 +303,7 @@ fn matchers_of(selector: &str) -> anyhow::Result<String> {
     Ok(matchers.iter().map(text).collect::<Vec<_>>().join(","))
 }
 
-/// The matcher of these metrics.
+/// A matcher that selects exactly these metrics.
 fn any_of(metrics: &[String]) -> String {
     if let [metric] = metrics {
         return format!("__name__={}", quoted(metric));

@@ -1,7 +1,9 @@
-//! An export by remote write: hour by hour, since a Prometheus takes nothing that is further behind its newest sample.
+//! Export by remote write. It proceeds hour by hour, because Prometheus rejects samples that are further behind its
+//! newest one.
 //!
-//! Prometheus refuses a request that it gets twice. So the position is saved before each request, with the series at
-//! which that ends. A later run ends a request there too, so that a refusal covers nothing that is new to the receiver.
+//! Prometheus also rejects a request that it receives twice. The position is therefore saved before each request, with
+//! the request's last series. A resumed run ends a request at the same series, so that a rejection covers no samples
+//! that are new to the receiver.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
@@ -21,44 +23,44 @@ use super::source::hour_around;
 use crate::import::progress::warn;
 use crate::table::counted;
 
-/// How far an export is.
+/// The progress of an export.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Position {
-    /// The piece that is being sent. All before it have arrived.
+    /// The piece that is being sent. All earlier pieces have been delivered.
     piece: Option<Piece>,
-    /// The last round and series of it that have arrived.
-    sent: Option<SavedPlace>,
-    /// The last that may have arrived, if that is a later one.
-    in_doubt: Option<SavedPlace>,
+    /// The last round and series of that piece that were delivered.
+    sent: Option<SavedCursor>,
+    /// The last round and series that may have been delivered, if later than `sent`.
+    in_doubt: Option<SavedCursor>,
 }
 
 /// A round, and the labels of a series in it.
-type Place<'a> = (usize, &'a LabelSet);
-type SavedPlace = (usize, Vec<(String, String)>);
+type Cursor<'a> = (usize, &'a LabelSet);
+type SavedCursor = (usize, Vec<(String, String)>);
 
-fn saved((round, labels): Place<'_>) -> SavedPlace {
+fn saved((round, labels): Cursor<'_>) -> SavedCursor {
     let labels = labels
         .iter()
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
     (round, labels.collect())
 }
 
-/// Whether a place is not behind a saved one.
-fn is_within((round, labels): Place<'_>, end: Option<&SavedPlace>) -> bool {
+/// Whether a cursor is at or before a saved one.
+fn is_within((round, labels): Cursor<'_>, end: Option<&SavedCursor>) -> bool {
     end.is_some_and(|(last_round, last)| (round, labels) <= (*last_round, &LabelSet::from_iter(last.clone())))
 }
 
 struct Export<'a> {
     job: &'a mut Job<Position>,
     receiver: Receiver,
-    /// What is not sent yet.
+    /// The exemplars that have not been sent yet.
     exemplars: Exemplars,
     metadata: HashMap<String, MetricMetadata>,
     /// Families whose metadata this run has sent.
     described: HashSet<String>,
 }
 
-/// Sends everything, from where the job is.
+/// Sends everything from the job's position on.
 pub(super) async fn export(job: &mut Job<Position>, receiver: Receiver) -> anyhow::Result<()> {
     let metadata = job.source.client.metadata(job.source.read).await;
     let mut export = Export {
@@ -73,7 +75,7 @@ pub(super) async fn export(job: &mut Job<Position>, receiver: Receiver) -> anyho
     match &job.state.position {
         _ if sent.is_ok() => {}
         Position { in_doubt: None, .. } if job.state.samples == 0 => job.forget(),
-        // What is in memory is more exact than what was saved before the last request.
+        // The state in memory is more precise than the one saved before the last request.
         _ => job.save()?,
     }
     sent
@@ -84,7 +86,7 @@ impl Export<'_> {
         let (mut next_ms, end_ms) = self.job.times_ms().into_inner();
         let mut plan = Plan::default();
         if let Some(piece) = self.job.state.position.piece.clone() {
-            self.job.say_resumed(&show_time_ms(piece.start_ms));
+            self.job.note_resumed(&show_time_ms(piece.start_ms));
             let found = self.job.source.again(&piece).await?;
             self.piece(&piece, &found).await?;
             let hour_ms = self.hour_of(&piece);
@@ -119,7 +121,7 @@ impl Export<'_> {
         first_ms.max(start_ms)..=last_ms.min(end_ms)
     }
 
-    /// Sends what is left of a piece, in rounds: each has the next run of every series, and requests of its own.
+    /// Sends the rest of a piece in rounds. Each round has the next run of every series, and its own requests.
     async fn piece(&mut self, piece: &Piece, found: &[SeriesData]) -> anyhow::Result<()> {
         self.describe(&piece.metrics).await?;
         let sent = self.job.state.position.sent.clone();
@@ -161,7 +163,7 @@ impl Export<'_> {
         Ok(())
     }
 
-    async fn send(&mut self, piece: &Piece, body: Body, last: Place<'_>) -> anyhow::Result<()> {
+    async fn send(&mut self, piece: &Piece, body: Body, last: Cursor<'_>) -> anyhow::Result<()> {
         let earlier = self.job.state.position.in_doubt.clone();
         let mut in_doubt = earlier.is_some();
         self.job
@@ -170,12 +172,12 @@ impl Export<'_> {
             .in_doubt
             .get_or_insert_with(|| saved(last));
         self.job.save()?;
-        let taken = self.receiver.send(&body.bytes, &mut in_doubt).await;
-        if taken.is_ok() || !in_doubt {
+        let accepted = self.receiver.send(&body.bytes, &mut in_doubt).await;
+        if accepted.is_ok() || !in_doubt {
             self.job.state.position.in_doubt = earlier;
         }
         let at = show_time_ms(piece.start_ms);
-        if !taken.with_context(|| format!("can't send the samples from {at} on"))? {
+        if !accepted.with_context(|| format!("can't send the samples from {at} on"))? {
             self.check_arrival(&body)
                 .await
                 .with_context(|| format!("can't send the samples from {at} on"))?;
@@ -195,7 +197,8 @@ impl Export<'_> {
         Ok(())
     }
 
-    /// Fails if a request that was refused as out of order can't have arrived before: the receiver takes a part of it.
+    /// Fails if the receiver accepts part of a request that it rejected as out of order: then the request was not a
+    /// repeat.
     async fn check_arrival(&mut self, body: &Body) -> anyhow::Result<()> {
         for probe in body.probes() {
             if self.receiver.send(probe, &mut true).await? {
@@ -212,12 +215,12 @@ impl Export<'_> {
     /// Sends the metadata of the metrics that are new to this run.
     async fn describe(&mut self, metrics: &[String]) -> anyhow::Result<()> {
         let mut body = Body::default();
-        for about in metrics
+        for meta in metrics
             .iter()
             .filter_map(|metric| described(metric, &self.metadata))
         {
-            if self.described.insert(about.metric_family_name.clone()) {
-                body.push_metadata(about);
+            if self.described.insert(meta.metric_family_name.clone()) {
+                body.push_metadata(meta);
             }
         }
         self.send_extras(body).await.context("can't send metadata")
@@ -248,8 +251,8 @@ impl Export<'_> {
     }
 }
 
-/// Takes the exemplars of a series up to a time. They go with its samples: Prometheus drops those of a series that it
-/// doesn't have in memory.
+/// Removes and returns a series' exemplars up to a time. They are sent with its samples, because Prometheus drops
+/// exemplars of series that are not in its head.
 fn due(exemplars: &mut Exemplars, labels: &LabelSet, until_ms: i64) -> Vec<Exemplar> {
     let Some(waiting) = exemplars.get_mut(labels) else {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! An export as OpenMetrics text: family by family, as the format wants it.
+//! Export as OpenMetrics text, one family at a time as the format requires.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs::File;
@@ -14,17 +14,17 @@ use super::job::Job;
 use super::openmetrics::{Writer, Written};
 use super::pieces::{Piece, Plan};
 
-/// So much of the end of a file tells whether it is still the one that was written.
+/// How much of a file's end is hashed to check that it is still the same file.
 const TAIL_BYTES: u64 = 64 << 10;
 
-/// How far an export is.
+/// The progress of an export.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Position {
-    /// Metrics of which everything is written.
+    /// The metrics that are completely written.
     done: BTreeSet<String>,
     /// The last piece that is written.
     last: Option<Piece>,
-    /// The length of the file behind it, and XXH3 of its tail.
+    /// The length of the file after that piece, and the XXH3 of its tail.
     bytes: u64,
     tail: u64,
     pub(super) written: Written,
@@ -36,7 +36,7 @@ impl Position {
         tail_of(file, self.bytes).is_ok_and(|tail| tail == self.tail)
     }
 
-    /// Cuts off what a file has beyond.
+    /// Truncates the file to this position.
     pub(super) fn go_to(&self, mut file: &File) -> std::io::Result<()> {
         file.set_len(self.bytes)?;
         file.seek(SeekFrom::End(0)).map(drop)
@@ -50,8 +50,8 @@ fn tail_of(file: &File, bytes: u64) -> std::io::Result<u64> {
     Ok(xxh3_64(&tail))
 }
 
-/// Writes everything, from where the job is. If `out` is a `file`, the position is saved after each piece.
-/// Returns how many exemplars are left out.
+/// Writes everything from the job's position on. If `out` is a `file`, the position is saved after each piece. Returns
+/// the number of skipped exemplars.
 pub(super) async fn export(
     job: &mut Job<Position>,
     out: impl Write,
@@ -76,7 +76,7 @@ pub(super) async fn export(
         .filter(|metric| !position.done.contains(*metric));
     plan.begin(left.cloned().collect(), &times_ms);
     if let Some(last) = &position.last {
-        job.say_resumed(&format!("byte {}", position.bytes));
+        job.note_resumed(&format!("byte {}", position.bytes));
         plan.resume_after(last);
         for (labels, waiting) in &mut exemplars {
             if labels.metric_name() == last.metrics.first().map(String::as_str) {

@@ -21,11 +21,11 @@ const TOMBSTONES_MAGIC: u32 = 0x0130_BA30;
 const TOC_BYTES: u64 = 6 * 8 + 4;
 /// Series entries begin at multiples of it, and are referred to by the multiple.
 const SERIES_ALIGNMENT: u64 = 16;
-/// Most bytes of one series entry or chunk: far more than there can be.
+/// The size limit of a series entry or chunk, far above any real one.
 const MAX_ENTRY_BYTES: u64 = 64 << 20;
 const ENCODING_XOR: u8 = 1;
 
-/// What `meta.json` says of a block.
+/// A block's `meta.json`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct BlockMeta {
@@ -46,7 +46,8 @@ struct ThanosMeta {
 }
 
 impl BlockMeta {
-    /// Gives a series the block's external labels that it lacks. Without them, the series of several servers would be one.
+    /// Adds the block's external labels that a series lacks. Without them, the series of different servers would be
+    /// merged.
     pub(super) fn add_external_labels(&self, labels: &mut Vec<(String, String)>) {
         // Mimir keeps the tenant and the compactor's shard in labels of this kind.
         for (name, value) in self
@@ -80,12 +81,12 @@ pub(super) struct BlockSeries {
     pub(super) histograms: Vec<Histogram>,
 }
 
-/// What is in a data directory.
+/// The blocks of a data directory.
 #[derive(Debug, Default)]
 pub(super) struct Found {
     /// In order of time.
     pub(super) blocks: Vec<(PathBuf, BlockMeta)>,
-    /// Blocks of which not even `meta.json` can be read, and why.
+    /// Blocks whose `meta.json` can't be read, with the error.
     pub(super) damaged: Vec<(PathBuf, anyhow::Error)>,
 }
 
@@ -100,7 +101,7 @@ pub(super) fn find(directory: &Path) -> anyhow::Result<Found> {
         std::fs::read_dir(directory).with_context(|| format!("can't read {}", directory.display()))?;
     for entry in entries {
         let path = entry?.path();
-        // Anything else is the log, the head or a leftover of an interrupted compaction.
+        // Anything else is the WAL, the head or a leftover of an interrupted compaction.
         let name = path
             .file_name()
             .and_then(|name| name.to_str())
@@ -128,7 +129,7 @@ impl Found {
 fn read_meta(file: &Path) -> anyhow::Result<BlockMeta> {
     let text = std::fs::read(file).context("can't read its meta.json")?;
     ensure!(!text.is_empty(), "its meta.json is empty");
-    serde_json::from_slice(&text).context("its meta.json is none of a block")
+    serde_json::from_slice(&text).context("its meta.json is not valid block metadata")
 }
 
 /// Reads the series of one block, in the order of its index.
@@ -166,9 +167,9 @@ impl Block {
 
     /// Replaces `out` by the next series; `false` at the end.
     pub(super) fn next(&mut self, out: &mut BlockSeries) -> anyhow::Result<bool> {
-        let place = self.at;
+        let position = self.at;
         self.next_entry(out)
-            .with_context(|| format!("the series at offset {place} of the index"))
+            .with_context(|| format!("the series at offset {position} of the index"))
     }
 
     fn next_entry(&mut self, out: &mut BlockSeries) -> anyhow::Result<bool> {
@@ -184,7 +185,7 @@ impl Block {
         self.entry.resize(length as usize + 4, 0);
         self.series.read_exact(&mut self.entry)?;
         self.at += length + 4;
-        let (body, crc) = self.entry.split_last_chunk::<4>().context("it is cut short")?;
+        let (body, crc) = self.entry.split_last_chunk::<4>().context("it is truncated")?;
         check(body, u32::from_be_bytes(*crc))?;
         let mut cursor = Cursor(body);
         out.labels.clear();
@@ -198,7 +199,7 @@ impl Block {
         let mut chunk_ref = 0u64;
         let mut previous_ms = 0i64;
         for number in 0..cursor.uvarint()? {
-            // The first by itself, the others by their distance from the one before.
+            // The first chunk's values are absolute, and the others are deltas.
             let (min_ms, length_ms) = match number {
                 0 => (cursor.varint()?, cursor.uvarint()?),
                 _ => (
@@ -243,7 +244,7 @@ fn open_index(file: File) -> anyhow::Result<(File, Symbols, u64, u64)> {
     let mut head = [0; 5];
     file.read_exact_at(&mut head, 0)?;
     let mut cursor = Cursor(&head);
-    ensure!(cursor.u32()? == INDEX_MAGIC, "it is no index");
+    ensure!(cursor.u32()? == INDEX_MAGIC, "it is not an index");
     let version = cursor.u8()?;
     ensure!(
         version == 2,
@@ -275,14 +276,14 @@ struct Symbols {
 }
 
 impl Symbols {
-    fn read(file: &File, offset: u64, most: u64) -> anyhow::Result<Symbols> {
+    fn read(file: &File, offset: u64, max: u64) -> anyhow::Result<Symbols> {
         let mut head = [0; 4];
         file.read_exact_at(&mut head, offset)?;
         let length = u64::from(u32::from_be_bytes(head));
-        ensure!(length + 8 <= most, "it claims to have {length} bytes");
+        ensure!(length + 8 <= max, "it claims to have {length} bytes");
         let mut bytes = vec![0; length as usize + 4];
         file.read_exact_at(&mut bytes, offset + 4)?;
-        let (body, crc) = bytes.split_last_chunk::<4>().context("it is cut short")?;
+        let (body, crc) = bytes.split_last_chunk::<4>().context("it is truncated")?;
         check(body, u32::from_be_bytes(*crc))?;
         let mut cursor = Cursor(body);
         let count = cursor.u32()?;
@@ -297,8 +298,8 @@ impl Symbols {
     }
 
     fn get(&self, number: u64) -> anyhow::Result<&str> {
-        let place = usize::try_from(number).ok().and_then(|at| self.places.get(at));
-        let (from, to) = place.with_context(|| format!("there is no symbol {number}"))?;
+        let position = usize::try_from(number).ok().and_then(|at| self.places.get(at));
+        let (from, to) = position.with_context(|| format!("there is no symbol {number}"))?;
         let bytes = self.bytes.get(*from as usize..*to as usize).unwrap_or_default();
         Ok(std::str::from_utf8(bytes)?)
     }
@@ -317,7 +318,7 @@ fn open_segments(directory: &Path) -> anyhow::Result<Vec<File>> {
         let magic = head.first_chunk::<4>().copied().map(u32::from_be_bytes);
         ensure!(
             readable.is_ok() && magic == Some(CHUNKS_MAGIC) && head[4] == 1,
-            "{} is no segment of chunks",
+            "{} is not a chunk segment",
             path.display()
         );
         segments.push(segment);
@@ -345,8 +346,8 @@ fn read_chunk(
         read = read_up_to(file, buffer, offset)?;
     }
     let bytes = buffer.get(head..whole.min(read)).unwrap_or_default();
-    ensure!(bytes.len() == whole - head, "it is cut short");
-    let (body, crc) = bytes.split_last_chunk::<4>().context("it is cut short")?;
+    ensure!(bytes.len() == whole - head, "it is truncated");
+    let (body, crc) = bytes.split_last_chunk::<4>().context("it is truncated")?;
     check(body, u32::from_be_bytes(*crc))?;
     match body.split_first() {
         Some((&ENCODING_XOR, data)) => xor::decode(data, &mut out.samples),
@@ -369,7 +370,7 @@ fn read_up_to(file: &File, buffer: &mut [u8], offset: u64) -> anyhow::Result<usi
     Ok(read)
 }
 
-/// The windows that were deleted of each series.
+/// The deleted time ranges of each series.
 fn read_tombstones(path: &Path) -> anyhow::Result<HashMap<u64, Vec<(i64, i64)>>> {
     let bytes = match std::fs::read(path) {
         Ok(bytes) => bytes,
@@ -381,10 +382,10 @@ fn read_tombstones(path: &Path) -> anyhow::Result<HashMap<u64, Vec<(i64, i64)>>>
 
 fn parse_tombstones(bytes: &[u8]) -> anyhow::Result<HashMap<u64, Vec<(i64, i64)>>> {
     let mut cursor = Cursor(bytes);
-    ensure!(cursor.u32()? == TOMBSTONES_MAGIC, "it begins with something else");
+    ensure!(cursor.u32()? == TOMBSTONES_MAGIC, "it has the wrong magic number");
     let version = cursor.u8()?;
     ensure!(version == 1, "it has the unknown version {version}");
-    let (body, crc) = cursor.0.split_last_chunk::<4>().context("it is cut short")?;
+    let (body, crc) = cursor.0.split_last_chunk::<4>().context("it is truncated")?;
     check(body, u32::from_be_bytes(*crc))?;
     let mut cursor = Cursor(body);
     let mut deleted: HashMap<u64, Vec<(i64, i64)>> = HashMap::new();
@@ -458,7 +459,7 @@ mod tests {
         assert!(format!("{error:#}").contains("index"), "{error:#}");
         std::fs::write(directory.path().join("index"), [0; 100]).unwrap();
         let error = Block::open(directory.path()).err().unwrap();
-        assert!(format!("{error:#}").contains("it is no index"), "{error:#}");
+        assert!(format!("{error:#}").contains("it is not an index"), "{error:#}");
     }
 
     #[test]

@@ -10,7 +10,7 @@ use super::{Import, SAVE_SAMPLES};
 use crate::print;
 
 impl Import {
-    /// A block that can't be read doesn't keep the others out, but fails the import in the end.
+    /// An unreadable block doesn't stop the import of the others, but makes it fail at the end.
     pub(super) async fn blocks(&mut self, directory: &Path) -> anyhow::Result<()> {
         let block::Found { blocks, mut damaged } = block::find(directory)?;
         let all = blocks.len() + damaged.len();
@@ -19,17 +19,17 @@ impl Import {
             && let Some(newest) = blocks.iter().map(|(_, meta)| meta.max_time).max()
         {
             print::note(format_args!(
-                "note: what Prometheus has stored after {} is in its log and is not imported; a snapshot \
+                "note: what Prometheus has stored after {} is in its WAL and is not imported; a snapshot \
                  (/api/v1/admin/tsdb/snapshot) has it in a block",
                 show_time_ms(newest)
             ));
         }
         // A block's end is exclusive.
-        let (blocks, unwanted): (Vec<_>, Vec<_>) = blocks.into_iter().partition(|(_, meta)| {
+        let (blocks, skipped): (Vec<_>, Vec<_>) = blocks.into_iter().partition(|(_, meta)| {
             meta.max_time > *self.wanted_ms.start() && meta.min_time <= *self.wanted_ms.end()
         });
-        let unwanted = unwanted.iter().map(|(_, meta)| meta.stats.num_samples);
-        self.unwanted = unwanted.fold(0, u64::saturating_add);
+        let skipped = skipped.iter().map(|(_, meta)| meta.stats.num_samples);
+        self.skipped = skipped.fold(0, u64::saturating_add);
         let left = blocks
             .iter()
             .filter(|(_, meta)| !self.state.blocks.contains(&meta.ulid));
@@ -44,7 +44,7 @@ impl Import {
             let refused = self.sender.totals.refused();
             let read = self.block(path, meta).await?;
             self.sender.drain().await?;
-            // The next run has to meet what was refused again: it stores that then, or fails for it.
+            // A block with rejected samples is not marked as done, so that the next run stores them or fails again.
             if read.is_ok() && self.sender.totals.refused() == refused {
                 self.state.blocks.insert(meta.ulid.clone());
             }
@@ -55,17 +55,14 @@ impl Import {
         if damaged.is_empty() {
             return Ok(());
         }
-        let mut text = format!(
-            "{} of {all} blocks can't be read, or not to their end",
-            damaged.len()
-        );
+        let mut text = format!("{} of {all} blocks can't be read, or only in part", damaged.len());
         for (path, error) in damaged {
             text.push_str(&format!("\n  {}: {error:#}", path.display()));
         }
         bail!(text)
     }
 
-    /// Sends what a block holds. The inner error is the block's.
+    /// Sends the samples of a block. The inner error means that the block is unreadable.
     async fn block(&mut self, path: &Path, meta: &BlockMeta) -> anyhow::Result<anyhow::Result<()>> {
         let mut block = match Block::open(path) {
             Ok(block) => block,
@@ -88,11 +85,11 @@ impl Import {
             series.samples.dedup_by_key(|(timestamp_ms, _)| *timestamp_ms);
             series.histograms.sort_by_key(|histogram| histogram.timestamp);
             series.histograms.dedup_by_key(|histogram| histogram.timestamp);
-            self.leave_out_unwanted(&mut series);
+            self.retain_wanted(&mut series);
             meta.add_external_labels(&mut series.labels);
             self.add(&series).await?;
             self.progress.show(&self.sender.totals);
-            if self.sender.totals.answered() >= self.saved + SAVE_SAMPLES {
+            if self.sender.totals.acknowledged() >= self.saved + SAVE_SAMPLES {
                 self.sender.drain().await?;
                 if self.sender.totals.refused() == refused {
                     self.state.done = number;
@@ -109,19 +106,19 @@ impl Import {
         })
     }
 
-    fn leave_out_unwanted(&mut self, series: &mut BlockSeries) {
+    fn retain_wanted(&mut self, series: &mut BlockSeries) {
         let BlockSeries {
             samples, histograms, ..
         } = series;
         let all = samples.len() + histograms.len();
         samples.retain(|(timestamp_ms, _)| self.wanted_ms.contains(timestamp_ms));
         histograms.retain(|histogram| self.wanted_ms.contains(&histogram.timestamp));
-        let unwanted = (all - samples.len() - histograms.len()) as u64;
-        self.unwanted = self.unwanted.saturating_add(unwanted);
-        self.progress.left_out += unwanted;
+        let skipped = (all - samples.len() - histograms.len()) as u64;
+        self.skipped = self.skipped.saturating_add(skipped);
+        self.progress.left_out += skipped;
     }
 
-    /// Sends the numbers and the histograms of a series in time order, as the cluster takes them.
+    /// Sends a series' floats and histograms interleaved in time order, as the cluster requires.
     async fn add(&mut self, series: &BlockSeries) -> anyhow::Result<()> {
         let (mut numbers, mut histograms) = (series.samples.as_slice(), series.histograms.as_slice());
         while !numbers.is_empty() || !histograms.is_empty() {

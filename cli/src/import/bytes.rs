@@ -8,7 +8,7 @@ pub(super) struct Cursor<'a>(pub(super) &'a [u8]);
 
 impl<'a> Cursor<'a> {
     pub(super) fn take(&mut self, length: usize) -> anyhow::Result<&'a [u8]> {
-        let (head, tail) = self.0.split_at_checked(length).context("it is cut short")?;
+        let (head, tail) = self.0.split_at_checked(length).context("it is truncated")?;
         self.0 = tail;
         Ok(head)
     }
@@ -26,7 +26,7 @@ impl<'a> Cursor<'a> {
     }
 
     fn array<const N: usize>(&mut self) -> anyhow::Result<[u8; N]> {
-        let (head, tail) = self.0.split_first_chunk::<N>().context("it is cut short")?;
+        let (head, tail) = self.0.split_first_chunk::<N>().context("it is truncated")?;
         self.0 = tail;
         Ok(*head)
     }

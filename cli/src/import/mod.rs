@@ -1,4 +1,4 @@
-//! `quorate import`: takes over what a Prometheus has stored.
+//! `quorate import`: imports Prometheus TSDB blocks and OpenMetrics text.
 
 mod bits;
 mod block;
@@ -28,42 +28,42 @@ use self::progress::Progress;
 use self::send::{Sender, Totals};
 use self::state::State;
 use super::connect::ConnectArgs;
-use crate::keeper::Keeper;
 use crate::print;
+use crate::state_file::StateFile;
 use crate::table::counted;
 use crate::time::parse_time;
 
 /// Samples after which the state is saved.
 const SAVE_SAMPLES: u64 = 500_000;
 
-/// Samples, and descriptions of metrics, that are gathered from a text before they are sent.
+/// How many samples and metadata entries are read from a text before they are sent.
 const GATHERED: usize = 100_000;
 
 /// Import samples from a Prometheus data directory or from OpenMetrics text
 ///
-/// Samples keep their times and exact values. They fill in the past of series that are being written, and never
-/// change a stored sample. What is older than the retention is refused, and the command fails: raise the retention
-/// first, with `quorate cluster limits set retention=90d`, or leave those samples out with --start.
-/// An interrupted import goes on where it was when the same command is run again, and importing something
-/// twice changes nothing.
+/// Samples keep their timestamps and exact values. They can backfill series that are being written, and never overwrite
+/// a stored sample. Samples older than the retention are rejected and make the command fail: raise the retention first,
+/// with `quorate cluster limits set retention=90d`, or skip them with --start.
+///
+/// An interrupted import resumes when you run the same command again. Importing the same data twice is harmless.
 #[derive(Debug, Args)]
 #[group(id = "source", required = true, multiple = false, args = ["prometheus_tsdb", "openmetrics"])]
 pub struct ImportArgs {
-    /// A Prometheus data directory, a snapshot of one, or a single block, native histograms included. The newest
-    /// hours are in Prometheus's log and not in a block yet: take a snapshot to have them too.
+    /// Import a Prometheus data directory, a snapshot of one, or a single block, including native histograms. The last
+    /// few hours are only in Prometheus's WAL; take a snapshot to include them.
     #[arg(long, value_name = "DIR")]
     prometheus_tsdb: Option<PathBuf>,
-    /// A file in the OpenMetrics text format, every sample with its time, or `-` for what is piped in, as in
-    /// `zcat old.om.gz | quorate import --openmetrics -`.
+    /// Import an OpenMetrics file in which every sample has a timestamp. `-` reads stdin, as in `zcat old.om.gz |
+    /// quorate import --openmetrics -`.
     #[arg(long, value_name = "FILE")]
     openmetrics: Option<PathBuf>,
-    /// Leave out what is before this time: RFC 3339, Unix seconds, or such as now-14d.
+    /// Skip samples before this time: RFC 3339, Unix seconds, or relative, such as now-14d.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     start: Option<i64>,
-    /// Leave out what is after this time, such as the moment when the cluster began to scrape the same targets.
+    /// Skip samples after this time, for example after the cluster started scraping the same targets.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     end: Option<i64>,
-    /// Where to note how far the import has come. Default: beside what is imported, or under ~/.local/state.
+    /// The file in which progress is saved for resuming. Default: next to the input, or under ~/.local/state.
     #[arg(long, value_name = "FILE")]
     state: Option<PathBuf>,
     #[command(flatten)]
@@ -74,15 +74,15 @@ pub struct ImportArgs {
 enum Source {
     /// A directory with blocks.
     Blocks(PathBuf),
-    /// A file, which can be read again from the middle.
+    /// A regular file, from which an import can be resumed.
     File(PathBuf),
-    /// What comes through a pipe, and can be read once.
+    /// A pipe, which can be read only once.
     Pipe(Box<dyn Read>),
 }
 
 /// Runs `quorate import`. Fails when any sample is refused.
 pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
-    // Before anything is asked of the cluster: what can't be read ends the command here.
+    // Check the input before connecting to the cluster.
     let source = match (&args.prometheus_tsdb, &args.openmetrics) {
         (Some(directory), _) => Source::Blocks(found(directory)?),
         (None, Some(file)) => text_source(file)?,
@@ -92,23 +92,23 @@ pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
     ensure!(!wanted_ms.is_empty(), "the end is before the start");
     let (client, cluster, tenant) = args.connect.identified().await?;
     let fresh = |path| State::new(&cluster, &tenant, path);
-    let (keeper, state) = match &source {
+    let (state_file, state) = match &source {
         Source::Blocks(path) | Source::File(path) => fresh(path).open(args.state.as_deref(), path)?,
         Source::Pipe(_) => {
             ensure!(
                 args.state.is_none(),
-                "--state is for files: what comes through a pipe can't be read from the middle"
+                "--state is for files: an import from a pipe can't be resumed"
             );
-            (Keeper::nowhere(), fresh(Path::new("-")))
+            (StateFile::none(), fresh(Path::new("-")))
         }
     };
     let mut import = Import {
         sender: Sender::new(&client),
         client,
         state: state.within(&wanted_ms),
-        keeper,
+        state_file,
         wanted_ms,
-        unwanted: 0,
+        skipped: 0,
         saved: 0,
         progress: Progress::new(),
     };
@@ -120,24 +120,24 @@ pub async fn run(args: ImportArgs) -> anyhow::Result<()> {
     import.progress.end();
     let totals = &import.sender.totals;
     if let Err(error) = done {
-        let again = match import.keeper.path() {
-            _ if totals.answered() == 0 => return Err(error),
-            Some(_) => "goes on from there",
-            None => "begins again, which changes nothing that is stored",
+        let again = match import.state_file.path() {
+            _ if totals.acknowledged() == 0 => return Err(error),
+            Some(_) => "resumes from there",
+            None => "starts over, which is harmless",
         };
         bail!("{error:#}\n{}; the same command {again}", totals.describe());
     }
     print::line(totals.describe())?;
-    if import.unwanted > 0 {
-        let unwanted = counted(import.unwanted, "sample");
-        print::note(format_args!("left out by --start or --end: {unwanted}"));
+    if import.skipped > 0 {
+        let skipped = counted(import.skipped, "sample");
+        print::note(format_args!("left out by --start or --end: {skipped}"));
     }
     // A finished import may be run again as a whole, which is harmless.
-    import.keeper.forget();
-    judge(totals)
+    import.state_file.forget();
+    check_totals(totals)
 }
 
-/// The full path of something that is there.
+/// The canonical path of an existing file or directory.
 fn found(path: &Path) -> anyhow::Result<PathBuf> {
     std::fs::canonicalize(path).with_context(|| format!("can't find {}", path.display()))
 }
@@ -150,10 +150,10 @@ fn text_source(path: &Path) -> anyhow::Result<Source> {
     let kind = file.metadata()?.file_type();
     ensure!(
         !kind.is_dir(),
-        "{} is a directory; --prometheus-tsdb imports those of Prometheus",
+        "{} is a directory; use --prometheus-tsdb for a Prometheus data directory",
         path.display()
     );
-    // A shell's <(zcat old.om.gz) is a path, too, but none that can be opened again.
+    // A shell's <(zcat old.om.gz) is a path too, but it can't be opened again.
     Ok(match kind.is_file() {
         true => Source::File(found(path)?),
         false => Source::Pipe(Box::new(file)),
@@ -164,12 +164,12 @@ fn open(path: &Path) -> anyhow::Result<File> {
     File::open(path).with_context(|| format!("can't open {}", path.display()))
 }
 
-/// Whether an import that came to its end is a success.
-fn judge(totals: &Totals) -> anyhow::Result<()> {
+/// Fails if any samples of a finished import were rejected.
+fn check_totals(totals: &Totals) -> anyhow::Result<()> {
     let refused = totals.refused();
     totals.advice().for_each(print::note);
     ensure!(
-        refused == 0 || refused < totals.answered(),
+        refused == 0 || refused < totals.acknowledged(),
         "nothing was stored: all {refused} samples were refused"
     );
     ensure!(
@@ -183,17 +183,17 @@ struct Import {
     client: Client,
     sender: Sender,
     state: State,
-    keeper: Keeper,
+    state_file: StateFile,
     /// The times of the samples to import.
     wanted_ms: RangeInclusive<i64>,
-    /// Samples at other times.
-    unwanted: u64,
-    /// Samples answered when the state was saved last.
+    /// The number of samples outside that range.
+    skipped: u64,
+    /// The number of acknowledged samples when the state was last saved.
     saved: u64,
     progress: Progress,
 }
 
-/// What is sent of one series.
+/// The samples and exemplars of one series that wait to be sent.
 #[derive(Default)]
 struct Gathered {
     samples: Vec<(i64, u64)>,
@@ -203,11 +203,11 @@ struct Gathered {
 impl Import {
     async fn file(&mut self, path: &Path) -> anyhow::Result<()> {
         let mut file = open(path)?;
-        if let Some(place) = self.state.text {
-            let known = openmetrics::Reader::new(&file).skip_to(place)?;
+        if let Some(position) = self.state.text {
+            let known = openmetrics::Reader::new(&file).skip_to(position)?;
             if !known {
                 print::note(format_args!(
-                    "{} is not what an import was interrupted in: all of it is imported",
+                    "{} has changed since the interrupted import; importing all of it",
                     path.display()
                 ));
                 self.state.text = None;
@@ -218,11 +218,11 @@ impl Import {
         self.text(file, done).await
     }
 
-    /// Gathers lines of the same series, as files have them one after the other.
-    async fn text(&mut self, input: impl Read, done: Option<openmetrics::Place>) -> anyhow::Result<()> {
+    /// Imports OpenMetrics text, batching the lines of each series.
+    async fn text(&mut self, input: impl Read, done: Option<openmetrics::Position>) -> anyhow::Result<()> {
         let mut reader = openmetrics::Reader::new(input);
-        if let Some(place) = done {
-            reader.skip_to(place)?;
+        if let Some(position) = done {
+            reader.skip_to(position)?;
         }
         let mut gathered: BTreeMap<openmetrics::Labels, Gathered> = BTreeMap::new();
         let mut samples = 0;
@@ -230,7 +230,7 @@ impl Import {
             let line = reader.next()?;
             let ended = line.is_none();
             let wanted = line.filter(|line| self.wanted_ms.contains(&line.timestamp_ms));
-            self.unwanted += u64::from(!ended && wanted.is_none());
+            self.skipped += u64::from(!ended && wanted.is_none());
             if let Some(line) = wanted {
                 let series = gathered.entry(line.labels).or_default();
                 series.samples.push((line.timestamp_ms, line.bits));
@@ -253,17 +253,17 @@ impl Import {
             if ended {
                 return Ok(());
             }
-            // The next run has to meet what was refused again: it stores that then, or fails for it.
+            // Don't advance past rejected samples, so that the next run stores them or fails again.
             if self.sender.totals.refused() == 0 {
-                self.state.text = Some(reader.place());
+                self.state.text = Some(reader.position());
                 self.save()?;
             }
         }
     }
 
     fn save(&mut self) -> anyhow::Result<()> {
-        self.saved = self.sender.totals.answered();
-        self.keeper.save(&self.state)
+        self.saved = self.sender.totals.acknowledged();
+        self.state_file.save(&self.state)
     }
 }
 
@@ -281,12 +281,14 @@ mod tests {
                 .map(|(reason, samples)| ((*reason).to_owned(), (*samples, "up".to_owned())))
                 .collect(),
         };
-        assert!(judge(&totals(0, &[])).is_ok());
-        assert!(judge(&totals(5, &[])).is_ok());
-        assert!(judge(&totals(5, &[("too_old", 3)])).is_err());
-        let all = judge(&totals(0, &[("too_old", 3)])).unwrap_err().to_string();
+        assert!(check_totals(&totals(0, &[])).is_ok());
+        assert!(check_totals(&totals(5, &[])).is_ok());
+        assert!(check_totals(&totals(5, &[("too_old", 3)])).is_err());
+        let all = check_totals(&totals(0, &[("too_old", 3)]))
+            .unwrap_err()
+            .to_string();
         assert!(all.contains("all 3 samples were refused"), "{all}");
-        let some = judge(&totals(5, &[("too_old", 3), ("out_of_order", 2)])).unwrap_err();
+        let some = check_totals(&totals(5, &[("too_old", 3), ("out_of_order", 2)])).unwrap_err();
         assert!(some.to_string().starts_with("5 samples were refused"), "{some}");
     }
 }

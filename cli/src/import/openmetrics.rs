@@ -29,9 +29,9 @@ pub(super) struct Line {
     pub(super) exemplar: Option<Exemplar>,
 }
 
-/// A place in a text, known again by all that stands before it.
+/// A position in a text, with a checksum of everything before it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Place {
+pub(super) struct Position {
     /// Lines before it, those without a sample included.
     pub(super) lines: u64,
     /// XXH3 of their text.
@@ -46,9 +46,9 @@ pub(super) struct Reader<R> {
     read: Xxh3,
     /// Nothing has followed the last `# EOF`.
     complete: bool,
-    /// There are carriage returns within the last line.
+    /// Whether the last line contains carriage returns.
     old_mac: bool,
-    /// What the text says of metrics.
+    /// The metadata read so far.
     pub(super) families: Families,
 }
 
@@ -65,28 +65,28 @@ impl<R: Read> Reader<R> {
         }
     }
 
-    /// Where it is.
-    pub(super) fn place(&self) -> Place {
-        Place {
+    /// The current position.
+    pub(super) fn position(&self) -> Position {
+        Position {
             lines: self.lines,
             checksum: self.read.digest(),
         }
     }
 
-    /// Goes to a place of an earlier run. False if another text leads there, or none.
-    pub(super) fn skip_to(&mut self, place: Place) -> anyhow::Result<bool> {
-        while self.lines < place.lines && self.read_line()? {
+    /// Skips to the position of an earlier run. Returns `false` if the text before it has changed.
+    pub(super) fn skip_to(&mut self, position: Position) -> anyhow::Result<bool> {
+        while self.lines < position.lines && self.read_line()? {
             self.complete = self.line.trim_ascii_end() == b"# EOF";
         }
-        Ok(self.place() == place)
+        Ok(self.position() == position)
     }
 
-    /// The next sample; none at the end, which has to be marked by `# EOF`. More may follow such a mark: files are
-    /// joined with `cat`.
+    /// Returns the next sample, or `None` at the end, which must be marked by `# EOF`. More text may follow that mark,
+    /// because people concatenate files.
     pub(super) fn next(&mut self) -> anyhow::Result<Option<Line>> {
         while self.read_line()? {
             let text = line_text(self.lines, self.line.strip_suffix(b"\n").unwrap_or(&self.line))?;
-            // What is joined may have a mark of its encoding each.
+            // Each concatenated file may start with a byte order mark.
             let text = text.strip_prefix('\u{feff}').unwrap_or(text);
             let parsed = parse_openmetrics_line(text, usize::try_from(self.lines)?);
             ensure!(parsed.is_ok() || !self.old_mac, OLD_MAC);
@@ -96,9 +96,9 @@ impl<R: Read> Reader<R> {
                     self.families.sample(sample.metric());
                     return Ok(Some(owned(&sample, exemplar)));
                 }
-                OpenMetricsLine::Description(said) => {
+                OpenMetricsLine::Description(description) => {
                     self.complete = false;
-                    self.families.add(said);
+                    self.families.add(description);
                 }
                 OpenMetricsLine::End => self.complete = true,
                 OpenMetricsLine::Nothing => {}
@@ -221,14 +221,14 @@ mod tests {
     }
 
     #[test]
-    fn a_place_is_known_by_what_stands_before_it() {
+    fn a_position_is_recognised_by_the_text_before_it() {
         let text = "a 1 1\n# x\na 2 2\n# EOF\n";
         let mut reader = Reader::new(text.as_bytes());
         reader.next().unwrap();
-        let place = reader.place();
+        let position = reader.position();
         let skip = |text: &str| {
             let mut reader = Reader::new(text.as_bytes());
-            let known = reader.skip_to(place).unwrap();
+            let known = reader.skip_to(position).unwrap();
             known.then(|| reader.next().unwrap().unwrap().timestamp_ms)
         };
         assert_eq!(skip(text), Some(2_000));

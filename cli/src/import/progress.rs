@@ -1,4 +1,4 @@
-//! How far an import or an export is, for who waits for it.
+//! The progress display of imports and exports.
 
 use std::fmt::Display;
 use std::io::{IsTerminal as _, Write as _};
@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use super::send::Totals;
 use crate::print;
 
-/// Between two lines of progress: on a terminal, and elsewhere.
+/// The interval between progress updates on a terminal, and elsewhere.
 const PROGRESS: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));
 
-/// Writes a warning in the place of a line of progress.
+/// Prints a warning, replacing the progress line.
 pub(crate) fn warn(warning: impl Display) {
     if std::io::stderr().is_terminal() {
         let _unread = write!(std::io::stderr(), "\r\x1b[K");
@@ -20,9 +20,9 @@ pub(crate) fn warn(warning: impl Display) {
 
 /// Progress on stderr: a line that is rewritten on a terminal, a line now and then elsewhere.
 pub(crate) struct Progress {
-    /// Samples that there are, 0 when not known.
+    /// The total number of samples, or 0 if it is unknown.
     pub(crate) all: u64,
-    /// Of those, imported by an earlier run.
+    /// How many of them were skipped, for example because an earlier run imported them.
     pub(crate) left_out: u64,
     started: Instant,
     shown: Instant,
@@ -42,13 +42,14 @@ impl Progress {
     }
 
     pub(crate) fn show(&mut self, totals: &Totals) {
-        let done = totals.answered();
+        let done = totals.acknowledged();
         let share = (self.all > 0).then(|| (done + self.left_out) as f64 / self.all as f64);
         self.show_at(done, share, "");
     }
 
-    /// `done` samples, which are a `share` of the work. `place` says where the work is, or is empty.
-    pub(crate) fn show_at(&mut self, done: u64, share: Option<f64>, place: &str) {
+    /// Shows that `done` samples, a `share` of the total, are finished. `position` describes the current position and
+    /// may be empty.
+    pub(crate) fn show_at(&mut self, done: u64, share: Option<f64>, position: &str) {
         let pause = if self.on_terminal { PROGRESS.0 } else { PROGRESS.1 };
         if self.shown.elapsed() < pause {
             return;
@@ -60,10 +61,10 @@ impl Progress {
             let bar = "#".repeat((percent / 5.0) as usize);
             format!("[{bar:<20}] {percent:.0} %, ")
         });
-        let at = if place.is_empty() { "" } else { ", at " };
+        let at = if position.is_empty() { "" } else { ", at " };
         let line = format!(
             "{share}{done} samples, {rate:.0}/s{at}{:.24}",
-            print::one_line(place)
+            print::one_line(position)
         );
         match self.on_terminal {
             true => {

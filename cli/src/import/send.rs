@@ -10,21 +10,21 @@ use quorate_client::{Client, Exemplar, Histogram, PendingWrite, Series, WriteRes
 const MESSAGE_SAMPLES: usize = 10_000;
 /// Native histograms in one message: they are larger.
 const MESSAGE_HISTOGRAMS: usize = 200;
-/// Messages without an answer.
+/// The maximum number of unacknowledged messages.
 const IN_FLIGHT: usize = 8;
 
-/// What became of what was sent.
+/// The outcomes of the samples that were sent.
 #[derive(Debug, Default)]
 pub(crate) struct Totals {
     pub(crate) stored: u64,
     pub(crate) duplicates: u64,
-    /// By reason: how many, and the first.
+    /// For each reason, the number of rejected samples and the first of them.
     pub(crate) refused: BTreeMap<String, (u64, String)>,
 }
 
 impl Totals {
-    /// Samples that have been answered.
-    pub(crate) fn answered(&self) -> u64 {
+    /// The number of samples with a known outcome.
+    pub(crate) fn acknowledged(&self) -> u64 {
         self.stored + self.duplicates + self.refused()
     }
 
@@ -33,7 +33,7 @@ impl Totals {
         self.refused.values().map(|(samples, _)| samples).sum()
     }
 
-    /// What became of all samples, with the first refused one of each reason.
+    /// A summary of the outcomes, with the first rejected sample for each reason.
     pub(crate) fn describe(&self) -> String {
         let mut text = format!(
             "{} samples are stored, {} were there already",
@@ -45,12 +45,12 @@ impl Totals {
         text
     }
 
-    /// What to do about the refused samples, a line for each reason whose refusal doesn't say it.
+    /// Advice for each rejection reason whose message doesn't include any.
     pub(crate) fn advice(&self) -> impl Iterator<Item = &'static str> {
         self.refused.keys().filter_map(|reason| match reason.as_str() {
             "too_old" => Some(
                 "to keep older samples, raise `retention` beyond their age and run the command again; `quorate cluster limits show` \
-                 has that of all tenants, and with --for a tenant's own\nto leave them out, give a later --start",
+                 shows the default, and with --for a tenant's own\nto leave them out, give a later --start",
             ),
             "out_of_order" => Some(
                 "to fill in the past of series that have newer samples, upgrade all nodes and run `quorate cluster finalize`",
@@ -76,12 +76,12 @@ impl Totals {
     }
 }
 
-/// Sends a backfill. Messages that are sent again may be applied in any order, while samples that come in order of time
-/// cost least, and exemplars are taken in no other. So no two messages that hold the same series are ever under way at once.
+/// Sends a backfill. Two messages with the same series are never in flight at once: retried messages may be applied in
+/// any order, but samples are cheapest in time order, and exemplars are accepted in no other.
 pub(crate) struct Sender {
     stream: WriteStream,
     message: Vec<Series>,
-    /// How much is in it: a number counts once, a histogram more.
+    /// The weight of `message`: a float counts once, and a histogram more.
     samples: usize,
     /// The series in `message`, by hash.
     gathered: HashSet<u64>,
@@ -123,7 +123,7 @@ impl Sender {
         self.add_all(labels, histograms, MESSAGE_HISTOGRAMS, push).await
     }
 
-    /// Adds exemplars of a series, after the samples they stand behind.
+    /// Adds exemplars of a series. Call this after adding their samples.
     pub(crate) async fn add_exemplars(
         &mut self,
         labels: &[(String, String)],
@@ -137,7 +137,7 @@ impl Sender {
         &mut self,
         labels: &[(String, String)],
         samples: &[T],
-        most: usize,
+        max: usize,
         push: impl Fn(&mut Series, &T),
     ) -> anyhow::Result<()> {
         let mut hasher = DefaultHasher::new();
@@ -146,9 +146,9 @@ impl Sender {
         let mut rest = samples;
         while !rest.is_empty() {
             if self.waiting.iter().any(|(_, sent)| sent.contains(&key)) {
-                self.answered_all().await?;
+                self.await_all().await?;
             }
-            let weight = MESSAGE_SAMPLES / most;
+            let weight = MESSAGE_SAMPLES / max;
             let room = (MESSAGE_SAMPLES.saturating_sub(self.samples) / weight).max(1);
             let (now, later) = rest.split_at(room.min(rest.len()));
             let mut series = Series::from_labels(labels.iter().cloned());
@@ -169,7 +169,7 @@ impl Sender {
             return Ok(());
         }
         while self.waiting.len() >= IN_FLIGHT {
-            self.answered_one().await?;
+            self.await_oldest().await?;
         }
         self.samples = 0;
         let pending = self.stream.send(std::mem::take(&mut self.message)).await?;
@@ -178,24 +178,24 @@ impl Sender {
         Ok(())
     }
 
-    async fn answered_one(&mut self) -> anyhow::Result<()> {
+    async fn await_oldest(&mut self) -> anyhow::Result<()> {
         if let Some((pending, _)) = self.waiting.pop_front() {
-            let result = pending.await.context("the cluster did not take the samples")?;
+            let result = pending.await.context("the cluster did not accept the samples")?;
             self.totals.add(result);
         }
         Ok(())
     }
 
-    async fn answered_all(&mut self) -> anyhow::Result<()> {
+    async fn await_all(&mut self) -> anyhow::Result<()> {
         while !self.waiting.is_empty() {
-            self.answered_one().await?;
+            self.await_oldest().await?;
         }
         Ok(())
     }
 
-    /// Sends what is gathered and waits until everything is answered.
+    /// Sends the pending message and waits for all acknowledgements.
     pub(crate) async fn drain(&mut self) -> anyhow::Result<()> {
         self.send().await?;
-        self.answered_all().await
+        self.await_all().await
     }
 }

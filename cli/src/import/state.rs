@@ -1,4 +1,4 @@
-//! How far an import has come, so that it goes on where it was interrupted.
+//! The saved progress of an import, from which it resumes after an interruption.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -7,36 +7,36 @@ use std::path::Path;
 use anyhow::ensure;
 use serde::{Deserialize, Serialize};
 
-use super::openmetrics::Place;
-use crate::keeper::{Keeper, among_own_files, beside};
+use super::openmetrics::Position;
+use crate::state_file::{StateFile, beside, in_state_dir};
 
 const VERSION: u32 = 1;
-const ENDING: &str = ".quorate-import";
+const SUFFIX: &str = ".quorate-import";
 
 /// The state file, JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct State {
     version: u32,
-    /// Where to and what from: another import must not go on here.
+    /// The destination and the source, so that a different import doesn't resume from this state.
     cluster: String,
     tenant: String,
     source: String,
-    /// Blocks of which everything is stored.
+    /// The blocks that are completely stored.
     pub(super) blocks: BTreeSet<String>,
     /// The block that was being read.
     pub(super) block: Option<String>,
-    /// Series of that block of which everything is stored.
+    /// The number of that block's series that are completely stored.
     pub(super) done: u64,
-    /// Text of which everything is stored. Another file may lie at the same path by now.
+    /// How much of a text is stored. It has a checksum, because the file may have been replaced.
     #[serde(default)]
-    pub(super) text: Option<Place>,
-    /// The first and the last time that all this holds for. `None`: all times.
+    pub(super) text: Option<Position>,
+    /// The time range to which this state applies. `None` means all times.
     #[serde(default)]
     times_ms: Option<(i64, i64)>,
 }
 
 impl State {
-    /// A state of nothing done.
+    /// The state of an import that has not started.
     pub(super) fn new(cluster: &str, tenant: &str, source: &Path) -> State {
         State {
             version: VERSION,
@@ -51,7 +51,7 @@ impl State {
         }
     }
 
-    /// What is done of an import of these times: nothing, if the run before left some of them out.
+    /// Adapts the state to a time range. It is reset if the previous run covered less than that range.
     pub(super) fn within(mut self, wanted_ms: &RangeInclusive<i64>) -> State {
         let (start_ms, end_ms) = (*wanted_ms.start(), *wanted_ms.end());
         if self
@@ -64,13 +64,13 @@ impl State {
         self
     }
 
-    /// Chooses where the state is kept: at the given place, else beside the source, else among the user's own files.
-    /// Gives the state that is there, or this one.
-    pub(super) fn open(self, given: Option<&Path>, source: &Path) -> anyhow::Result<(Keeper, State)> {
-        let places = [Some(beside(source, ENDING)), among_own_files(source, ENDING)];
-        let keeper = Keeper::choose(given, places)?;
-        let (Some(known), Some(path)) = (keeper.load::<State>("an import")?, keeper.path()) else {
-            return Ok((keeper, self));
+    /// Chooses the state file: the given path, or else next to the source, or else in the user's state directory.
+    /// Returns the state saved there, or `self` if there is none.
+    pub(super) fn open(self, given: Option<&Path>, source: &Path) -> anyhow::Result<(StateFile, State)> {
+        let places = [Some(beside(source, SUFFIX)), in_state_dir(source, SUFFIX)];
+        let state_file = StateFile::choose(given, places)?;
+        let (Some(known), Some(path)) = (state_file.load::<State>("an import")?, state_file.path()) else {
+            return Ok((state_file, self));
         };
         ensure!(
             (known.version, &known.cluster, &known.tenant, &known.source)
@@ -81,7 +81,7 @@ impl State {
             known.tenant,
             known.cluster
         );
-        Ok((keeper, known))
+        Ok((state_file, known))
     }
 }
 
@@ -90,25 +90,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_import_goes_on_and_another_does_not() {
+    fn the_same_import_resumes_and_another_does_not() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("new/state");
         let source = directory.path().join("a.om");
         let open = |tenant| State::new("c", tenant, &source).open(Some(&path), &source);
-        let (keeper, mut state) = open("t").unwrap();
+        let (state_file, mut state) = open("t").unwrap();
         state.blocks.insert("A".into());
         (state.block, state.done) = (Some("B".into()), 7);
-        state.text = Some(Place {
+        state.text = Some(Position {
             lines: 3,
             checksum: 4,
         });
-        keeper.save(&state).unwrap();
+        state_file.save(&state).unwrap();
         assert_eq!(open("t").unwrap().1, state);
         let error = open("u").unwrap_err().to_string();
         assert!(error.contains("--state"), "{error}");
         std::fs::write(&path, "{").unwrap();
         assert!(open("t").is_err());
-        keeper.forget();
+        state_file.forget();
         assert_eq!(open("t").unwrap().1, State::new("c", "t", &source));
         let left: Vec<_> = std::fs::read_dir(path.parent().unwrap()).unwrap().collect();
         assert!(left.is_empty(), "{left:?}");
@@ -133,16 +133,16 @@ mod tests {
         let fresh = || State::new("c", "t", &below);
         let error = fresh().open(Some(&below), &below).unwrap_err();
         assert!(format!("{error:#}").contains("--state"), "{error:#}");
-        // By default there are other places, or none is used.
-        let (keeper, state) = fresh().open(None, &below).unwrap();
-        assert_ne!(keeper.path(), Some(&*beside(&below, ENDING)));
+        // Without --state, another location is used, or none.
+        let (state_file, state) = fresh().open(None, &below).unwrap();
+        assert_ne!(state_file.path(), Some(&*beside(&below, SUFFIX)));
         assert_eq!(state, fresh());
     }
 
     #[test]
     fn sources_of_the_same_name_have_states_of_their_own() {
-        let place = |path: &str| among_own_files(Path::new(path), ENDING);
-        if let (Some(one), Some(other)) = (place("/a/data.om"), place("/b/data.om")) {
+        let position = |path: &str| in_state_dir(Path::new(path), SUFFIX);
+        if let (Some(one), Some(other)) = (position("/a/data.om"), position("/b/data.om")) {
             assert_ne!(one, other);
         }
     }

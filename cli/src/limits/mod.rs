@@ -1,4 +1,4 @@
-//! `quorate cluster limits`: what tenants may send, looked at and changed while the cluster runs.
+//! `quorate cluster limits`: shows and changes the limits of tenants at runtime.
 
 mod shorter;
 
@@ -16,10 +16,10 @@ use crate::print;
 /// `quorate cluster limits …`
 #[derive(Debug, Subcommand)]
 pub(super) enum LimitsCommand {
-    /// Show the limits that count for all tenants, or for one.
+    /// Show the default limits, or those of one tenant.
     #[command(aliases = ["get", "list"])]
     Show {
-        /// The tenant; absent: what counts for all that have none of their own.
+        /// The tenant. Without it, show the defaults for all tenants.
         #[arg(long = "for", visible_alias = "tenant", value_name = "TENANT")]
         of: Option<String>,
         /// Print JSON.
@@ -28,17 +28,18 @@ pub(super) enum LimitsCommand {
         #[command(flatten)]
         nodes: NodesArgs,
     },
-    /// Change limits, at once and in the whole cluster. At a terminal, it asks before it shortens a retention.
+    /// Change limits for the whole cluster, effective immediately. In a terminal, shortening a retention asks for
+    /// confirmation.
     Set {
-        /// NAME=VALUE, such as max_series=500000 or retention=30d. NAME=default gives a tenant the limit of
-        /// all again. max_series and max_series_per_shard count active series. 0 is no limit for max_series and
-        /// max_samples_per_second.
+        /// The limits to set, such as max_series=500000 or retention=30d. NAME=default removes a tenant's override.
+        /// max_series and max_series_per_shard count active series. For max_series and max_samples_per_second, 0 means
+        /// unlimited.
         #[arg(required = true, value_name = "NAME=VALUE")]
         changes: Vec<String>,
-        /// The tenant; absent: all that have none of their own.
+        /// The tenant. Without it, change the defaults for all tenants.
         #[arg(long = "for", visible_alias = "tenant", value_name = "TENANT")]
         of: Option<String>,
-        /// Shorten a retention without asking.
+        /// Don't ask for confirmation before shortening a retention.
         #[arg(long, short)]
         yes: bool,
         #[command(flatten)]
@@ -46,7 +47,7 @@ pub(super) enum LimitsCommand {
     },
 }
 
-/// Runs it.
+/// Runs `quorate cluster limits`.
 pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
     match command {
         LimitsCommand::Show { of, json, nodes } => {
@@ -68,7 +69,7 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
                 .collect::<anyhow::Result<Vec<_>>>()?;
             if of.is_none() && std::env::var_os("QUORATE_TENANT").is_some_and(|tenant| !tenant.is_empty()) {
                 print::warnings(&[
-                    "this changes the limits of all tenants in spite of QUORATE_TENANT; --for names one"
+                    "this changes the limits of all tenants in spite of QUORATE_TENANT; use --for to change only one"
                         .to_owned(),
                 ]);
             }
@@ -89,14 +90,13 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
     }
 }
 
-/// The warning for a tenant that was given a longer retention than all have.
+/// The warning for a tenant whose retention exceeds the cluster's.
 fn capped(tenant: &str, wanted_ms: u64, limits: &LimitsResponse) -> Option<String> {
     let in_force_ms = retention(limits)?.value;
     (in_force_ms < wanted_ms).then(|| {
         let (wanted, in_force) = (duration::format_ms(wanted_ms), duration::format_ms(in_force_ms));
         format!(
-            "tenant {tenant} keeps samples for {in_force}, not {wanted}: no tenant keeps them longer than all do. To \
-             raise that: quorate cluster limits set retention={wanted}"
+            "tenant {tenant} keeps samples for {in_force}, not {wanted}: a tenant's retention can't exceed the cluster's. To raise that: quorate cluster limits set retention={wanted}"
         )
     })
 }
@@ -138,7 +138,7 @@ fn show(limit: &LimitValue) -> String {
 }
 
 fn describe(limits: &LimitsResponse) -> String {
-    let mut rows = table::table(["limit", "value", "of"], &[1]);
+    let mut rows = table::table(["limit", "value", "set for"], &[1]);
     for limit in &limits.limits {
         let of = match (limit.own, limit.by_tenant) {
             (true, _) => "the tenant",
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn own_limits_are_told_from_those_of_all() {
+    fn overrides_are_distinguished_from_defaults() {
         let limit = |name: &str, value, own, time, by_tenant| LimitValue {
             name: name.into(),
             value,

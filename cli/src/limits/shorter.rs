@@ -1,4 +1,4 @@
-//! What is said and asked before a retention is shortened.
+//! The warning and confirmation before a retention is shortened.
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
@@ -15,14 +15,14 @@ use crate::time::now_ms;
 
 /// From this format level on, a shorter retention can be undone.
 const UNDO_LEVEL: u32 = 6;
-/// Series are counted up to here, and for this long, so that the question comes at once.
+/// Counting series is limited in number and time, so that the prompt appears quickly.
 const MAX_COUNTED: usize = 10_000;
 const COUNT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Says what goes if `wanted_ms` is shorter than the retention `before`, and asks a person at the terminal unless `yes`.
+/// Explains what is deleted if `wanted_ms` is shorter than the retention `before`. In a terminal it asks for
+/// confirmation, unless `yes`.
 ///
-/// # Errors
-/// When the answer isn't yes, or the cluster can't be asked.
+/// If the user declines, or a request fails.
 pub(super) async fn confirm(
     client: &Client,
     tenant: Option<&str>,
@@ -30,7 +30,7 @@ pub(super) async fn confirm(
     wanted_ms: u64,
     yes: bool,
 ) -> anyhow::Result<()> {
-    // The cluster refuses one that is too short, and says why.
+    // The cluster rejects a retention below the minimum with its own message.
     if !(RETENTION.least..before.value).contains(&wanted_ms) {
         return Ok(());
     }
@@ -83,7 +83,7 @@ pub(super) async fn confirm(
     Ok(())
 }
 
-/// How many series a tenant has in a time, as text. `None` if that takes long, or the login may not read.
+/// The number of a tenant's series in a time range, as text. `None` if counting is slow or not permitted.
 async fn count_series(client: &Client, tenant: &str, start_ms: i64, end_ms: i64) -> Option<String> {
     let options = LabelOptions {
         matches: vec!["{__name__!=\"\"}".into()],

@@ -1,4 +1,4 @@
-//! `quorate rules apply` and `delete`: all files count, or none.
+//! `quorate rules apply` and `delete`. Either all files are applied, or none.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,20 +18,20 @@ use crate::table::counted;
 /// Flags of `quorate rules apply`.
 #[derive(Debug, Args)]
 pub(super) struct ApplyArgs {
-    /// Rule files, PrometheusRule manifests, folders, or patterns in quotes. The namespace of a file is its name; in
-    /// a folder, its path in there; of a manifest, NAMESPACE/NAME.
+    /// Rule files, PrometheusRule manifests, directories, or quoted glob patterns. A file's namespace is its name, or
+    /// its relative path if it was found in a directory. A manifest's namespace is NAMESPACE/NAME.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Another namespace for a single file.
+    /// Use this namespace instead. Only for a single file.
     #[arg(long, value_name = "NAME")]
     namespace: Option<String>,
-    /// Name files by their path in this folder, as if the folder were applied.
+    /// Derive namespaces from the files' paths relative to this directory.
     #[arg(long, value_name = "DIR", conflicts_with = "namespace")]
     root: Option<PathBuf>,
     /// Delete all other namespaces of the tenant.
     #[arg(long)]
     prune: bool,
-    /// Show the difference, and change nothing.
+    /// Show the differences without applying them.
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -55,7 +55,7 @@ pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
     let bytes: usize = request.files.iter().map(|file| file.yaml.len()).sum();
     ensure!(
         bytes <= MAX_RULE_BYTES,
-        "nothing is applied: the rule files have {bytes} bytes, and one command takes {MAX_RULE_BYTES}"
+        "nothing is applied: the rule files have {bytes} bytes, and the limit is {MAX_RULE_BYTES}"
     );
     let changes = send(&args.connect.client().await?, request).await?;
     if args.dry_run {
@@ -83,7 +83,7 @@ fn read(args: &ApplyArgs) -> anyhow::Result<RuleSet> {
         namespace: args.namespace.clone(),
         root: args.root.clone(),
     };
-    // The cluster knows which parts of PromQL it has switched on.
+    // Accept all PromQL features here. The cluster checks which ones it has enabled.
     let reading = Reading {
         features: Features::ALL,
         ignores_unknown_keys: false,
@@ -95,12 +95,12 @@ fn read(args: &ApplyArgs) -> anyhow::Result<RuleSet> {
         "--namespace is for a single file"
     );
     let set = set.checked()?;
-    // With --prune, a wrong path would delete the rules that it was meant to name.
+    // With --prune, a mistyped path would delete the rules that it was meant to update.
     ensure!(set.empty.is_empty(), set.empty.join("\n"));
     Ok(set)
 }
 
-/// Returns the changes, if the cluster names them.
+/// Applies the files. Returns the changes, if the cluster reports them.
 async fn send(
     client: &Client,
     request: ApplyRuleFilesRequest,
@@ -118,7 +118,7 @@ async fn send(
             }
             Ok(None)
         }
-        Err(error) => Err(needs_newer_node(error, "take --prune or --dry-run")),
+        Err(error) => Err(needs_newer_node(error, "handle --prune or --dry-run")),
     }
 }
 

@@ -36,7 +36,7 @@ pub(super) async fn run(BackfillArgs { past }: BackfillArgs) -> anyhow::Result<(
     let (rules, circular) = by_dependency(&rules.collect::<Vec<_>>());
     for name in circular {
         print::note(format_args!(
-            "warning: {name} may read series that come from itself; a backfill doesn't see those in time"
+            "warning: {name} may depend on its own results, which a backfill can't take into account"
         ));
     }
     let client = past.connect.client().await?;
@@ -91,7 +91,7 @@ async fn backfill(
                     }
                 };
             let present: HashSet<Labels> = samples.iter().map(|sample| sample.labels.clone()).collect();
-            // Without its stale marker, queries would see an ended series for five more minutes.
+            // Without a stale marker, queries would see an ended series for five more minutes.
             let ended = written.difference(&present).map(|labels| RuleResult {
                 labels: labels.clone(),
                 value: STALE,

@@ -1,4 +1,4 @@
-//! `quorate rules list` and `show`: the rules in force and how they are.
+//! `quorate rules list` and `show`: the active rules and their health.
 
 use anyhow::bail;
 use clap::Args;
@@ -15,10 +15,10 @@ const NO_RULES: &str = "there are no rules; `quorate rules apply FILE` adds some
 /// Flags of `quorate rules list`.
 #[derive(Debug, Args)]
 pub(super) struct ListArgs {
-    /// Only the rules of this namespace.
+    /// Show only the rules of this namespace.
     #[arg(long, value_name = "NAME")]
     namespace: Option<String>,
-    /// Only rules that have failed or are suspended. With --json, their whole groups.
+    /// Show only rules that are failing or suspended. With --json, their whole groups are shown.
     #[arg(long)]
     failed: bool,
     /// Print JSON.
@@ -75,7 +75,7 @@ pub(super) async fn show(namespace: Option<&str>, connect: &ConnectArgs) -> anyh
     print::text(files.join("---\n"))
 }
 
-/// The groups of one namespace.
+/// Formats the groups of one namespace as a rule file.
 fn as_file(groups: &[RuleGroupStatus]) -> String {
     let namespace = groups.first().map_or("", |group| &group.namespace);
     let mut text = format!("# namespace {}\ngroups:\n", one_line(namespace));
@@ -101,8 +101,8 @@ fn describe(groups: &[RuleGroupStatus], only_failed: bool) -> String {
             failed += u64::from(!rule.last_error.is_empty());
             let state = match (rule.last_error.as_str(), rule.firing, rule.pending) {
                 ("", 0, 0) if group.last_evaluation_ms == 0 => "new".to_owned(),
-                ("", 0, 0) if rule.is_alert => "quiet".to_owned(),
-                ("", 0, 0) => "records".to_owned(),
+                ("", 0, 0) if rule.is_alert => "inactive".to_owned(),
+                ("", 0, 0) => "recording".to_owned(),
                 ("", 0, pending) => format!("{pending} pending"),
                 ("", firing, 0) => format!("{firing} firing"),
                 ("", firing, pending) => format!("{firing} firing, {pending} pending"),
@@ -126,7 +126,7 @@ fn describe(groups: &[RuleGroupStatus], only_failed: bool) -> String {
     );
     match failed {
         failed if failed == 0 || only_failed => format!("{rows}\n{all}"),
-        failed => format!("{rows}\n{all}; {failed} failed or suspended, which --failed shows alone"),
+        failed => format!("{rows}\n{all}; {failed} failed or suspended; use --failed to show only those"),
     }
 }
 

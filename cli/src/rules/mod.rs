@@ -1,4 +1,4 @@
-//! `quorate rules`: check and test rule files, give them to the cluster, and run them over the past.
+//! `quorate rules`: checks, tests, applies, backfills and replays rule files.
 
 mod apply;
 mod backfill;
@@ -31,44 +31,44 @@ pub struct RulesArgs {
 
 #[derive(Debug, Subcommand)]
 enum RulesCommand {
-    /// Check rule files as promtool does, and report every mistake with its line.
+    /// Check rule files as promtool does, and report every error with its line.
     Check(CheckArgs),
-    /// Run the tests in files of promtool's format.
+    /// Run unit tests for rules, in promtool's format.
     Test {
-        /// Test files.
+        /// The test files.
         #[arg(required = true)]
         files: Vec<PathBuf>,
         #[command(flatten)]
         reading: ReadingArgs,
     },
-    /// Have the cluster evaluate rule files: all of them, or none. A file that was applied before is replaced.
+    /// Apply rule files atomically, replacing earlier versions of the same files.
     Apply(apply::ApplyArgs),
-    /// List the rules and how they are.
+    /// List rules and their health.
     List(list::ListArgs),
-    /// Print the rules in force as rule files, one for each namespace.
+    /// Print the active rules as rule files, one for each namespace.
     Show {
-        /// Only this namespace, as `list` shows it.
+        /// Print only this namespace, as shown by `list`.
         namespace: Option<String>,
         #[command(flatten)]
         connect: ConnectArgs,
     },
     /// Delete the rules of a namespace.
     Delete {
-        /// The namespace, as `list` shows it.
+        /// The namespace, as shown by `list`.
         namespace: String,
         #[command(flatten)]
         connect: ConnectArgs,
     },
-    /// Write what recording rules would have recorded in the past.
+    /// Evaluate recording rules over a past time range, and store the results.
     Backfill(backfill::BackfillArgs),
-    /// Show when alert rules would have been pending and firing in the past. Nothing is sent or written.
+    /// Show when alerting rules would have been pending and firing in a past time range. Nothing is sent or stored.
     Replay(replay::ReplayArgs),
 }
 
 /// Flags of `quorate rules check`.
 #[derive(Debug, Args)]
 pub struct CheckArgs {
-    /// Rule files, PrometheusRule manifests, folders, or patterns in quotes.
+    /// Rule files, PrometheusRule manifests, directories, or quoted glob patterns.
     #[arg(required = true)]
     files: Vec<PathBuf>,
     #[command(flatten)]
@@ -78,17 +78,17 @@ pub struct CheckArgs {
 /// How files are read.
 #[derive(Debug, Clone, Args)]
 struct ReadingArgs {
-    /// Experimental parts of PromQL that rules may use, by Prometheus's names and separated by commas.
+    /// Comma-separated experimental PromQL features to allow, named as in Prometheus.
     #[arg(long = "enable-feature", value_delimiter = ',', value_name = "FEATURE")]
     features: Vec<String>,
-    /// Overlook keys that no rule file has.
+    /// Ignore unknown fields in rule files.
     #[arg(long)]
     ignore_unknown_fields: bool,
 }
 
 impl ReadingArgs {
     fn reading(&self) -> anyhow::Result<Reading> {
-        // promtool reads rules and tests alike, so other features are ignored here.
+        // promtool accepts all of Prometheus's feature flags, so those that don't concern PromQL are ignored.
         let promql = self.features.iter().filter(|name| name.starts_with("promql-"));
         let promql: Vec<&String> = promql.collect();
         let features = Features::from_names(&promql).map_err(|error| anyhow::anyhow!("{error}"))?;
@@ -129,7 +129,7 @@ pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
                 .map(|(name, value)| format!("{name}={value}"))
                 .collect();
             print::note(format_args!(
-                "{}: warning: {name}{{{}}} is made by several rules",
+                "{}: warning: {name}{{{}}} is produced by several rules",
                 file.display(),
                 labels.join(", ")
             ));
@@ -161,8 +161,8 @@ fn test(files: &[PathBuf], reading: Reading) -> anyhow::Result<()> {
 fn test_file(file: &Path, reading: Reading) -> anyhow::Result<Vec<String>> {
     let text = quorate_config::read_file(file)?;
     let tests = TestFile::read(&text).map_err(|mistakes| {
-        let told: Vec<String> = mistakes.iter().map(ToString::to_string).collect();
-        anyhow::anyhow!(told.join("\n"))
+        let lines: Vec<String> = mistakes.iter().map(ToString::to_string).collect();
+        anyhow::anyhow!(lines.join("\n"))
     })?;
     let folder = file.parent().unwrap_or(Path::new("."));
     let mut paths = Vec::new();

@@ -8,7 +8,7 @@ use quorate_series::Matcher;
 
 type GroupRule<'a> = (&'a RuleGroup, &'a Rule);
 
-/// The rules in order, and the names of those that read what is recorded only with or after them.
+/// The rules in dependency order, and the names of those that are part of a cycle.
 pub(super) fn by_dependency<'a>(rules: &[GroupRule<'a>]) -> (Vec<GroupRule<'a>>, BTreeSet<&'a str>) {
     let mut by_name: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (at, (_, rule)) in rules.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Evaluates the expression of a rule at each tick of a span of the past, a piece at a time.
+//! Evaluates a rule's expression at each tick of a past time range, in pieces of bounded size.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -20,33 +20,33 @@ use crate::print;
 use crate::table::counted;
 use crate::time::{millis, now_ms, parse_time, show_time};
 
-/// Most samples of a piece, unless it is a single tick. A histogram counts once for each bucket.
+/// The sample limit of a piece with more than one tick. A histogram counts once for each bucket.
 const MAX_PIECE_SAMPLES: usize = 1_000_000;
-/// Most ticks of a piece.
+/// The maximum number of ticks in a piece.
 const MAX_PIECE_TICKS: i64 = 2_000;
 /// How many times longer than the last one a piece may be.
 const GROWTH: i64 = 8;
-/// Most ticks of a rule: a year at an interval of 5 s, and a little more.
+/// The maximum number of ticks of a rule: a little more than a year at an interval of 5 s.
 const MAX_TICKS: i64 = 10_000_000;
-/// A rule is given up when so many ticks in a row fail, since each of them costs a query.
+/// A rule is abandoned after this many consecutive failed ticks, because each costs a query.
 const MAX_FAILURES_IN_A_ROW: u32 = 1_000;
 
 /// Flags of the commands that run rules over the past.
 #[derive(Debug, Args)]
 pub(super) struct PastArgs {
-    /// Rule files, PrometheusRule manifests, folders, or patterns in quotes.
+    /// Rule files, PrometheusRule manifests, directories, or quoted glob patterns.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// From when: RFC 3339, Unix seconds, or a time before now such as -7d.
+    /// The start time: RFC 3339, Unix seconds, or relative, such as -7d.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     start: i64,
-    /// Until when. Default: now.
+    /// The end time. Default: now.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     end: Option<i64>,
-    /// Only the rules of this name. May be repeated.
+    /// Evaluate only the rules with this name. Can be repeated.
     #[arg(long = "rule", value_name = "NAME")]
     rules: Vec<String>,
-    /// The interval of groups that have none, as in the cluster's alerting.evaluation_interval.
+    /// The evaluation interval of groups that don't set one, like the cluster's alerting.evaluation_interval.
     #[arg(long, value_parser = parse_duration, default_value = "1m", value_name = "DURATION")]
     interval: Duration,
     #[command(flatten)]
@@ -70,7 +70,7 @@ impl PastArgs {
         groups.retain(|group| !group.rules.is_empty());
         let what = match kind {
             RuleKind::Recording => "recording rule",
-            RuleKind::Alerting => "alert rule",
+            RuleKind::Alerting => "alerting rule",
         };
         for name in &self.rules {
             let mut rules = groups.iter().flat_map(|group| &group.rules);
@@ -83,14 +83,14 @@ impl PastArgs {
         Ok(groups)
     }
 
-    /// The ticks of each group. They are multiples of its interval, so that a second run meets the same ones.
+    /// The ticks of each group. They are multiples of its interval, so that a second run uses the same ones.
     pub(super) fn windows(&self, groups: &[RuleGroup]) -> anyhow::Result<Vec<RangeWindow>> {
         let now_ms = now_ms();
         let end_ms = self.end.unwrap_or(now_ms);
-        ensure!(end_ms <= now_ms, "--end lies in the future");
+        ensure!(end_ms <= now_ms, "--end is in the future");
         ensure!(
             (0..=end_ms).contains(&self.start),
-            "--start must lie between 1970 and --end"
+            "--start must be between 1970 and --end"
         );
         let window = |group: &RuleGroup| {
             let step_ms = if group.interval_ms > 0 {
@@ -121,7 +121,7 @@ impl PastArgs {
 /// A tick in Unix milliseconds, and the result of the expression then.
 pub(super) type Tick = (i64, Vec<VectorSample>);
 
-/// The ticks at which a rule failed. As in the cluster, it makes nothing at those.
+/// The ticks at which a rule failed. As in the cluster, they produce no samples.
 #[derive(Debug, Default)]
 pub(super) struct Failures {
     ticks: u64,
@@ -134,7 +134,7 @@ impl Failures {
         self.first.get_or_insert_with(|| (time_ms, error.to_string()));
     }
 
-    /// For people; `None` if no tick failed.
+    /// A summary of the failures, or `None` if there are none.
     pub(super) fn describe(&self) -> Option<String> {
         let (time_ms, error) = self.first.as_ref()?;
         let (ticks, time) = (counted(self.ticks, "evaluation"), show_time(*time_ms, true));
@@ -157,7 +157,7 @@ pub(super) struct Pieces<'a> {
 
 impl<'a> Pieces<'a> {
     pub(super) fn new(client: &'a Client, rule: &'a Rule, window: RangeWindow) -> Pieces<'a> {
-        // In a range query these would mean the piece, where a rule means its own tick.
+        // In a range query these functions would refer to the whole piece, but in a rule they refer to one tick.
         let text: String = rule.expr.to_lowercase().split_whitespace().collect();
         let sees_the_range = ["start()", "end()", "step()", "range()"]
             .iter()
@@ -202,7 +202,7 @@ impl<'a> Pieces<'a> {
                     self.failures_in_a_row += 1;
                     if self.failures_in_a_row == MAX_FAILURES_IN_A_ROW || error.is_retryable() {
                         let (name, time) = (&self.rule.name, show_time(start_ms, true));
-                        return Err(error).with_context(|| format!("{name} is given up at {time}"));
+                        return Err(error).with_context(|| format!("gave up on {name} at {time}"));
                     }
                 }
                 Ok(None) | Err(_) => self.ticks = (ticks / 2).max(1),
@@ -211,7 +211,7 @@ impl<'a> Pieces<'a> {
         Ok(None)
     }
 
-    /// The ticks of a window, and how many samples they have. `None`: too many.
+    /// The ticks of a window and their number of samples, or `None` if there are too many samples.
     async fn query(
         &mut self,
         window: RangeWindow,

@@ -25,19 +25,19 @@ use crate::time::show_time;
 pub(super) struct ReplayArgs {
     #[command(flatten)]
     past: PastArgs,
-    /// Most alerts in the table. All are counted.
+    /// The maximum number of alerts in the table. The totals include all of them.
     #[arg(long, default_value_t = 200, value_name = "NUMBER", conflicts_with = "json")]
     limit: u16,
-    /// Print a line of JSON for each alert.
+    /// Print one line of JSON for each alert.
     #[arg(long)]
     json: bool,
 }
 
-/// An alert from the tick at which its expression began to hold.
+/// One period in which an alert was active.
 struct Episode {
-    /// As it was at its last tick.
+    /// The alert at its last tick.
     alert: ActiveAlert,
-    /// The first tick without it; `None`: it goes on at the end.
+    /// The first tick without the alert, or `None` if it is still active at the end.
     ended_at_ms: Option<i64>,
 }
 
@@ -140,10 +140,10 @@ async fn replay(
                     Vec::new()
                 }
             };
-            let going_on: HashSet<&Labels> = alerts.iter().map(|alert| &alert.labels).collect();
+            let still_active: HashSet<&Labels> = alerts.iter().map(|alert| &alert.labels).collect();
             for alert in active
                 .into_iter()
-                .filter(|alert| !going_on.contains(&alert.labels))
+                .filter(|alert| !still_active.contains(&alert.labels))
             {
                 report.add(alert, Some(tick_ms))?;
             }
@@ -156,7 +156,7 @@ async fn replay(
     Ok(pieces.failures.describe())
 }
 
-/// Answers `query` in the template of a label. Blocks.
+/// Implements `query` in a label's template. This blocks.
 fn ask(client: &Client, expr: &str, time_ms: i64) -> Result<Vec<VectorSample>, String> {
     let options = QueryOptions {
         time_ms: Some(time_ms),

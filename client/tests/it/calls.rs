@@ -168,7 +168,7 @@ async fn an_overloaded_endpoint_is_passed_over_without_a_pause() {
 }
 
 #[tokio::test]
-async fn the_deadline_bounds_all_attempts_and_tells_the_last_failure() {
+async fn the_deadline_bounds_all_attempts_and_reports_the_last_failure() {
     let fake = Fake::start(std::iter::repeat_n(Step::Fail(ErrorCode::NoLeader, None), 1_000));
     let client = client(&[&fake])
         .timeout(Duration::from_millis(600))
@@ -300,22 +300,22 @@ async fn pieces_of_a_series_are_joined_bit_for_bit() {
 }
 
 #[tokio::test]
-async fn an_answer_that_is_cut_short_or_crooked_is_an_error() {
+async fn a_truncated_or_malformed_response_is_an_error() {
     let fake = Fake::start([]);
     let cut = v1::RangeResponse {
         series: vec![piece(1, 0)],
         ..Default::default()
     };
-    let crooked = v1::MatrixSeries {
+    let malformed = v1::MatrixSeries {
         timestamps: vec![1, 2],
         value_bits: vec![0],
         ..Default::default()
     };
-    let crooked = v1::RangeResponse {
-        series: vec![crooked],
+    let malformed = v1::RangeResponse {
+        series: vec![malformed],
         ..Default::default()
     };
-    fake.state.lock().unwrap().range = [vec![cut], vec![crooked]].into();
+    fake.state.lock().unwrap().range = [vec![cut], vec![malformed]].into();
     let window = RangeWindow {
         start_ms: 0,
         end_ms: 2,

@@ -21,7 +21,7 @@ pub(crate) enum Step {
     /// A call that succeeds with an error inside.
     Respond(ErrorCode),
     Reject(u64),
-    /// Never an answer.
+    /// No response is ever sent.
     Hang,
 }
 
@@ -32,7 +32,7 @@ pub(crate) struct State {
     pub(crate) arrivals: Vec<Arrival>,
     /// Of messages answered with `Store`.
     pub(crate) stored: Vec<WriteRequest>,
-    /// Stream messages received and not answered yet, at most.
+    /// The highest number of stream messages that were unanswered at once.
     pub(crate) most_unanswered: usize,
     /// Each stream answer is held back this long.
     pub(crate) stream_delay: Duration,

@@ -77,7 +77,7 @@ fn a_token_that_a_flag_names_beats_the_exported_certificate() {
     arrived.unwrap();
     std::fs::write(dir.join("http.yml"), "basic_auth: {username: a, password: b}").unwrap();
     let (done, text) = said(&mut exported(&format!("{line} --http-config http.yml")), "");
-    assert!(!done && text.contains("leave one out"), "{text}");
+    assert!(!done && text.contains("use only one"), "{text}");
 
     output(&mut exported("access token delete team"));
     let (done, text) = said(&mut exported("query 1 --token-file token"), "");
@@ -124,7 +124,7 @@ fn the_check_of_a_configuration_finds_what_a_start_would() {
         ),
         ("node_id: 1, certificates_dir: none", "none/ca.crt"),
         ("node_id: 1, web_config_file: none.yml", "none.yml"),
-        ("node_id: 1, data_dir: q.yaml/data", "q.yaml is not a folder"),
+        ("node_id: 1, data_dir: q.yaml/data", "q.yaml is not a directory"),
         ("node_id: 2, data_dir: data-1", "belongs to node 1"),
         (
             "node_id: 1, data_dir: data-1, certificates_dir: others/node-1",

@@ -146,7 +146,7 @@ fn a_configuration_is_applied_shown_kept_and_deleted() {
     assert!(
         node.run("scrape show")
             .unwrap_err()
-            .contains("nothing is scraped")
+            .contains("has no scrape configuration")
     );
     assert!(query(node.http(), "answer").is_empty());
 

@@ -1,4 +1,4 @@
-//! Requests that wait to be sent, each in a file of its own (`docs/reference/formats.md`).
+//! The on-disk queue of requests that wait to be sent, one file each (`docs/reference/formats.md`).
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -8,21 +8,21 @@ use std::path::{Path, PathBuf};
 /// Magic and version. The CRC-32C of the request follows.
 const HEAD: &[u8] = b"QAGB\x01";
 const SUFFIX: &str = ".request";
-/// A file takes whole blocks.
+/// File sizes are rounded up to whole blocks.
 const BLOCK_BYTES: u64 = 4_096;
-/// Memory for requests that the disk doesn't take. A full disk is something to tell of.
+/// Memory for requests that can't be written to disk. The metrics that report a full disk must still be sent.
 const MAX_UNWRITTEN_BYTES: usize = 64 << 20;
 
-/// A queue. When it is full, the oldest requests make room.
+/// A queue that drops its oldest requests when it is full.
 pub(super) struct Buffer {
     folder: PathBuf,
     max_bytes: u64,
-    /// Sizes by number.
+    /// The size of each request, by sequence number.
     waiting: BTreeMap<u64, u64>,
     unwritten: BTreeMap<u64, Vec<u8>>,
     next: u64,
     pub bytes: u64,
-    /// Requests that had no room or were damaged.
+    /// The number of requests that were dropped for lack of space, or were corrupt.
     pub lost: u64,
     _lock: File,
 }
@@ -62,23 +62,23 @@ impl Buffer {
         while self.bytes + bytes > self.max_bytes
             && let Some(&oldest) = self.waiting.keys().next()
         {
-            self.lose(oldest, "the buffer is full");
+            self.discard(oldest, "the buffer is full");
         }
         self.next += 1;
         self.bytes += bytes;
         self.waiting.insert(number, bytes);
         if let Err(error) = self.write(number, &content) {
-            tracing::warn!(%error, "the buffer can't be written; samples wait in memory");
+            tracing::warn!(%error, "the buffer can't be written; samples are kept in memory");
             self.unwritten.insert(number, request);
             while self.unwritten.values().map(Vec::len).sum::<usize>() > MAX_UNWRITTEN_BYTES
                 && let Some(&oldest) = self.unwritten.keys().next()
             {
-                self.lose(oldest, "disk and memory are full");
+                self.discard(oldest, "disk and memory are full");
             }
         }
     }
 
-    /// The oldest request with its number. It stays until it is removed.
+    /// Returns the oldest request and its sequence number, without removing it.
     pub(super) fn oldest(&mut self) -> Option<(u64, Vec<u8>)> {
         loop {
             let number = *self.waiting.keys().next()?;
@@ -87,12 +87,12 @@ impl Buffer {
             }
             match fs::read(self.path(number)).as_deref().map(request_in) {
                 Ok(Some(request)) => return Some((number, request.to_vec())),
-                Ok(None) => self.lose(number, "the file is damaged, or of another version"),
-                // The file is well.
+                Ok(None) => self.discard(number, "the file is corrupt or has an unknown version"),
+                // The process is out of file descriptors. The file itself is intact.
                 Err(error) if rustix::io::Errno::from_io_error(error) == Some(rustix::io::Errno::MFILE) => {
                     return None;
                 }
-                Err(error) => self.lose(number, &error.to_string()),
+                Err(error) => self.discard(number, &error.to_string()),
             }
         }
     }
@@ -100,12 +100,12 @@ impl Buffer {
     pub(super) fn remove(&mut self, number: u64) {
         self.bytes -= self.waiting.remove(&number).unwrap_or(0);
         self.unwritten.remove(&number);
-        // A file that stays is sent again after a restart, which changes nothing.
+        // If removal fails, the request is sent again after a restart, which is harmless.
         let _removed = fs::remove_file(self.path(number));
     }
 
-    fn lose(&mut self, number: u64, why: &str) {
-        tracing::warn!(file = %self.path(number).display(), why, "samples are lost");
+    fn discard(&mut self, number: u64, why: &str) {
+        tracing::warn!(file = %self.path(number).display(), why, "samples were dropped");
         self.lost += 1;
         self.remove(number);
     }
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn files_keep_their_bytes_and_all_damage_is_seen() {
+    fn the_file_format_is_stable_and_all_corruption_is_detected() {
         let golden = b"QAGB\x01\x83\x92\x06\xe3123456789";
         let folder = tempfile::tempdir().unwrap();
         Buffer::open(folder.path(), u64::MAX)
@@ -165,7 +165,7 @@ mod tests {
         assert_eq!(buffer.lost, 2);
         assert!(Buffer::open(folder.path(), 0).is_err());
         fs::write(buffer.path(3), "QAG").unwrap();
-        // Closing isn't enough while another test forks.
+        // A child that another test has forked may still hold the descriptor, so closing doesn't release the lock.
         buffer._lock.unlock().unwrap();
 
         let mut buffer = Buffer::open(folder.path(), u64::MAX).unwrap();

@@ -1,4 +1,4 @@
-//! The agent: this machine's metrics and scraped ones go through a buffer on disk to a cluster.
+//! The agent: sends host metrics and scraped metrics to a cluster through an on-disk buffer.
 
 mod buffer;
 mod send;
@@ -22,31 +22,31 @@ use crate::gather::Gatherer;
 use crate::points::Points;
 use crate::push::now_ms;
 use buffer::Buffer;
-pub use send::Receivers;
+pub use send::RemoteWrite;
 
-/// Longest time that samples are only in memory.
+/// The longest time that samples stay in memory before they are written to the buffer.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(1);
-/// Size at which they are written earlier.
+/// Samples are written earlier once they reach this size.
 const FLUSH_BYTES: usize = 2 << 20;
 
-/// How an agent works.
+/// The settings of an agent.
 #[derive(Debug)]
 pub struct AgentOptions {
-    /// Where samples wait.
+    /// The directory of the buffer.
     pub buffer_dir: PathBuf,
-    /// How much of them.
+    /// The size limit of the buffer.
     pub max_buffer_bytes: u64,
-    /// The label `instance` of this machine's metrics and the agent's own.
+    /// The `instance` label of the host metrics and of the agent's own metrics.
     pub instance: String,
-    /// How often these are gathered.
+    /// How often those metrics are collected.
     pub interval: Duration,
-    /// Whether this machine's are.
+    /// Whether to collect host metrics.
     pub gathers_host: bool,
-    /// The bounds of scraping.
+    /// The limits of scraping.
     pub scrape: ScrapeOptions,
 }
 
-/// A running agent. It needs a runtime with several threads.
+/// A running agent. It needs a multi-threaded runtime.
 pub struct Agent {
     outbox: Arc<Outbox>,
     scraper: Scraper,
@@ -54,8 +54,8 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// Starts to gather, and to send what an earlier run has left. Fails if the buffer can't be opened.
-    pub fn start(options: AgentOptions, receivers: Receivers) -> io::Result<Agent> {
+    /// Starts collecting, and sends what an earlier run left in the buffer. Fails if the buffer can't be opened.
+    pub fn start(options: AgentOptions, remote_write: RemoteWrite) -> io::Result<Agent> {
         let outbox = Arc::new(Outbox {
             buffer: Mutex::new(Buffer::open(&options.buffer_dir, options.max_buffer_bytes)?),
             gathered: Mutex::default(),
@@ -65,7 +65,7 @@ impl Agent {
         let scraper = Scraper::new(outbox.clone(), options.scrape.clone());
         let mut tasks = JoinSet::new();
         tasks.spawn(outbox.clone().keep_flushing());
-        tasks.spawn(outbox.clone().keep_sending(receivers));
+        tasks.spawn(outbox.clone().keep_sending(remote_write));
         tasks.spawn(outbox.clone().keep_gathering(options));
         Ok(Agent {
             outbox,
@@ -74,12 +74,12 @@ impl Agent {
         })
     }
 
-    /// Replaces its jobs.
+    /// Replaces the scrape jobs.
     pub fn configure(&self, config: &ScrapeConfig) {
         self.scraper.configure("", config);
     }
 
-    /// What isn't sent yet stays in the buffer.
+    /// Stops the agent. Unsent samples stay in the buffer.
     pub async fn stop(mut self) {
         self.scraper.stop();
         self.tasks.shutdown().await;
@@ -87,9 +87,9 @@ impl Agent {
     }
 }
 
-/// Samples on their way.
+/// Samples that have not been sent yet.
 struct Outbox {
-    /// Messages of protobuf one after the other are one message.
+    /// Encoded write requests. Concatenated protobuf messages form one valid message.
     gathered: Mutex<Vec<u8>>,
     buffer: Mutex<Buffer>,
     flushed: Notify,
@@ -117,7 +117,7 @@ impl Outbox {
             let request = std::mem::take(&mut *self.gathered.lock());
             if !request.is_empty() {
                 let packed = snap::raw::Encoder::new().compress_vec(&request);
-                buffer.push(packed.expect("snappy takes 4 GiB, and no page makes so much"));
+                buffer.push(packed.expect("snappy takes 4 GiB, far more than any scrape produces"));
             }
         });
         self.flushed.notify_one();
@@ -130,12 +130,12 @@ impl Outbox {
         }
     }
 
-    /// One request at a time, the oldest first: nodes refuse samples far behind the newest of their series.
-    async fn keep_sending(self: Arc<Self>, mut receivers: Receivers) {
+    /// Sends one request at a time, oldest first, because nodes reject samples that are too far out of order.
+    async fn keep_sending(self: Arc<Self>, mut remote_write: RemoteWrite) {
         loop {
             while let Some((number, request)) = self.with_buffer(Buffer::oldest) {
-                let is_taken = receivers.send(&request).await;
-                self.refused.fetch_add(u64::from(!is_taken), Ordering::Relaxed);
+                let is_accepted = remote_write.send(&request).await;
+                self.refused.fetch_add(u64::from(!is_accepted), Ordering::Relaxed);
                 self.with_buffer(|buffer| buffer.remove(number));
             }
             self.flushed.notified().await;
@@ -170,7 +170,7 @@ impl Outbox {
     }
 }
 
-/// An agent is alone: it owns every target for ever, and can't read what it has sent.
+/// An agent has no peers: it always owns every target. It can't read back what it has sent.
 impl Backend for Outbox {
     fn now_ms(&self) -> i64 {
         now_ms()

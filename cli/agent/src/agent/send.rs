@@ -1,4 +1,4 @@
-//! Sends by remote write to whichever node takes it.
+//! Sends requests by remote write to the first node that accepts them.
 
 use std::time::Duration;
 
@@ -6,48 +6,48 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use quorate_outgoing::{Client, Request, Response};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Between two rounds over all nodes.
+/// The pause after every node has failed once.
 const PAUSE: Duration = Duration::from_secs(2);
 const MAX_ANSWER_BYTES: usize = 1 << 20;
-/// A request without samples, in snappy.
+/// A Snappy-compressed request without samples.
 const EMPTY_WRITE: &[u8] = &[0];
 
-/// Where an agent's samples go.
+/// The remote-write endpoints of an agent.
 #[derive(Debug)]
-pub struct Receivers {
-    /// With the login.
+pub struct RemoteWrite {
+    /// The HTTP client, with its credentials.
     pub client: Client,
-    /// Of remote write, on nodes of one cluster.
+    /// The remote-write URLs of nodes of one cluster.
     pub urls: Vec<String>,
-    /// `None`: the one that the login is for.
+    /// The tenant. `None` means the tenant of the credentials.
     pub tenant: Option<HeaderValue>,
 }
 
-impl Receivers {
-    /// Returns when a node has taken the request, or has refused some of it for good (`false`). A wrong login or URL
-    /// is waited out: somebody can repair it.
+impl RemoteWrite {
+    /// Retries until a node accepts the request (`true`) or permanently rejects samples in it (`false`). Wrong
+    /// credentials and wrong URLs are retried too, because an operator can fix them.
     pub(super) async fn send(&mut self, body: &[u8]) -> bool {
         let mut has_warned = false;
         loop {
             for _ in 0..self.urls.len() {
-                let answer = self.client.send(self.request(body)).await;
-                let error = match &answer {
-                    Ok(answer) if answer.status.is_success() => return true,
-                    Ok(answer) => format!(
+                let response = self.client.send(self.request(body)).await;
+                let error = match &response {
+                    Ok(response) if response.status.is_success() => return true,
+                    Ok(response) => format!(
                         "{}: {:.500}",
-                        answer.status,
-                        String::from_utf8_lossy(&answer.body).trim()
+                        response.status,
+                        String::from_utf8_lossy(&response.body).trim()
                     ),
                     Err(error) => error.to_string(),
                 };
-                if let Ok(answer) = &answer
-                    && self.refuses_samples(answer).await
+                if let Ok(response) = &response
+                    && self.rejects_samples(response).await
                 {
-                    tracing::warn!(error, "samples were refused");
+                    tracing::warn!(error, "samples were rejected");
                     return false;
                 }
                 if !has_warned {
-                    tracing::warn!(error, "a node takes no samples; they wait in the buffer");
+                    tracing::warn!(error, "remote write failed; the samples stay in the buffer");
                 }
                 self.urls.rotate_left(1);
             }
@@ -56,23 +56,24 @@ impl Receivers {
         }
     }
 
-    /// Whether a node has judged the samples. A proxy or a wrong port says 400 and 413 too, and another address may
-    /// take them. A node answers in plain text, names the limit that it has, and takes an empty request.
-    async fn refuses_samples(&self, answer: &Response) -> bool {
-        let is_refusal = match answer.status {
+    /// Whether a node has rejected the samples themselves. A proxy or a wrong port can also respond with 400 or 413,
+    /// and then another address may accept them. A node responds in plain text, names the exceeded limit, and accepts
+    /// an empty request.
+    async fn rejects_samples(&self, response: &Response) -> bool {
+        let is_rejection = match response.status {
             StatusCode::BAD_REQUEST => true,
             StatusCode::PAYLOAD_TOO_LARGE => {
-                let text = String::from_utf8_lossy(&answer.body);
+                let text = String::from_utf8_lossy(&response.body);
                 text.contains("max_") || text.contains("a body of at most")
             }
             _ => false,
         };
-        let kind = answer.headers.get("content-type").map(HeaderValue::as_bytes);
-        if !is_refusal || !kind.is_some_and(|kind| kind.starts_with(b"text/plain")) {
+        let kind = response.headers.get("content-type").map(HeaderValue::as_bytes);
+        if !is_rejection || !kind.is_some_and(|kind| kind.starts_with(b"text/plain")) {
             return false;
         }
         let empty = self.client.send(self.request(EMPTY_WRITE)).await;
-        empty.is_ok_and(|answer| answer.status.is_success())
+        empty.is_ok_and(|response| response.status.is_success())
     }
 
     fn request(&self, body: &[u8]) -> Request {

@@ -1,4 +1,4 @@
-//! Keeps the state of an import or an export in a file, so that the command goes on where it was interrupted.
+//! The state file from which an interrupted import or export resumes.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -10,42 +10,42 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Where the state is kept, if anywhere.
+/// The file in which the state is saved, if there is one.
 #[derive(Debug)]
-pub(super) struct Keeper {
+pub(super) struct StateFile {
     path: Option<PathBuf>,
 }
 
-impl Keeper {
-    /// Keeps nothing: a pipe can't go on where it was interrupted.
-    pub(super) fn nowhere() -> Keeper {
-        Keeper { path: None }
+impl StateFile {
+    /// Saves nothing, for pipes, which can't be resumed.
+    pub(super) fn none() -> StateFile {
+        StateFile { path: None }
     }
 
-    /// Chooses a place that can be written, before anything is done: the given one, else the first of `places`.
+    /// Chooses a writable path before the work starts: the given one, or else the first of `candidates`.
     pub(super) fn choose(
         given: Option<&Path>,
-        places: impl IntoIterator<Item = Option<PathBuf>>,
-    ) -> anyhow::Result<Keeper> {
+        candidates: impl IntoIterator<Item = Option<PathBuf>>,
+    ) -> anyhow::Result<StateFile> {
         let Some(path) = given else {
-            let path = places
+            let path = candidates
                 .into_iter()
                 .flatten()
                 .find(|path| try_to_write(path).is_ok());
-            return Ok(Keeper { path });
+            return Ok(StateFile { path });
         };
         try_to_write(path).with_context(|| unwritable(path))?;
-        Ok(Keeper {
+        Ok(StateFile {
             path: Some(path.to_owned()),
         })
     }
 
-    /// The file. Without one, an interrupted command begins again.
+    /// The file's path. Without one, an interrupted command starts over.
     pub(super) fn path(&self) -> Option<&Path> {
         self.path.as_deref()
     }
 
-    /// What was saved, if anything. `whose` names the kind of command.
+    /// Loads the saved state, if there is one. `whose` names the kind of command for the error message.
     pub(super) fn load<T: DeserializeOwned>(&self, whose: &str) -> anyhow::Result<Option<T>> {
         let Some(path) = &self.path else {
             return Ok(None);
@@ -57,29 +57,29 @@ impl Keeper {
         };
         let foreign = || {
             format!(
-                "{} is no state of {whose}; remove it or give another with --state",
+                "{} is not the state file of {whose}; remove it or give another with --state",
                 path.display()
             )
         };
         serde_json::from_slice(&bytes).map(Some).with_context(foreign)
     }
 
-    /// Replaces the file. After a crash it holds this state or the one before.
+    /// Replaces the file atomically.
     pub(super) fn save(&self, state: &impl Serialize) -> anyhow::Result<()> {
         let Some(path) = &self.path else {
             return Ok(());
         };
-        let aside = aside(path);
-        let written = File::create(&aside).and_then(|mut file| {
+        let temporary = temporary(path);
+        let written = File::create(&temporary).and_then(|mut file| {
             file.write_all(&serde_json::to_vec_pretty(state)?)?;
             file.sync_all()
         });
         written
-            .and_then(|()| std::fs::rename(&aside, path))
+            .and_then(|()| std::fs::rename(&temporary, path))
             .with_context(|| unwritable(path))
     }
 
-    /// Removes the file: nothing is left to do.
+    /// Removes the file once the work is done.
     pub(super) fn forget(&self) {
         if let Some(path) = &self.path {
             // It may never have been written. If it stays, the next run repeats the last step.
@@ -89,21 +89,19 @@ impl Keeper {
 }
 
 fn unwritable(path: &Path) -> String {
-    format!(
-        "can't write {}; choose another place with --state",
-        path.display()
-    )
+    format!("can't write {}; choose another path with --state", path.display())
 }
 
-/// Under the name of `source` with an ending.
-pub(super) fn beside(source: &Path, ending: &str) -> PathBuf {
+/// The path of `source` with a suffix.
+pub(super) fn beside(source: &Path, suffix: &str) -> PathBuf {
     let mut name = source.file_name().unwrap_or_default().to_owned();
-    name.push(ending);
+    name.push(suffix);
     source.with_file_name(name)
 }
 
-/// In the user's folder for states, under a name that tells files of the same name apart.
-pub(super) fn among_own_files(source: &Path, ending: &str) -> Option<PathBuf> {
+/// A path in the user's state directory. It includes a hash of `source`, so that files with the same name don't
+/// collide.
+pub(super) fn in_state_dir(source: &Path, suffix: &str) -> Option<PathBuf> {
     let folder = |name: &str| {
         std::env::var_os(name)
             .map(PathBuf::from)
@@ -112,25 +110,25 @@ pub(super) fn among_own_files(source: &Path, ending: &str) -> Option<PathBuf> {
     let states = folder("XDG_STATE_HOME").or_else(|| folder("HOME").map(|home| home.join(".local/state")))?;
     let mut name = source.file_name().unwrap_or_default().to_owned();
     let path = xxh3_64(source.as_os_str().as_encoded_bytes());
-    name.push(format!("-{path:016x}{ending}"));
+    name.push(format!("-{path:016x}{suffix}"));
     Some(states.join("quorate").join(name))
 }
 
-/// Where the next state is written before it takes the place of the last.
-fn aside(path: &Path) -> PathBuf {
+/// The temporary file that is renamed over the state file.
+fn temporary(path: &Path) -> PathBuf {
     let mut name = OsString::from(path);
     name.push(".tmp");
     name.into()
 }
 
 fn try_to_write(path: &Path) -> std::io::Result<()> {
-    let aside = aside(path);
-    let made = match File::create(&aside) {
+    let temporary = temporary(path);
+    let made = match File::create(&temporary) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
             std::fs::create_dir_all(path.parent().unwrap_or(Path::new(".")))?;
-            File::create(&aside)
+            File::create(&temporary)
         }
         made => made,
     };
-    made.and_then(|_file| std::fs::remove_file(&aside))
+    made.and_then(|_file| std::fs::remove_file(&temporary))
 }
