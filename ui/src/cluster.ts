@@ -132,9 +132,9 @@ function unreachableNodes(status: Status, lacksLeader: boolean): Issue[] {
     .filter((node) => !isUp(node))
     .map((node) => ({
       state: lacksLeader ? 'bad' : 'warn',
-      what: `Node ${node.id} (${hostOf(node.http)}) is unreachable: ${node.silent ?? 'no response'}.`,
+      what: `Node ${node.id} (${hostOf(node.http)}) is unreachable.`,
       advice:
-        'If it is running, check its log and the network. Otherwise restart it, and it catches up automatically:',
+        'If it is running, check its log and the network. Otherwise start it again; it catches up automatically. For example:',
       command: restartOf(node),
     }));
 }
@@ -146,11 +146,7 @@ function issuesOf(node: Node, status: Status): Issue[] {
   const note = (state: State, what: string, advice: string, command?: string) =>
     found.push({ state, what: `Node ${node.id} ${what}`, advice, ...(command ? { command } : {}) });
   for (const reason of report.waitsFor) {
-    note(
-      'warn',
-      `isn’t ready: ${reason}.`,
-      'It recovers automatically. Until then, send requests to other nodes.',
-    );
+    note('warn', `isn’t ready: ${reason}.`, 'It becomes ready automatically once the cause is resolved.');
   }
   if (report.diskBytes > 0 && report.freeDiskBytes < report.diskReserveBytes) {
     const free = `${formatValue(report.freeDiskBytes, 'bytes')} free, ${formatValue(report.diskReserveBytes, 'bytes')} required`;
