@@ -46,11 +46,13 @@ const CORRECTED: &[(&str, &str)] = &[
         ALWAYS_FAILED,
     ),
     ("quorate cluster limits set --tenant = default", ALWAYS_FAILED),
+    ("read.max_memory_bytes_per_query: 1GiB", EXCEEDED_SMALL_NODES),
     (
-        "read.max_memory_bytes_per_query: 1GiB",
-        "the default was more than a small node has; it follows the memory budget, and a value that is set still holds",
+        "quorate server --read-max-memory-bytes-per-query = 1GiB",
+        EXCEEDED_SMALL_NODES,
     ),
 ];
+const EXCEEDED_SMALL_NODES: &str = "the default was more than a small node has; it follows the memory budget, and a value that is set still holds";
 const ALWAYS_FAILED: &str =
     "the command had two flags of this name and always failed; without it, limits are those of all";
 
