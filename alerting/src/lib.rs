@@ -12,7 +12,7 @@ pub mod rules;
 pub mod template;
 mod text;
 
-pub use quorate_yaml::Mistake;
+pub use quorate_yaml::Diagnostic;
 pub use rows::Rows;
 pub use text::chart_link;
 

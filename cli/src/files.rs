@@ -1,9 +1,9 @@
-//! Reads Alertmanager's configuration with its templates, and words the mistakes in files.
+//! Reads Alertmanager's configuration with its templates, and words the errors in files.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use quorate_alerting::Mistake;
+use quorate_alerting::Diagnostic;
 use quorate_alerting::notify::{NotifyConfig, TemplateFile};
 use quorate_api::NotifySource;
 
@@ -21,13 +21,13 @@ pub(crate) struct NotifyFile {
 /// The configuration in a file with the templates that it names.
 pub(crate) fn read_notify_file(file: &Path) -> anyhow::Result<NotifyFile> {
     let text = quorate_config::read_file(file)?;
-    let config = NotifyConfig::read_stored(&text, &[]).map_err(|mistakes| wrong(file, &mistakes))?;
+    let config = NotifyConfig::read_stored(&text, &[]).map_err(|diagnostics| wrong(file, &diagnostics))?;
     let folder = file.parent().unwrap_or(Path::new("."));
     let (mut paths, mut warnings) = (Vec::new(), Vec::new());
     for pattern in &config.template_patterns {
         let mut found = matching(folder, Path::new(pattern))?;
         found.retain(|path| path.exists() && !path.is_dir());
-        // As in Alertmanager, this is no mistake.
+        // As in Alertmanager, this is not an error.
         if found.is_empty() {
             warnings.push(format!("{}: no template file matches {pattern}", file.display()));
         }
@@ -45,7 +45,7 @@ pub(crate) fn read_notify_file(file: &Path) -> anyhow::Result<NotifyFile> {
         }
     }
     templates.reverse();
-    let config = NotifyConfig::read(&text, &templates).map_err(|mistakes| wrong(file, &mistakes))?;
+    let config = NotifyConfig::read(&text, &templates).map_err(|diagnostics| wrong(file, &diagnostics))?;
     warnings.extend(
         config
             .warnings
@@ -65,10 +65,10 @@ pub(crate) fn name_of(path: &Path) -> String {
     name.to_string_lossy().into_owned()
 }
 
-pub(crate) fn wrong(file: &Path, mistakes: &[Mistake]) -> anyhow::Error {
-    let told = mistakes
+pub(crate) fn wrong(file: &Path, diagnostics: &[Diagnostic]) -> anyhow::Error {
+    let told = diagnostics
         .iter()
-        .map(|mistake| format!("{}:{mistake}", file.display()));
+        .map(|diagnostic| format!("{}:{diagnostic}", file.display()));
     anyhow::anyhow!(told.collect::<Vec<_>>().join("\n"))
 }
 

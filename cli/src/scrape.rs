@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use quorate_access::Descriptors;
 use quorate_client::{ScrapeJob, ScrapeTarget};
 use quorate_config::Config;
-use quorate_scrape::{Mistake, Reading, ScrapeConfig, ScrapeOptions};
+use quorate_scrape::{Diagnostic, Reading, ScrapeConfig, ScrapeOptions};
 use serde_json::{Value, json};
 
 use super::connect::ConnectArgs;
@@ -180,7 +180,7 @@ pub(crate) fn read_jobs(file: &Path) -> anyhow::Result<ScrapeConfig> {
 
 fn read_by(
     file: &Path,
-    read: fn(&str, &Reading) -> Result<ScrapeConfig, Vec<Mistake>>,
+    read: fn(&str, &Reading) -> Result<ScrapeConfig, Vec<Diagnostic>>,
 ) -> anyhow::Result<(String, ScrapeConfig)> {
     let text = quorate_config::read_file(file)?;
     let reading = Reading {
@@ -194,7 +194,7 @@ fn read_by(
             print::note(format_args!("warning: {}:{warning}", file.display()));
         }
     };
-    let mut config = read(&text, &reading).map_err(|mistakes| wrong(file, &mistakes))?;
+    let mut config = read(&text, &reading).map_err(|diagnostics| wrong(file, &diagnostics))?;
     warn(file, &mut config);
     for pattern in config.includes.clone() {
         let found = matching(&reading.folder, Path::new(&pattern))?;
@@ -208,7 +208,7 @@ fn read_by(
             let text = quorate_config::read_file(&file)?;
             config = config
                 .include(&text, &reading)
-                .map_err(|mistakes| wrong(&file, &mistakes))?;
+                .map_err(|diagnostics| wrong(&file, &diagnostics))?;
             warn(&file, &mut config);
         }
     }

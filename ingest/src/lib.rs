@@ -46,7 +46,9 @@ pub use remote_write::{decode_snappy_write_request, decode_write_request};
 pub use remote_write_2::decode_snappy_write_request_2;
 pub use snappy::decompress_snappy;
 pub use starts::Start;
-pub use text::page::{PageError, PageFormat, PageReader, PageSample, PageValue, read_page};
+pub use text::page::{
+    ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample, ExpositionValue, read_exposition,
+};
 pub use text::{
     MAX_TEXT_LABELS, METRIC_TYPES, OpenMetricsLine, Says, TextDescription, TextEntries, TextEntry, TextError,
     TextExemplar, TextParser, TextSample, parse_openmetrics_line, parse_text,

@@ -25,7 +25,7 @@ use crate::extras::{ExemplarEntry, MetadataEntry, MetadataRef, family_of};
 use crate::refused::refuse;
 use crate::remote_write::plain_sample;
 use crate::starts::Start;
-use crate::symbols::{Flaw, Request2, Symbols, Trouble, check_room, read_references};
+use crate::symbols::{Request2, Symbols, SymbolsError, Trouble, check_room, read_references};
 use crate::wire::{self, end_of_field, fixed64_key, len_key, varint_key};
 use crate::{DecodeError, DecodeLimits, METRIC_NAME_LABEL, decompress_snappy};
 
@@ -169,14 +169,14 @@ impl Walk<'_> {
                 firsts.histogram..self.batch.histograms.len(),
             )),
             Err(Trouble::Request(error)) => return Err(error),
-            Err(Trouble::One(flaw)) => {
+            Err(Trouble::One(error)) => {
                 let samples = self.batch.samples() - firsts.sample - firsts.histogram;
                 self.batch.timestamps.truncate(firsts.sample);
                 self.batch.values.truncate(firsts.sample);
                 self.batch.exemplars.truncate(firsts.exemplar);
                 self.batch.histograms.truncate(firsts.histogram);
                 self.batch.starts.truncate(firsts.start);
-                self.refuse(flaw, samples as u64);
+                self.refuse(error, samples as u64);
             }
         }
         Ok(())
@@ -283,7 +283,7 @@ impl Walk<'_> {
                 self.batch.exemplars.push(exemplar);
             }
             Err(Trouble::Request(error)) => return Err(error),
-            Err(Trouble::One(flaw)) => self.refuse(flaw, 0),
+            Err(Trouble::One(error)) => self.refuse(error, 0),
         }
         Ok(())
     }
@@ -298,7 +298,7 @@ impl Walk<'_> {
         let has_histograms = batch.histograms.len() > firsts.histogram;
         let has_others = batch.timestamps.len() > firsts.sample || batch.exemplars.len() > firsts.exemplar;
         if !has_histograms && !has_others {
-            return Err(Flaw::NoSamples.into());
+            return Err(SymbolsError::NoSamples.into());
         }
         self.describe(description, has_histograms)?;
         Ok(labels)
@@ -345,10 +345,10 @@ impl Walk<'_> {
     }
 
     #[cold]
-    fn refuse(&mut self, flaw: Flaw, samples: u64) {
-        let reason = flaw.reason();
+    fn refuse(&mut self, error: SymbolsError, samples: u64) {
+        let reason = error.reason();
         refuse(&mut self.batch.refused, reason, samples, || {
-            self.symbols.explain(flaw, self.raw, self.labels, self.limits)
+            self.symbols.explain(error, self.raw, self.labels, self.limits)
         });
     }
 }

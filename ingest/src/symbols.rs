@@ -50,7 +50,7 @@ pub(crate) struct Symbol {
 
 /// What is wrong with one series or exemplar of a request that can be read.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Flaw {
+pub(crate) enum SymbolsError {
     /// There is no such symbol.
     Reference(u32),
     /// A name without a value.
@@ -59,25 +59,25 @@ pub(crate) enum Flaw {
     NoSamples,
 }
 
-impl Flaw {
+impl SymbolsError {
     pub(crate) fn reason(self) -> InvalidReason {
         match self {
-            Flaw::Reference(_) | Flaw::HalfLabel => InvalidReason::BadSymbolReference,
-            Flaw::TooManyLabels => InvalidReason::TooManyLabels,
-            Flaw::NoSamples => InvalidReason::NoSamples,
+            SymbolsError::Reference(_) | SymbolsError::HalfLabel => InvalidReason::BadSymbolReference,
+            SymbolsError::TooManyLabels => InvalidReason::TooManyLabels,
+            SymbolsError::NoSamples => InvalidReason::NoSamples,
         }
     }
 }
 
-/// How much a mistake spoils.
+/// How much an error spoils.
 pub(crate) enum Trouble {
-    One(Flaw),
+    One(SymbolsError),
     Request(DecodeError),
 }
 
-impl From<Flaw> for Trouble {
-    fn from(flaw: Flaw) -> Self {
-        Trouble::One(flaw)
+impl From<SymbolsError> for Trouble {
+    fn from(error: SymbolsError) -> Self {
+        Trouble::One(error)
     }
 }
 
@@ -109,7 +109,7 @@ impl Symbols {
     #[inline]
     pub(crate) fn get(&self, raw: &[u8], reference: u32) -> Result<Symbol, Trouble> {
         let Some(length_at) = self.lengths_at.get(reference as usize) else {
-            return Err(Flaw::Reference(reference).into());
+            return Err(SymbolsError::Reference(reference).into());
         };
         let start = *length_at as usize;
         let mut pos = start;
@@ -130,11 +130,11 @@ impl Symbols {
         bytes: &mut Vec<u8>,
     ) -> Result<Range<usize>, Trouble> {
         if references.len() > most_references(limits) {
-            return Err(Flaw::TooManyLabels.into());
+            return Err(SymbolsError::TooManyLabels.into());
         }
         let (labels, half) = references.as_chunks::<2>();
         if !half.is_empty() {
-            return Err(Flaw::HalfLabel.into());
+            return Err(SymbolsError::HalfLabel.into());
         }
         let start = bytes.len();
         for [name, value] in labels {
@@ -157,18 +157,20 @@ impl Symbols {
     #[cold]
     pub(crate) fn explain(
         &self,
-        flaw: Flaw,
+        error: SymbolsError,
         raw: &[u8],
         references: &[u32],
         limits: &DecodeLimits,
     ) -> String {
-        let mut detail = match flaw {
-            Flaw::Reference(reference) => {
+        let mut detail = match error {
+            SymbolsError::Reference(reference) => {
                 format!("a reference to symbol {reference}, of {} from 0 on,", self.len())
             }
-            Flaw::HalfLabel => "a label with a reference to its name and none to its value".to_owned(),
-            Flaw::TooManyLabels => format!("more than {} labels", limits.max_labels_per_series),
-            Flaw::NoSamples => "neither samples nor histograms".to_owned(),
+            SymbolsError::HalfLabel => {
+                "a label with a reference to its name and none to its value".to_owned()
+            }
+            SymbolsError::TooManyLabels => format!("more than {} labels", limits.max_labels_per_series),
+            SymbolsError::NoSamples => "neither samples nor histograms".to_owned(),
         };
         // As many labels as there are before the one that is wrong.
         let mut shown = Vec::new();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_yaml::{Fields, Mistake, Mistakes, Node, Value};
+use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
 
 use super::Notification;
 use super::inhibit::InhibitRule;
@@ -33,7 +33,7 @@ pub struct NotifyConfig {
     /// After how long an alert counts as resolved that nobody repeats, milliseconds.
     pub resolve_timeout_ms: i64,
     /// Keys that are accepted and have no effect, in the order of the file.
-    pub warnings: Vec<Mistake>,
+    pub warnings: Vec<Diagnostic>,
 }
 
 /// A template file that comes with a configuration.
@@ -46,45 +46,46 @@ pub struct TemplateFile {
 }
 
 impl NotifyConfig {
-    /// Reads a configuration that is checked or applied, and the template files that it names. The mistakes are all
+    /// Reads a configuration that is checked or applied, and the template files that it names. The errors are all
     /// that are in them.
-    pub fn read(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Mistake>> {
-        let (config, mistakes) = NotifyConfig::read_with_mistakes(text, files)?;
-        if mistakes.is_empty() {
+    pub fn read(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Diagnostic>> {
+        let (config, diagnostics) = NotifyConfig::read_with_diagnostics(text, files)?;
+        if diagnostics.is_empty() {
             Ok(config)
         } else {
-            Err(mistakes)
+            Err(diagnostics)
         }
     }
 
     /// Reads a configuration that was accepted once, perhaps by an older version. What [`NotifyConfig::read`] would
     /// refuse is among the warnings. An integration that can't work fails at each attempt, and the others work.
-    pub fn read_stored(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Mistake>> {
-        let (mut config, mistakes) = NotifyConfig::read_with_mistakes(text, files)?;
+    pub fn read_stored(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Diagnostic>> {
+        let (mut config, diagnostics) = NotifyConfig::read_with_diagnostics(text, files)?;
         let root = config.routes.get(0);
         if !root.is_some_and(|root| config.receivers.contains_key(&root.receiver)) {
-            return Err(mistakes);
+            return Err(diagnostics);
         }
-        config.warnings.extend(mistakes);
+        config.warnings.extend(diagnostics);
         config.warnings.sort();
         Ok(config)
     }
 
     /// Fails only if the text is no YAML.
-    fn read_with_mistakes(
+    fn read_with_diagnostics(
         text: &str,
         files: &[TemplateFile],
-    ) -> Result<(NotifyConfig, Vec<Mistake>), Vec<Mistake>> {
+    ) -> Result<(NotifyConfig, Vec<Diagnostic>), Vec<Diagnostic>> {
         let findings = Findings::default();
-        let mut config = Mistakes::gather(text, |root, _| NotifyConfig::read_root(root, files, &findings))?;
+        let mut config =
+            Diagnostics::gather(text, |root, _| NotifyConfig::read_root(root, files, &findings))?;
         config.warnings = findings.warnings.into_sorted();
-        findings.mistakes.extend(findings.objections.into_sorted());
-        Ok((config, findings.mistakes.into_sorted()))
+        findings.diagnostics.extend(findings.objections.into_sorted());
+        Ok((config, findings.diagnostics.into_sorted()))
     }
 
     fn read_root(root: &Node, files: &[TemplateFile], findings: &Findings) -> NotifyConfig {
-        let mistakes = &findings.mistakes;
-        let mut fields = Fields::of(root, mistakes);
+        let diagnostics = &findings.diagnostics;
+        let mut fields = Fields::of(root, diagnostics);
         let mut absent = root.clone();
         absent.value = Value::Null;
         let globals = Globals::read(fields.take("global").unwrap_or(&absent), findings);
@@ -95,10 +96,10 @@ impl NotifyConfig {
             intervals: intervals.keys().map(String::as_str).collect(),
         };
         let routes = match fields.take("route") {
-            Some(route) => Routes::read(route, &names, mistakes),
+            Some(route) => Routes::read(route, &names, diagnostics),
             None => {
-                mistakes.at(root, "no route provided in config");
-                Routes::read(&absent, &names, &Mistakes::default())
+                diagnostics.at(root, "no route provided in config");
+                Routes::read(&absent, &names, &Diagnostics::default())
             }
         };
         for (name, why) in [
@@ -113,9 +114,9 @@ impl NotifyConfig {
         }
         let rules = fields.list("inhibit_rules").iter();
         let config = NotifyConfig {
-            inhibit_rules: rules.map(|rule| InhibitRule::read(rule, mistakes)).collect(),
+            inhibit_rules: rules.map(|rule| InhibitRule::read(rule, diagnostics)).collect(),
             template_patterns: fields.strings("templates"),
-            templates: read_templates(root, files, mistakes),
+            templates: read_templates(root, files, diagnostics),
             resolve_timeout_ms: globals.resolve_timeout_ms,
             warnings: Vec::new(),
             routes,
@@ -147,10 +148,10 @@ fn read_receivers(
     globals: &Globals,
     findings: &Findings,
 ) -> BTreeMap<String, Vec<Integration>> {
-    let mistakes = fields.mistakes();
+    let diagnostics = fields.diagnostics();
     let mut receivers = BTreeMap::new();
     for node in fields.list("receivers") {
-        let mut receiver = Fields::of(node, mistakes);
+        let mut receiver = Fields::of(node, diagnostics);
         let name = receiver.text("name");
         let labels = receiver.map("labels");
         if labels.get("name").is_some_and(|label| *label != name) {
@@ -162,37 +163,37 @@ fn read_receivers(
         let integrations = Integration::read_all(&mut receiver, globals, findings);
         receiver.finish();
         if name.is_empty() {
-            mistakes.at(node, "missing name in receiver");
+            diagnostics.at(node, "missing name in receiver");
         }
         if receivers.insert(name.clone(), integrations).is_some() {
-            mistakes.at(node, format!("notification config name {name:?} is not unique"));
+            diagnostics.at(node, format!("notification config name {name:?} is not unique"));
         }
     }
     receivers
 }
 
 fn read_intervals(fields: &mut Fields<'_>) -> BTreeMap<String, Vec<Interval>> {
-    let mistakes = fields.mistakes();
+    let diagnostics = fields.diagnostics();
     let mut named = BTreeMap::new();
     for key in ["mute_time_intervals", "time_intervals"] {
         for node in fields.list(key) {
-            let mut interval = Fields::of(node, mistakes);
+            let mut interval = Fields::of(node, diagnostics);
             let name = interval.text("name");
             let parts = interval.list("time_intervals").iter();
-            let parts = parts.map(|part| Interval::read(part, mistakes)).collect();
+            let parts = parts.map(|part| Interval::read(part, diagnostics)).collect();
             interval.finish();
             if name.is_empty() {
-                mistakes.at(node, "missing name in time interval");
+                diagnostics.at(node, "missing name in time interval");
             }
             if named.insert(name.clone(), parts).is_some() {
-                mistakes.at(node, format!("time interval {name:?} is not unique"));
+                diagnostics.at(node, format!("time interval {name:?} is not unique"));
             }
         }
     }
     named
 }
 
-fn read_templates(root: &Node, files: &[TemplateFile], mistakes: &Mistakes) -> Templates {
+fn read_templates(root: &Node, files: &[TemplateFile], diagnostics: &Diagnostics) -> Templates {
     let mut templates = Templates::default();
     let no_labels = BTreeMap::new();
     let functions = RouteFunctions::new(0, &no_labels);
@@ -200,7 +201,7 @@ fn read_templates(root: &Node, files: &[TemplateFile], mistakes: &Mistakes) -> T
     let all = own.chain(files.iter().map(|file| (file.name.as_str(), file.text.as_str())));
     for (name, text) in all {
         if let Err(error) = templates.define(name, text, &functions) {
-            mistakes.at(root, error.to_string());
+            diagnostics.at(root, error.to_string());
         }
     }
     templates

@@ -4,7 +4,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 
 use quorate_series::{Labels, Matcher};
-use quorate_yaml::{Fields, Mistakes, Node};
+use quorate_yaml::{Diagnostics, Fields, Node};
 
 use super::alert::Alert;
 use super::matchers::{all_match, read_matchers};
@@ -19,8 +19,8 @@ pub struct InhibitRule {
 }
 
 impl InhibitRule {
-    pub(super) fn read(node: &Node, mistakes: &Mistakes) -> InhibitRule {
-        let mut fields = Fields::of(node, mistakes);
+    pub(super) fn read(node: &Node, diagnostics: &Diagnostics) -> InhibitRule {
+        let mut fields = Fields::of(node, diagnostics);
         // Only for people.
         fields.text("name");
         let equal = fields.texts("equal").into_iter();
@@ -28,7 +28,7 @@ impl InhibitRule {
             .map(|(_, name)| (name.to_owned(), name.to_owned()))
             .collect();
         for pair in fields.list("equal_pairs") {
-            let mut pair = Fields::of(pair, mistakes);
+            let mut pair = Fields::of(pair, diagnostics);
             equal.push((pair.text("source_label"), pair.text("target_label")));
             pair.finish();
         }

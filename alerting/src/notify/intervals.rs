@@ -2,7 +2,7 @@
 
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
-use quorate_yaml::{Fields, Mistakes, Node};
+use quorate_yaml::{Diagnostics, Fields, Node};
 
 use crate::go::local_zone;
 
@@ -74,12 +74,12 @@ impl Interval {
     }
 
     /// Reads one of a file.
-    pub(super) fn read(node: &Node, mistakes: &Mistakes) -> Interval {
-        let mut fields = Fields::of(node, mistakes);
+    pub(super) fn read(node: &Node, diagnostics: &Diagnostics) -> Interval {
+        let mut fields = Fields::of(node, diagnostics);
         let interval = Interval {
             times: {
                 let times = fields.list("times").iter();
-                times.filter_map(|time| read_times(time, mistakes)).collect()
+                times.filter_map(|time| read_times(time, diagnostics)).collect()
             },
             weekdays: ranges(&mut fields, "weekdays", |text| {
                 let at = WEEKDAYS.iter().position(|day| *day == text);
@@ -111,22 +111,22 @@ impl Interval {
 
 /// Reads `a` and `a:b`.
 fn ranges(fields: &mut Fields<'_>, key: &str, read: impl Fn(&str) -> Result<i64, String>) -> Vec<(i64, i64)> {
-    let mistakes = fields.mistakes();
+    let diagnostics = fields.diagnostics();
     let mut ranges = Vec::new();
     for (at, text) in fields.texts(key) {
         let lower = text.to_lowercase();
         let (from, to) = lower.split_once(':').unwrap_or((&lower, &lower));
         match (read(from.trim()), read(to.trim())) {
             (Ok(from), Ok(to)) if from <= to || key == "days_of_month" => ranges.push((from, to)),
-            (Ok(_), Ok(_)) => mistakes.at(at, format!("`{key}`: {text} ends before it begins")),
-            (Err(error), _) | (_, Err(error)) => mistakes.at(at, format!("`{key}`: {error}")),
+            (Ok(_), Ok(_)) => diagnostics.at(at, format!("`{key}`: {text} ends before it begins")),
+            (Err(error), _) | (_, Err(error)) => diagnostics.at(at, format!("`{key}`: {error}")),
         }
     }
     ranges
 }
 
 fn days_of_month(fields: &mut Fields<'_>) -> Vec<(i64, i64)> {
-    let (mistakes, node) = (fields.mistakes(), fields.node);
+    let (diagnostics, node) = (fields.diagnostics(), fields.node);
     let days = ranges(fields, "days_of_month", |text| {
         let day = text.parse().ok();
         day.filter(|day: &i64| *day != 0 && (-31..=31).contains(day))
@@ -136,24 +136,24 @@ fn days_of_month(fields: &mut Fields<'_>) -> Vec<(i64, i64)> {
     let from_start = |day: i64| if day < 0 { 28 + day } else { day };
     for (from, to) in &days {
         if *from < 0 && *to > 0 {
-            mistakes.at(node, "end day must be negative if start day is negative");
+            diagnostics.at(node, "end day must be negative if start day is negative");
         } else if from_start(*from) > from_start(*to) {
-            mistakes.at(node, format!("end day {to} is always before start day {from}"));
+            diagnostics.at(node, format!("end day {to} is always before start day {from}"));
         }
     }
     days
 }
 
-fn read_times(node: &Node, mistakes: &Mistakes) -> Option<(i64, i64)> {
-    let mut fields = Fields::of(node, mistakes);
+fn read_times(node: &Node, diagnostics: &Diagnostics) -> Option<(i64, i64)> {
+    let mut fields = Fields::of(node, diagnostics);
     let (from, to) = (fields.read("start_time", minute), fields.read("end_time", minute));
     fields.finish();
     match (from, to) {
         (Some(from), Some(to)) if from < to => return Some((from, to)),
         (Some(_), Some(_)) => {
-            mistakes.at(node, "start time cannot be equal or greater than end time");
+            diagnostics.at(node, "start time cannot be equal or greater than end time");
         }
-        _ => mistakes.at(node, "both start and end times must be provided"),
+        _ => diagnostics.at(node, "both start and end times must be provided"),
     }
     None
 }
@@ -175,7 +175,7 @@ mod tests {
     use super::*;
 
     fn contains(interval: &str, time: &str) -> bool {
-        let read = Mistakes::gather(interval, Interval::read).unwrap();
+        let read = Diagnostics::gather(interval, Interval::read).unwrap();
         let time: Timestamp = time.parse().unwrap();
         read.contains(time.as_millisecond())
     }
@@ -201,12 +201,12 @@ mod tests {
 
     #[test]
     fn local_is_the_zone_of_the_node() {
-        let interval = Mistakes::gather("{location: Local}", Interval::read).unwrap();
+        let interval = Diagnostics::gather("{location: Local}", Interval::read).unwrap();
         assert_eq!(interval.location, Some(local_zone()));
     }
 
     #[test]
-    fn impossible_intervals_are_mistakes() {
+    fn impossible_intervals_are_errors() {
         for text in [
             "{times: [{start_time: '17:00', end_time: '09:00'}]}",
             "{times: [{start_time: '9:00', end_time: '10:00'}]}",
@@ -219,7 +219,7 @@ mod tests {
             "{months: [13]}",
             "{location: Nowhere/City}",
         ] {
-            assert!(Mistakes::gather(text, Interval::read).is_err(), "{text}");
+            assert!(Diagnostics::gather(text, Interval::read).is_err(), "{text}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The parts of a configuration that not everybody may see or use: secrets, and files of the nodes.
 
-use quorate_yaml::{Mistake, Node, Value, scalar};
+use quorate_yaml::{Diagnostic, Node, Value, scalar};
 
 const MASK: &str = "<secret>";
 /// `amtool` refuses a configuration that has no address where Alertmanager shows one.
@@ -145,7 +145,7 @@ fn single(text: &str) -> String {
 
 /// The first key of a configuration that makes nodes read a file of theirs. It fails for a text that is no YAML here,
 /// because a node of another version may find such a key in it.
-pub fn file_key(text: &str) -> Result<Option<String>, Mistake> {
+pub fn file_key(text: &str) -> Result<Option<String>, Diagnostic> {
     fn find(node: &Node, is_root: bool) -> Option<String> {
         match &node.value {
             Value::Sequence(items) => items.iter().find_map(|item| find(item, false)),
@@ -158,7 +158,7 @@ pub fn file_key(text: &str) -> Result<Option<String>, Mistake> {
             Value::Null | Value::Scalar(_) => None,
         }
     }
-    let root = Node::parse(text).map_err(|error| Mistake {
+    let root = Node::parse(text).map_err(|error| Diagnostic {
         line: error.line,
         column: error.column,
         what: error.message,
@@ -173,7 +173,7 @@ mod tests {
     #[test]
     fn text_that_is_no_yaml_may_name_a_file() {
         assert_eq!(
-            file_key("a: 1\nurl_file: [").map_err(|mistake| mistake.line > 1),
+            file_key("a: 1\nurl_file: [").map_err(|diagnostic| diagnostic.line > 1),
             Err(true)
         );
         assert_eq!(file_key(""), Ok(None));

@@ -117,17 +117,17 @@ pub fn show_matcher(matcher: &Matcher) -> String {
 
 /// Reads the three ways in which a file gives matchers: `PREFIXmatch`, `PREFIXmatch_re` and `PREFIXmatchers`.
 pub(super) fn read_matchers(fields: &mut Fields<'_>, prefix: &str) -> Vec<Matcher> {
-    let mistakes = fields.mistakes();
+    let diagnostics = fields.diagnostics();
     let mut matchers = Vec::new();
     let mut add = |at: &Node, matcher: Result<Matcher, String>| match matcher {
         Ok(matcher) => matchers.push(matcher),
-        Err(error) => mistakes.at(at, error),
+        Err(error) => diagnostics.at(at, error),
     };
     for (key, op) in [("match", MatchOp::Eq), ("match_re", MatchOp::Re)] {
         let Some(map) = fields.take(&format!("{prefix}{key}")) else {
             continue;
         };
-        let entries: BTreeMap<&str, &Node> = Fields::of(map, mistakes)
+        let entries: BTreeMap<&str, &Node> = Fields::of(map, diagnostics)
             .rest()
             .into_iter()
             .map(|(key, value)| (key.name.as_str(), value))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_query::parse::parse_duration;
 use quorate_series::{Labels, Matcher};
-use quorate_yaml::{Fields, Mistakes, Node};
+use quorate_yaml::{Diagnostics, Fields, Node};
 
 use super::matchers::{all_match, read_matchers, show_matcher};
 use super::render::Text;
@@ -91,7 +91,7 @@ impl Routes {
     }
 
     /// Reads the tree of a file.
-    pub(super) fn read(node: &Node, names: &Names<'_>, mistakes: &Mistakes) -> Routes {
+    pub(super) fn read(node: &Node, names: &Names<'_>, diagnostics: &Diagnostics) -> Routes {
         let mut routes = Routes(Vec::new());
         let top = Route {
             receiver: String::new(),
@@ -107,7 +107,7 @@ impl Routes {
             goes_on: false,
             routes: Vec::new(),
         };
-        routes.add(node, &top, names, mistakes, 0, &mut 0);
+        routes.add(node, &top, names, diagnostics, 0, &mut 0);
         if let Some(root) = routes.0.first() {
             for (what, is_wrong) in [
                 (
@@ -126,7 +126,7 @@ impl Routes {
                 ("cannot have continue in root route", root.goes_on),
             ] {
                 if is_wrong {
-                    mistakes.at(node, what);
+                    diagnostics.at(node, what);
                 }
             }
         }
@@ -139,15 +139,15 @@ impl Routes {
         node: &Node,
         above: &Route,
         names: &Names<'_>,
-        mistakes: &Mistakes,
+        diagnostics: &Diagnostics,
         depth: usize,
         tree_bytes: &mut usize,
     ) -> usize {
-        let mut fields = Fields::of(node, mistakes);
+        let mut fields = Fields::of(node, diagnostics);
         let interval = |fields: &mut Fields<'_>, name: &str| fields.read(name, parse_duration);
         let defined = |(at, name): (&Node, &str), what: &str, known: &BTreeSet<&str>| {
             if !known.contains(name) {
-                mistakes.at(at, format!("undefined {what} {name:?} used in route"));
+                diagnostics.at(at, format!("undefined {what} {name:?} used in route"));
             }
             name.to_owned()
         };
@@ -185,25 +185,25 @@ impl Routes {
             ("repeat_interval", route.repeat_interval_ms),
         ] {
             if interval_ms == 0 {
-                mistakes.at(node, format!("{name} cannot be zero"));
+                diagnostics.at(node, format!("{name} cannot be zero"));
             }
         }
         let at = self.0.len();
         self.0.push(route.clone());
         *tree_bytes += route.inherited_bytes();
         if *tree_bytes > MAX_TREE_BYTES {
-            mistakes.at(
+            diagnostics.at(
                 node,
                 format!("with all that they inherit, the routes have more than {MAX_TREE_BYTES} bytes"),
             );
         }
         let children = fields.list("routes");
         if depth == MAX_DEPTH && !children.is_empty() {
-            mistakes.at(node, format!("routes nest more than {MAX_DEPTH} deep"));
+            diagnostics.at(node, format!("routes nest more than {MAX_DEPTH} deep"));
         } else {
             let children = children.iter().map_while(|child| {
                 (*tree_bytes <= MAX_TREE_BYTES)
-                    .then(|| self.add(child, &route, names, mistakes, depth + 1, tree_bytes))
+                    .then(|| self.add(child, &route, names, diagnostics, depth + 1, tree_bytes))
             });
             let children: Vec<usize> = children.collect();
             if let Some(route) = self.0.get_mut(at) {
@@ -219,13 +219,13 @@ fn read_labels(fields: &mut Fields<'_>, above: &Arc<BTreeMap<String, Text>>) -> 
     let mut labels = above.clone();
     for (name, source) in fields.map("labels") {
         match Text::parse("labels", &source) {
-            Ok(_) if name.is_empty() => fields.mistake("invalid label name \"\" in route labels"),
+            Ok(_) if name.is_empty() => fields.error("invalid label name \"\" in route labels"),
             Ok(text) => drop(Arc::make_mut(&mut labels).insert(name, text)),
-            Err(error) => fields.mistake(format!("route label {name:?}: {error}")),
+            Err(error) => fields.error(format!("route label {name:?}: {error}")),
         }
     }
     if labels.len() > MAX_LABELS {
-        fields.mistake(format!(
+        fields.error(format!(
             "a route has at most {MAX_LABELS} labels, with those that it inherits"
         ));
         return above.clone();
@@ -235,23 +235,23 @@ fn read_labels(fields: &mut Fields<'_>, above: &Arc<BTreeMap<String, Text>>) -> 
 
 /// `None` if the route inherits it. An empty list puts all alerts into one group.
 fn read_group_by(fields: &mut Fields<'_>) -> Option<Option<BTreeSet<String>>> {
-    let mistakes = fields.mistakes();
+    let diagnostics = fields.diagnostics();
     let is_given = fields.has_list("group_by");
     let texts = fields.texts("group_by");
     let mut names = BTreeSet::new();
     for (at, name) in &texts {
         if name.is_empty() {
-            mistakes.at(at, "invalid label name \"\" in group_by list");
+            diagnostics.at(at, "invalid label name \"\" in group_by list");
         }
         if !names.insert((*name).to_owned()) {
-            mistakes.at(at, format!("duplicated label {name:?} in group_by"));
+            diagnostics.at(at, format!("duplicated label {name:?} in group_by"));
         }
     }
     if !names.contains("...") {
         return is_given.then_some(Some(names));
     }
     if let [(first, _), _, ..] = texts[..] {
-        mistakes.at(
+        diagnostics.at(
             first,
             "cannot have wildcard group_by (`...`) and other labels at the same time",
         );

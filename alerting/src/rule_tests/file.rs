@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use quorate_query::parse::parse_duration;
-use quorate_yaml::{Fields, Mistake, Mistakes, Node};
+use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
 
 /// A file.
 #[derive(Clone, Debug)]
@@ -58,10 +58,10 @@ pub(super) struct ExpectedSample {
 }
 
 impl TestFile {
-    /// Reads a file. The mistakes are all that are in it.
-    pub fn read(text: &str) -> Result<TestFile, Vec<Mistake>> {
-        Mistakes::gather(text, |root, mistakes| {
-            let mut fields = Fields::of(root, mistakes);
+    /// Reads a file. The errors are all that are in it.
+    pub fn read(text: &str) -> Result<TestFile, Vec<Diagnostic>> {
+        Diagnostics::gather(text, |root, diagnostics| {
+            let mut fields = Fields::of(root, diagnostics);
             let interval_ms = duration(&mut fields, "evaluation_interval");
             let evaluation_interval_ms = if interval_ms == 0 { 60_000 } else { interval_ms };
             let texts =
@@ -74,7 +74,7 @@ impl TestFile {
                 tests: {
                     let tests = fields.list("tests").iter();
                     tests
-                        .map(|test| read_test(test, mistakes, evaluation_interval_ms))
+                        .map(|test| read_test(test, diagnostics, evaluation_interval_ms))
                         .collect()
                 },
             };
@@ -88,8 +88,8 @@ fn duration(fields: &mut Fields<'_>, name: &str) -> i64 {
     fields.read(name, parse_duration).unwrap_or_default()
 }
 
-fn read_test(node: &Node, mistakes: &Mistakes, evaluation_interval_ms: i64) -> Test {
-    let mut fields = Fields::of(node, mistakes);
+fn read_test(node: &Node, diagnostics: &Diagnostics, evaluation_interval_ms: i64) -> Test {
+    let mut fields = Fields::of(node, diagnostics);
     let interval_ms = duration(&mut fields, "interval");
     let test = Test {
         name: fields.text("name"),
@@ -105,7 +105,7 @@ fn read_test(node: &Node, mistakes: &Mistakes, evaluation_interval_ms: i64) -> T
             .list("input_series")
             .iter()
             .map(|series| {
-                let mut fields = Fields::of(series, mistakes);
+                let mut fields = Fields::of(series, diagnostics);
                 let pair = (fields.text("series"), fields.text("values"));
                 fields.finish();
                 pair
@@ -114,20 +114,20 @@ fn read_test(node: &Node, mistakes: &Mistakes, evaluation_interval_ms: i64) -> T
         alerts: fields
             .list("alert_rule_test")
             .iter()
-            .map(|case| read_alert_case(case, mistakes))
+            .map(|case| read_alert_case(case, diagnostics))
             .collect(),
         expressions: fields
             .list("promql_expr_test")
             .iter()
-            .map(|case| read_expr_case(case, mistakes))
+            .map(|case| read_expr_case(case, diagnostics))
             .collect(),
     };
     fields.finish();
     test
 }
 
-fn read_alert_case(node: &Node, mistakes: &Mistakes) -> AlertCase {
-    let mut fields = Fields::of(node, mistakes);
+fn read_alert_case(node: &Node, diagnostics: &Diagnostics) -> AlertCase {
+    let mut fields = Fields::of(node, diagnostics);
     let case = AlertCase {
         eval_time_ms: duration(&mut fields, "eval_time"),
         alertname: fields.text("alertname"),
@@ -135,7 +135,7 @@ fn read_alert_case(node: &Node, mistakes: &Mistakes) -> AlertCase {
             .list("exp_alerts")
             .iter()
             .map(|alert| {
-                let mut fields = Fields::of(alert, mistakes);
+                let mut fields = Fields::of(alert, diagnostics);
                 let pair = (fields.map("exp_labels"), fields.map("exp_annotations"));
                 fields.finish();
                 pair
@@ -143,7 +143,7 @@ fn read_alert_case(node: &Node, mistakes: &Mistakes) -> AlertCase {
             .collect(),
     };
     if case.alertname.is_empty() {
-        mistakes.at(
+        diagnostics.at(
             node,
             "an item under alert_rule_test misses required attribute alertname",
         );
@@ -152,8 +152,8 @@ fn read_alert_case(node: &Node, mistakes: &Mistakes) -> AlertCase {
     case
 }
 
-fn read_expr_case(node: &Node, mistakes: &Mistakes) -> ExprCase {
-    let mut fields = Fields::of(node, mistakes);
+fn read_expr_case(node: &Node, diagnostics: &Diagnostics) -> ExprCase {
+    let mut fields = Fields::of(node, diagnostics);
     let case = ExprCase {
         eval_time_ms: duration(&mut fields, "eval_time"),
         expr: fields.text("expr"),
@@ -161,7 +161,7 @@ fn read_expr_case(node: &Node, mistakes: &Mistakes) -> ExprCase {
             .list("exp_samples")
             .iter()
             .map(|sample| {
-                let mut fields = Fields::of(sample, mistakes);
+                let mut fields = Fields::of(sample, diagnostics);
                 let sample = ExpectedSample {
                     labels: fields.text("labels"),
                     value: fields.read("value", read_number).unwrap_or_default(),

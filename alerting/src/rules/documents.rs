@@ -1,6 +1,6 @@
 //! Rule files as repositories have them: several documents, manifests of Kubernetes, and the keys of other rulers.
 
-use quorate_yaml::{Fields, Mistake, Mistakes, Node, Value};
+use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
 
 use super::file::{Reader, Reading, RuleGroup, gather};
 
@@ -10,9 +10,9 @@ pub struct RuleFile {
     /// Its documents that have rules, in order.
     pub documents: Vec<RuleDocument>,
     /// Keys that have no effect.
-    pub warnings: Vec<Mistake>,
+    pub warnings: Vec<Diagnostic>,
     /// Documents that are something else, such as another manifest or tests of rules.
-    pub skipped: Vec<Mistake>,
+    pub skipped: Vec<Diagnostic>,
     /// Whether it is a file of Prometheus, which [`read_rules`](super::read_rules) reads alike.
     pub is_plain: bool,
 }
@@ -26,10 +26,10 @@ pub struct RuleDocument {
     pub groups: Vec<RuleGroup>,
 }
 
-/// Reads a file of Prometheus, Thanos or mimirtool, or `PrometheusRule` manifests. The mistakes are all that are in it.
-pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Mistake>> {
-    gather(text, |roots, mistakes| {
-        let mut reader = Reader::lenient(mistakes, reading);
+/// Reads a file of Prometheus, Thanos or mimirtool, or `PrometheusRule` manifests. The errors are all that are in it.
+pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Diagnostic>> {
+    gather(text, |roots, diagnostics| {
+        let mut reader = Reader::lenient(diagnostics, reading);
         let mut file = RuleFile {
             is_plain: true,
             ..RuleFile::default()
@@ -52,17 +52,17 @@ pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Mist
 impl RuleFile {
     /// Adds a document. Items of a `PrometheusRuleList` may leave their kind out, so they have an `implied_kind`.
     fn add(&mut self, node: &Node, reader: &mut Reader<'_>, implied_kind: Option<&str>) {
-        let mistakes = reader.mistakes;
+        let diagnostics = reader.diagnostics;
         let entry = |name| entry(node, name);
         let kind = entry("kind").and_then(Node::text).or(implied_kind);
-        // A misspelt rule file must be a mistake, or `--prune` would delete its rules.
+        // A misspelt rule file must be an error, or `--prune` would delete its rules.
         let has_groups = entry("groups").is_some();
         self.is_plain &= kind.is_none() && entry("namespace").is_none();
         match kind.filter(|_| !has_groups) {
             Some("PrometheusRule") => self.documents.push(manifest(node, reader)),
             Some(list @ ("List" | "PrometheusRuleList")) => {
                 let implied_kind = list.strip_suffix("List").filter(|kind| !kind.is_empty());
-                for item in Fields::of(node, mistakes).list("items") {
+                for item in Fields::of(node, diagnostics).list("items") {
                     self.add(item, reader, implied_kind);
                 }
             }
@@ -71,7 +71,7 @@ impl RuleFile {
                     .and_then(|spec| self::entry(spec, "groups"))
                     .is_some() =>
             {
-                mistakes.at(
+                diagnostics.at(
                     node,
                     format!("a manifest with rule groups has the kind PrometheusRule, not {kind:?}"),
                 );
@@ -81,7 +81,7 @@ impl RuleFile {
                 self.skip(node, "these are tests, for `quorate rules test`".to_owned());
             }
             None => {
-                let mut fields = Fields::of(node, mistakes);
+                let mut fields = Fields::of(node, diagnostics);
                 let namespace = Some(fields.text("namespace")).filter(|name| !name.is_empty());
                 let groups = reader.groups(fields);
                 self.documents.push(RuleDocument { namespace, groups });
@@ -91,7 +91,7 @@ impl RuleFile {
 
     fn skip(&mut self, node: &Node, what: String) {
         self.is_plain = false;
-        self.skipped.push(Mistake {
+        self.skipped.push(Diagnostic {
             line: node.line,
             column: node.column,
             what,
@@ -108,16 +108,16 @@ fn entry<'a>(node: &'a Node, name: &str) -> Option<&'a Node> {
 }
 
 fn manifest(node: &Node, reader: &mut Reader<'_>) -> RuleDocument {
-    let mistakes = reader.mistakes;
-    let mut fields = Fields::of(node, mistakes);
-    let namespace = manifest_name(fields.take("metadata"), mistakes);
+    let diagnostics = reader.diagnostics;
+    let mut fields = Fields::of(node, diagnostics);
+    let namespace = manifest_name(fields.take("metadata"), diagnostics);
     if namespace.is_none() {
-        mistakes.at(node, "a PrometheusRule needs `metadata.name`");
+        diagnostics.at(node, "a PrometheusRule needs `metadata.name`");
     }
     let groups = match fields.take("spec") {
-        Some(spec) => reader.groups(Fields::of(spec, mistakes)),
+        Some(spec) => reader.groups(Fields::of(spec, diagnostics)),
         None => {
-            mistakes.at(node, "a PrometheusRule needs `spec`");
+            diagnostics.at(node, "a PrometheusRule needs `spec`");
             Vec::new()
         }
     };
@@ -128,8 +128,8 @@ fn manifest(node: &Node, reader: &mut Reader<'_>) -> RuleDocument {
     RuleDocument { namespace, groups }
 }
 
-fn manifest_name(metadata: Option<&Node>, mistakes: &Mistakes) -> Option<String> {
-    let mut metadata = Fields::of(metadata?, mistakes);
+fn manifest_name(metadata: Option<&Node>, diagnostics: &Diagnostics) -> Option<String> {
+    let mut metadata = Fields::of(metadata?, diagnostics);
     match (metadata.text("namespace"), metadata.text("name")) {
         (_, name) if name.is_empty() => None,
         (namespace, name) if namespace.is_empty() => Some(name),
@@ -197,8 +197,8 @@ mod tests {
                 "needs `spec`",
             ),
         ] {
-            let mistakes = read_rule_file(&text, READING).unwrap_err();
-            assert!(mistakes[0].what.contains(expected), "{text}: {mistakes:?}");
+            let diagnostics = read_rule_file(&text, READING).unwrap_err();
+            assert!(diagnostics[0].what.contains(expected), "{text}: {diagnostics:?}");
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_query::parse::parse_duration;
 use quorate_query::{Features, parse_with};
-use quorate_yaml::{Fields, Mistake, Mistakes, Node};
+use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
 use serde::{Deserialize, Serialize};
 
 use super::functions::RuleFunctions;
@@ -81,74 +81,77 @@ pub enum RuleKind {
 pub struct Reading {
     /// Which experimental parts of PromQL are known.
     pub features: Features,
-    /// Unknown keys are no mistakes.
+    /// Unknown keys are not errors.
     pub ignores_unknown_keys: bool,
 }
 
-/// Reads a rule file of Prometheus. The mistakes are all that are in it.
-pub fn read_rules(text: &str, reading: Reading) -> Result<Vec<RuleGroup>, Vec<Mistake>> {
-    gather(text, |roots, mistakes| {
+/// Reads a rule file of Prometheus. The errors are all that are in it.
+pub fn read_rules(text: &str, reading: Reading) -> Result<Vec<RuleGroup>, Vec<Diagnostic>> {
+    gather(text, |roots, diagnostics| {
         if let Some(second) = roots.get(1) {
-            mistakes.at(
+            diagnostics.at(
                 second,
                 "a second YAML document begins here; `quorate rules apply` takes such files",
             );
         }
-        let mut reader = Reader::strict(mistakes, reading);
+        let mut reader = Reader::strict(diagnostics, reading);
         let groups = roots
             .first()
-            .map(|root| reader.groups(Fields::of(root, mistakes)));
+            .map(|root| reader.groups(Fields::of(root, diagnostics)));
         groups.unwrap_or_default()
     })
 }
 
 /// Reads one group that stands alone, as in the ruler's HTTP API.
-pub fn read_rule_group(text: &str, reading: Reading) -> Result<RuleGroup, Vec<Mistake>> {
-    Mistakes::gather(text, |root, mistakes| {
-        Reader::strict(mistakes, reading).group(root)
+pub fn read_rule_group(text: &str, reading: Reading) -> Result<RuleGroup, Vec<Diagnostic>> {
+    Diagnostics::gather(text, |root, diagnostics| {
+        Reader::strict(diagnostics, reading).group(root)
     })
 }
 
-/// Has the documents of a rule file read. Fails with all mistakes, in order of their places.
-pub(super) fn gather<T>(text: &str, read: impl FnOnce(&[Node], &Mistakes) -> T) -> Result<T, Vec<Mistake>> {
+/// Has the documents of a rule file read. Fails with all errors, in order of their places.
+pub(super) fn gather<T>(
+    text: &str,
+    read: impl FnOnce(&[Node], &Diagnostics) -> T,
+) -> Result<T, Vec<Diagnostic>> {
     let roots = Node::parse_all_within(text, MAX_RULE_BYTES).map_err(|error| {
-        vec![Mistake {
+        vec![Diagnostic {
             line: error.line,
             column: error.column,
             what: error.message,
         }]
     })?;
-    // The documents are parsed already, so only the collecting of mistakes is wanted here.
-    Mistakes::gather("", |_, mistakes| read(&roots, mistakes))
+    // The documents are parsed already, so only the collecting of errors is wanted here.
+    Diagnostics::gather("", |_, diagnostics| read(&roots, diagnostics))
 }
 
 /// Reads groups, and notes what is wrong in them.
 pub(super) struct Reader<'a> {
-    pub(super) mistakes: &'a Mistakes,
+    pub(super) diagnostics: &'a Diagnostics,
     reading: Reading,
-    /// `None` where nobody would see a warning: keys that have no effect are mistakes then.
-    warnings: Option<Vec<Mistake>>,
+    /// `None` where nobody would see a warning: keys that have no effect are errors then.
+    warnings: Option<Vec<Diagnostic>>,
 }
 
 impl<'a> Reader<'a> {
-    fn strict(mistakes: &'a Mistakes, reading: Reading) -> Reader<'a> {
+    fn strict(diagnostics: &'a Diagnostics, reading: Reading) -> Reader<'a> {
         Reader {
-            mistakes,
+            diagnostics,
             reading,
             warnings: None,
         }
     }
 
     /// A reader that warns of the keys of other rulers.
-    pub(super) fn lenient(mistakes: &'a Mistakes, reading: Reading) -> Reader<'a> {
+    pub(super) fn lenient(diagnostics: &'a Diagnostics, reading: Reading) -> Reader<'a> {
         Reader {
-            mistakes,
+            diagnostics,
             reading,
             warnings: Some(Vec::new()),
         }
     }
 
-    pub(super) fn into_warnings(self) -> Vec<Mistake> {
+    pub(super) fn into_warnings(self) -> Vec<Diagnostic> {
         let mut warnings = self.warnings.unwrap_or_default();
         warnings.sort();
         warnings
@@ -168,7 +171,7 @@ impl<'a> Reader<'a> {
             let group = self.group(node);
             if !names.insert(group.name.clone()) {
                 let what = format!("groupname: {:?} is repeated in the same file", group.name);
-                self.mistakes.at(node, what);
+                self.diagnostics.at(node, what);
             }
             groups.push(group);
         }
@@ -177,8 +180,8 @@ impl<'a> Reader<'a> {
     }
 
     fn group(&mut self, node: &Node) -> RuleGroup {
-        let mistakes = self.mistakes;
-        let mut fields = Fields::of(node, mistakes);
+        let diagnostics = self.diagnostics;
+        let mut fields = Fields::of(node, diagnostics);
         let query_offset_ms = fields.read("query_offset", parse_duration);
         // Mimir had this name for it first.
         let delay_ms = fields.read("evaluation_delay", parse_duration);
@@ -186,7 +189,7 @@ impl<'a> Reader<'a> {
             .zip(delay_ms)
             .is_some_and(|(offset_ms, delay_ms)| offset_ms != delay_ms)
         {
-            mistakes.at(
+            diagnostics.at(
                 node,
                 "`evaluation_delay` is an older name of `query_offset`; keep one of them",
             );
@@ -203,16 +206,16 @@ impl<'a> Reader<'a> {
             },
         };
         if group.name.is_empty() {
-            mistakes.at(node, "Groupname must not be empty");
+            diagnostics.at(node, "Groupname must not be empty");
         }
         for name in group.labels.keys() {
             if !is_label_name(name) {
-                mistakes.at(node, format!("invalid label name: {name}"));
+                diagnostics.at(node, format!("invalid label name: {name}"));
             }
         }
         if let Some(warnings) = &mut self.warnings {
             for (key, instead) in KEYS_OF_OTHER_RULERS {
-                warnings.extend(fields.section(key).map(|value| Mistake {
+                warnings.extend(fields.section(key).map(|value| Diagnostic {
                     line: value.line,
                     column: value.column,
                     what: format!("`{key}` has no effect: {instead}"),
@@ -225,8 +228,8 @@ impl<'a> Reader<'a> {
 }
 
 fn read_rule(node: &Node, number: usize, reader: &Reader<'_>) -> Rule {
-    let mistakes = reader.mistakes;
-    let mut fields = Fields::of(node, mistakes);
+    let diagnostics = reader.diagnostics;
+    let mut fields = Fields::of(node, diagnostics);
     let record = fields.scalar("record").filter(|(_, name)| !name.is_empty());
     let alert = fields.scalar("alert").filter(|(_, name)| !name.is_empty());
     let expr = fields.scalar("expr").filter(|(_, expr)| !expr.is_empty());
@@ -244,7 +247,7 @@ fn read_rule(node: &Node, number: usize, reader: &Reader<'_>) -> Rule {
         annotations: fields.map("annotations"),
     };
     reader.end(fields);
-    let wrong = |at: &Node, what: String| mistakes.at(at, format!("rule {number}, {name:?}: {what}"));
+    let wrong = |at: &Node, what: String| diagnostics.at(at, format!("rule {number}, {name:?}: {what}"));
     match (record, alert) {
         (Some(_), Some(_)) => wrong(place, "only one of 'record' and 'alert' must be set".to_owned()),
         (None, None) => wrong(place, "one of 'record' or 'alert' must be set".to_owned()),
@@ -258,14 +261,14 @@ fn read_rule(node: &Node, number: usize, reader: &Reader<'_>) -> Rule {
             }
         }
     }
-    for what in mistakes_of(&rule) {
+    for what in errors_of(&rule) {
         wrong(place, what);
     }
     rule
 }
 
 /// What is wrong with the parts of a rule together.
-fn mistakes_of(rule: &Rule) -> Vec<String> {
+fn errors_of(rule: &Rule) -> Vec<String> {
     let mut wrong = Vec::new();
     if rule.kind == RuleKind::Recording && !rule.name.is_empty() {
         for (field, is_set) in [

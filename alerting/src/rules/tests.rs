@@ -8,11 +8,11 @@ const READING: Reading = Reading {
 };
 
 #[test]
-fn all_mistakes_of_a_file_are_told_at_once() {
+fn all_errors_of_a_file_are_reported_at_once() {
     let text = "groups:\n- name: a\n  rules:\n  - alert: A\n    expr: up ==\n    labels: {x: '{{ $lable }}'}\n  - record: b\n    \
                 expr: 1\n    for: 5m\n  intervall: 1m\n- name: a\n";
-    let mistakes = read_rules(text, READING).unwrap_err();
-    let told: Vec<String> = mistakes.iter().map(ToString::to_string).collect();
+    let diagnostics = read_rules(text, READING).unwrap_err();
+    let told: Vec<String> = diagnostics.iter().map(ToString::to_string).collect();
     assert_eq!(told.len(), 5, "{told:#?}");
     for (told, part) in told.iter().zip([
         "undefined variable \"$lable\"",

@@ -1,4 +1,4 @@
-//! Reads templates. Unknown functions and variables are mistakes here, before anything runs.
+//! Reads templates. Unknown functions and variables are errors here, before anything runs.
 
 use std::sync::Arc;
 

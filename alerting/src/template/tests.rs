@@ -108,7 +108,7 @@ fn templates_write_what_go_writes() {
 }
 
 #[test]
-fn mistakes_are_found_before_anything_runs() {
+fn errors_are_found_before_anything_runs() {
     for (text, error) in [
         (
             "a\n{{ $label.x }}",

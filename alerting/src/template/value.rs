@@ -88,7 +88,7 @@ pub enum MapKind {
 }
 
 impl MapKind {
-    /// What a name that isn't there gives; `None` if that is a mistake.
+    /// What a name that isn't there gives; `None` if that is an error.
     pub(super) fn absent(self) -> Option<Value> {
         match self {
             MapKind::Texts | MapKind::Labels => Some(Value::from("")),

@@ -160,8 +160,8 @@ fn test(files: &[PathBuf], reading: Reading) -> anyhow::Result<()> {
 
 fn test_file(file: &Path, reading: Reading) -> anyhow::Result<Vec<String>> {
     let text = quorate_config::read_file(file)?;
-    let tests = TestFile::read(&text).map_err(|mistakes| {
-        let lines: Vec<String> = mistakes.iter().map(ToString::to_string).collect();
+    let tests = TestFile::read(&text).map_err(|diagnostics| {
+        let lines: Vec<String> = diagnostics.iter().map(ToString::to_string).collect();
         anyhow::anyhow!(lines.join("\n"))
     })?;
     let folder = file.parent().unwrap_or(Path::new("."));

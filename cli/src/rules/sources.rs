@@ -30,20 +30,20 @@ pub(crate) struct Naming {
 pub(crate) struct Namespace {
     pub(crate) file: PathBuf,
     pub(crate) groups: Vec<RuleGroup>,
-    /// The file's own text, if a node reads it alike. Its mistakes then have the right lines.
+    /// The file's own text, if a node reads it alike. Its errors then have the right lines.
     pub(crate) text: Option<String>,
 }
 
 /// All that some paths hold.
 #[derive(Debug, Default)]
 pub(crate) struct RuleSet {
-    /// Each file without mistakes, with its groups, in the order of the paths.
+    /// Each file without errors, with its groups, in the order of the paths.
     pub(crate) files: Vec<(PathBuf, Vec<RuleGroup>)>,
     pub(crate) namespaces: BTreeMap<String, Namespace>,
     /// What is skipped or has no effect.
     pub(crate) warnings: Vec<String>,
     /// What is wrong in the files.
-    pub(crate) mistakes: Vec<String>,
+    pub(crate) diagnostics: Vec<String>,
     /// Rules that would replace each other.
     pub(crate) conflicts: Vec<String>,
     /// Folders and patterns without a rule file.
@@ -62,13 +62,13 @@ struct Found {
 }
 
 impl RuleSet {
-    /// Reads files, folders and patterns, and goes on after a mistake.
+    /// Reads files, folders and patterns, and goes on after an error.
     pub(crate) fn read(paths: &[PathBuf], naming: &Naming, reading: Reading) -> RuleSet {
         let mut set = RuleSet::default();
         for path in paths {
             let mut search = Search::default();
             if let Err(error) = search.add_path(path) {
-                set.mistakes.push(format!("{error:#}"));
+                set.diagnostics.push(format!("{error:#}"));
                 continue;
             }
             set.warnings.extend(search.warning());
@@ -78,7 +78,7 @@ impl RuleSet {
                     Ok(is_rule_file) => has_rules |= is_rule_file,
                     Err(error) => {
                         has_rules = true;
-                        set.mistakes.push(format!("{error:#}"));
+                        set.diagnostics.push(format!("{error:#}"));
                     }
                 }
             }
@@ -89,9 +89,9 @@ impl RuleSet {
         set
     }
 
-    /// Fails if a file has a mistake, or if rules would replace each other.
+    /// Fails if a file has an error, or if rules would replace each other.
     pub(crate) fn checked(self) -> anyhow::Result<RuleSet> {
-        let mut lines = [self.mistakes.as_slice(), &self.conflicts].concat();
+        let mut lines = [self.diagnostics.as_slice(), &self.conflicts].concat();
         if !self.conflicts.is_empty() {
             lines.push(
                 "name the folder above these files, or give it as --root: a file's namespace is then its path in there"
@@ -102,9 +102,9 @@ impl RuleSet {
         Ok(self)
     }
 
-    /// All groups, for commands to which namespaces mean nothing. Fails for a mistake or a path without rules.
+    /// All groups, for commands to which namespaces mean nothing. Fails for an error or a path without rules.
     pub(crate) fn into_groups(self) -> anyhow::Result<Vec<RuleGroup>> {
-        let lines = [self.mistakes, self.empty].concat();
+        let lines = [self.diagnostics, self.empty].concat();
         ensure!(lines.is_empty(), lines.join("\n"));
         Ok(self.files.into_iter().flat_map(|(_, groups)| groups).collect())
     }
@@ -120,7 +120,7 @@ impl RuleSet {
         if !self.seen.insert((std::path::absolute(path)?, name.clone())) {
             return Ok(true);
         }
-        let file = read_rule_file(&text, reading).map_err(|mistakes| wrong(path, &mistakes))?;
+        let file = read_rule_file(&text, reading).map_err(|diagnostics| wrong(path, &diagnostics))?;
         if file.documents.is_empty() && !file.skipped.is_empty() && !found.is_in_folder {
             return Err(wrong(path, &file.skipped));
         }
@@ -153,7 +153,7 @@ impl RuleSet {
         let file = namespace.file.display();
         let mut names = BTreeSet::new();
         for group in namespace.groups.iter().filter(|group| !names.insert(&group.name)) {
-            self.mistakes.push(format!(
+            self.diagnostics.push(format!(
                 "{file}: namespace {name} has two groups named {:?}",
                 group.name
             ));

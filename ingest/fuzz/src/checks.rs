@@ -5,9 +5,9 @@ use std::hint::black_box;
 use quorate_ingest::push::otlp::Translation;
 use quorate_ingest::push::{Context, Format, Naming, statsd};
 use quorate_ingest::{
-    Batch, DecodeLimits, PageError, PageFormat, PageReader, PageSample, PageValue, TextDescription,
-    decode_snappy_write_request, decode_snappy_write_request_2, decode_write_request, parse_openmetrics_line,
-    parse_text, read_page,
+    Batch, DecodeLimits, ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample,
+    ExpositionValue, TextDescription, decode_snappy_write_request, decode_snappy_write_request_2,
+    decode_write_request, parse_openmetrics_line, parse_text, read_exposition,
 };
 
 use self::Decoder::*;
@@ -33,7 +33,7 @@ pub(crate) enum Decoder {
     Snappy,
     RemoteWrite,
     RemoteWrite2,
-    Page(PageFormat),
+    Page(ExpositionFormat),
 }
 
 /// By the folder of their seeds.
@@ -59,11 +59,11 @@ pub(crate) const DECODERS: &[(&str, Decoder)] = &[
     ("snappy", Snappy),
     ("remote_write", RemoteWrite),
     ("remote_write_2", RemoteWrite2),
-    ("page_text", Page(PageFormat::Text)),
-    ("page_openmetrics", Page(PageFormat::OpenMetrics)),
+    ("page_text", Page(ExpositionFormat::Text)),
+    ("page_openmetrics", Page(ExpositionFormat::OpenMetrics)),
     (
         "page_protobuf",
-        Page(PageFormat::Protobuf {
+        Page(ExpositionFormat::Protobuf {
             native_histograms: true,
             classic_too: true,
         }),
@@ -117,8 +117,8 @@ impl Decoder {
             Push(format @ (Format::Graphite | Format::OpenTsdb | Format::Text)) => {
                 lines_stand_alone(format, body, &context)
             }
-            Page(PageFormat::Text) => a_page_reads_as_a_file(body),
-            Page(PageFormat::OpenMetrics) => String::from_utf8_lossy(body)
+            Page(ExpositionFormat::Text) => a_page_reads_as_a_file(body),
+            Page(ExpositionFormat::OpenMetrics) => String::from_utf8_lossy(body)
                 .lines()
                 .for_each(|line| _ = black_box(parse_openmetrics_line(line, 1))),
             _ => {}
@@ -189,7 +189,7 @@ fn lines_stand_alone(format: Format, body: &[u8], context: &Context<'_>) {
 
 /// A scraper finds the end of a series by a shortcut. An import takes none.
 fn a_page_reads_as_a_file(body: &[u8]) {
-    if let Ok(scraped) = page(body, PageFormat::Text) {
+    if let Ok(scraped) = page(body, ExpositionFormat::Text) {
         let text = std::str::from_utf8(body).unwrap().trim_start_matches('\u{feff}');
         let imported = parse_text(text, NOW_MS).unwrap().into_iter();
         assert!(
@@ -203,21 +203,21 @@ fn a_page_reads_as_a_file(body: &[u8]) {
 /// Of each sample: the number of labels, the time, and the bits of the value.
 type Samples = Vec<(usize, i64, u64)>;
 
-fn page(body: &[u8], format: PageFormat) -> Result<Samples, PageError> {
+fn page(body: &[u8], format: ExpositionFormat) -> Result<Samples, ExpositionError> {
     let mut scraper = Scraper(Vec::new());
-    read_page(body, format, &mut scraper).map(|()| scraper.0)
+    read_exposition(body, format, &mut scraper).map(|()| scraper.0)
 }
 
 struct Scraper(Samples);
 
-impl PageReader for Scraper {
-    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError> {
+impl ExpositionReader for Scraper {
+    fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError> {
         if self.0.len() == LIMITS.max_samples_per_request {
-            return Err(PageError::Refused("too many samples".into()));
+            return Err(ExpositionError::Refused("too many samples".into()));
         }
         let value = match sample.value {
-            PageValue::Float(value) => value,
-            PageValue::Histogram(histogram) => histogram.sum,
+            ExpositionValue::Float(value) => value,
+            ExpositionValue::Histogram(histogram) => histogram.sum,
         };
         self.0.push((
             sample.labels()?.len(),

@@ -11,7 +11,7 @@
 use super::json::{Json, of_request};
 use super::labels::{LabelSet, MAX_LABELS};
 use super::scan::{ms_of_seconds, split_once};
-use super::sink::{Flaw, Sink, TOO_MANY_LABELS};
+use super::sink::{PushError, Sink, TOO_MANY_LABELS};
 use crate::DecodeError;
 use crate::message::{Field, Message};
 
@@ -93,7 +93,7 @@ struct Series {
 }
 
 impl Series {
-    fn of_message(mut message: Message<'_>, sink: &Sink<'_>) -> Result<Series, Flaw> {
+    fn of_message(mut message: Message<'_>, sink: &Sink<'_>) -> Result<Series, PushError> {
         let mut series = Series::default();
         while let Some(field) = message.field()? {
             match field {
@@ -124,7 +124,7 @@ impl Series {
         }
     }
 
-    fn finish(mut self, name: &[u8], sink: &mut Sink<'_>) -> Result<(), Flaw> {
+    fn finish(mut self, name: &[u8], sink: &mut Sink<'_>) -> Result<(), PushError> {
         if name.is_empty() {
             return Err("`metric` is missing".into());
         }
@@ -152,7 +152,7 @@ impl Series {
 }
 
 /// Begins a series that sums counts.
-pub(super) fn counter(sink: &mut Sink<'_>, name: &[u8], labels: &LabelSet) -> Result<(), Flaw> {
+pub(super) fn counter(sink: &mut Sink<'_>, name: &[u8], labels: &LabelSet) -> Result<(), PushError> {
     sink.series(&[name.strip_suffix(b"_total").unwrap_or(name), b"_total"], labels)?;
     sink.mark_deltas();
     Ok(())

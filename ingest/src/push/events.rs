@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use super::json::{self, Json, MAX_DEPTH};
 use super::labels::LabelSet;
 use super::scan::{ms_by_size, ms_of_seconds};
-use super::sink::{Flaw, Sink};
+use super::sink::{PushError, Sink};
 use crate::DecodeError;
 
 /// Where Logstash, Fluentd, Vector and Fluent Bit put the time. The first that an event has counts.
@@ -71,8 +71,8 @@ fn leaves<'a>(
     object: Json<'a>,
     path: &mut String,
     depth: usize,
-    each: &mut dyn FnMut(&str, Json<'a>) -> Result<(), Flaw>,
-) -> Result<(), Flaw> {
+    each: &mut dyn FnMut(&str, Json<'a>) -> Result<(), PushError>,
+) -> Result<(), PushError> {
     if depth == MAX_DEPTH {
         return Err("its objects are nested too deeply".into());
     }

@@ -2,7 +2,7 @@
 
 use super::labels::LabelSet;
 use super::scan::{ms_of_seconds, number, split_once, words};
-use super::sink::{Flaw, Sink};
+use super::sink::{PushError, Sink};
 use crate::DecodeError;
 
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
@@ -47,7 +47,7 @@ pub(super) fn point(
     path: &[u8],
     seconds: Option<f64>,
     value: Option<f64>,
-) -> Result<(), Flaw> {
+) -> Result<(), PushError> {
     let value = value.ok_or("the value is not a number")?;
     let timestamp_ms = match seconds
         .and_then(ms_of_seconds)

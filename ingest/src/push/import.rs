@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::json;
 use super::labels::LabelSet;
-use super::sink::{Flaw, Sink};
+use super::sink::{PushError, Sink};
 use crate::{DecodeError, METRIC_NAME_LABEL, MetadataRef, Says, TextEntries, TextEntry};
 
 /// `{"metric": {"__name__": "up"}, "values": [1], "timestamps": [1700000000000]}`
@@ -33,7 +33,7 @@ pub(super) fn decode_json_lines(body: &[u8], sink: &mut Sink<'_>) -> Result<(), 
                 .ok_or("a timestamp is not a whole number of milliseconds")?;
             Ok((timestamp_ms, value.number().ok_or("a value is not a number")?))
         });
-        let samples: Vec<_> = samples.collect::<Result<_, Flaw>>()?;
+        let samples: Vec<_> = samples.collect::<Result<_, PushError>>()?;
         sink.decoded.skipped += (values.len() - samples.len()) as u64;
         sink.series(&[name.as_bytes()], &labels)?;
         samples

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::labels::LabelSet;
 use super::scan::{integer, ms_by_size, number};
-use super::sink::{Flaw, Sink};
+use super::sink::{PushError, Sink};
 use crate::DecodeError;
 use crate::canonical::shown;
 use crate::text::check_line_ends;
@@ -30,7 +30,7 @@ pub(super) fn decode(body: &[u8], pairs_backslashes: bool, sink: &mut Sink<'_>) 
             // A text in quotes may go on in the next lines.
             let beyond = |rest: &[u8]| start.get(length..start.len() - rest.len()).unwrap_or_default();
             let mut outcome = reader.point(sink);
-            if matches!(outcome, Err(Flaw::Item(_)))
+            if matches!(outcome, Err(PushError::Item(_)))
                 && !pairs_backslashes
                 && memchr::memmem::find(line, br"\\").is_some()
             {
@@ -88,7 +88,7 @@ const ESCAPED_IN_NAMES: &[u8] = b", =\"";
 
 impl<'a> Reader<'a> {
     /// Reads a point with the end of its line.
-    fn point(&mut self, sink: &mut Sink<'_>) -> Result<(), Flaw> {
+    fn point(&mut self, sink: &mut Sink<'_>) -> Result<(), PushError> {
         let measurement = self.measurement();
         self.labels.clear();
         while self.take(b',') {

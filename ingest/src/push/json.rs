@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 use super::labels::LabelSet;
 use super::scan;
-use super::sink::{Flaw, Sink};
+use super::sink::{PushError, Sink};
 use crate::DecodeError;
 
 /// How deep a decoder follows objects and lists.
@@ -71,7 +71,10 @@ impl<'a> Json<'a> {
     }
 
     /// Visits the items of a list; `null` has none.
-    pub(super) fn items(self, mut each: impl FnMut(Json<'a>) -> Result<(), Flaw>) -> Result<(), Flaw> {
+    pub(super) fn items(
+        self,
+        mut each: impl FnMut(Json<'a>) -> Result<(), PushError>,
+    ) -> Result<(), PushError> {
         match self.is_list() || self.is_null() {
             true => self.walk(&mut |_, item| each(item)),
             false => Err("expected a list".into()),
@@ -79,7 +82,10 @@ impl<'a> Json<'a> {
     }
 
     /// Visits the fields of an object; `null` has none.
-    pub(super) fn fields(self, mut each: impl FnMut(&str, Json<'a>) -> Result<(), Flaw>) -> Result<(), Flaw> {
+    pub(super) fn fields(
+        self,
+        mut each: impl FnMut(&str, Json<'a>) -> Result<(), PushError>,
+    ) -> Result<(), PushError> {
         match self.is_object() || self.is_null() {
             true => self.walk(&mut |name, value| each(&name.text().ok_or("a name is not Unicode")?, value)),
             false => Err("expected an object".into()),
@@ -87,7 +93,7 @@ impl<'a> Json<'a> {
     }
 
     /// The fields of these names.
-    pub(super) fn get<const N: usize>(self, names: [&str; N]) -> Result<[Json<'a>; N], Flaw> {
+    pub(super) fn get<const N: usize>(self, names: [&str; N]) -> Result<[Json<'a>; N], PushError> {
         let mut found = [NULL; N];
         self.fields(|name, value| {
             if let Some(at) = names.iter().position(|wanted| *wanted == name) {
@@ -99,7 +105,7 @@ impl<'a> Json<'a> {
     }
 
     /// The items of a list that has one for each sample.
-    pub(super) fn column(self, sink: &Sink<'_>) -> Result<Vec<Json<'a>>, Flaw> {
+    pub(super) fn column(self, sink: &Sink<'_>) -> Result<Vec<Json<'a>>, PushError> {
         let mut items = Vec::new();
         self.items(|item| {
             items.push(item);
@@ -109,7 +115,7 @@ impl<'a> Json<'a> {
     }
 
     /// Adds the value as a label, unless it is `null`.
-    pub(super) fn put_as_label(self, name: &str, labels: &mut LabelSet) -> Result<(), Flaw> {
+    pub(super) fn put_as_label(self, name: &str, labels: &mut LabelSet) -> Result<(), PushError> {
         if !self.is_null() {
             labels.push(name, &*self.text().ok_or("the value of a label is no text")?);
         }
@@ -120,7 +126,7 @@ impl<'a> Json<'a> {
     pub(super) fn records<'s>(
         self,
         sink: &mut Sink<'s>,
-        mut read: impl FnMut(&mut Sink<'s>, Json<'a>) -> Result<(), Flaw>,
+        mut read: impl FnMut(&mut Sink<'s>, Json<'a>) -> Result<(), PushError>,
     ) -> Result<(), DecodeError> {
         let mut number = 0;
         let mut each = |item: Json<'a>| {
@@ -136,16 +142,16 @@ impl<'a> Json<'a> {
         .map_err(of_request)
     }
 
-    fn walk(self, each: Each<'_, 'a>) -> Result<(), Flaw> {
+    fn walk(self, each: Each<'_, 'a>) -> Result<(), PushError> {
         if self.is_null() {
             return Ok(());
         }
         let mut walk = Walk {
             each,
-            flaw: "it is not JSON".into(),
+            error: "it is not JSON".into(),
         };
         let walked = serde_json::Deserializer::from_str(self.0).deserialize_any(&mut walk);
-        walked.map_err(|_| walk.flaw)
+        walked.map_err(|_| walk.error)
     }
 }
 
@@ -174,11 +180,11 @@ fn bare_word(text: &[u8], error: &serde_json::Error) -> Option<&'static str> {
     })
 }
 
-/// A flaw outside of all items is one of the request.
-pub(super) fn of_request(flaw: Flaw) -> DecodeError {
-    match flaw {
-        Flaw::Item(what) => DecodeError::Unreadable(format!("the body can't be read: {what}")),
-        Flaw::Request(error) => error,
+/// An error outside of all items is one of the request.
+pub(super) fn of_request(error: PushError) -> DecodeError {
+    match error {
+        PushError::Item(what) => DecodeError::Unreadable(format!("the body can't be read: {what}")),
+        PushError::Request(error) => error,
     }
 }
 
@@ -186,7 +192,7 @@ pub(super) fn of_request(flaw: Flaw) -> DecodeError {
 pub(super) fn records<'a, 's>(
     body: &'a [u8],
     sink: &mut Sink<'s>,
-    mut read: impl FnMut(&mut Sink<'s>, Json<'a>) -> Result<(), Flaw>,
+    mut read: impl FnMut(&mut Sink<'s>, Json<'a>) -> Result<(), PushError>,
 ) -> Result<(), DecodeError> {
     let error = match Json::read(body) {
         Ok(all) => return all.records(sink, read),
@@ -207,18 +213,18 @@ pub(super) fn records<'a, 's>(
 }
 
 /// Takes name and value. Items of lists have no name.
-type Each<'f, 'a> = &'f mut dyn FnMut(Json<'a>, Json<'a>) -> Result<(), Flaw>;
+type Each<'f, 'a> = &'f mut dyn FnMut(Json<'a>, Json<'a>) -> Result<(), PushError>;
 
 struct Walk<'f, 'a> {
     each: Each<'f, 'a>,
     /// Why the walk has stopped. Serde's errors can't carry it.
-    flaw: Flaw,
+    error: PushError,
 }
 
 impl<'a> Walk<'_, 'a> {
     fn visit(&mut self, name: Json<'a>, value: &'a RawValue) -> Result<(), &'static str> {
-        (self.each)(name, Json(value.get())).map_err(|flaw| {
-            self.flaw = flaw;
+        (self.each)(name, Json(value.get())).map_err(|error| {
+            self.error = error;
             "stopped"
         })
     }

@@ -116,7 +116,7 @@ impl<'a> Context<'a> {
 /// What a body held beside that which is in the batch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Decoded {
-    /// Values that the format allows and that are no numbers, such as texts. They are no mistake of the sender.
+    /// Values that the format allows and that are no numbers, such as texts. They are no error of the sender.
     pub skipped: u64,
     /// Data points of OpenTelemetry. One may give many samples.
     pub points: u64,

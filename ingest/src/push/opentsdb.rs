@@ -3,7 +3,7 @@
 use super::json::Json;
 use super::labels::LabelSet;
 use super::scan::{ms_of_seconds, number, split_once, words};
-use super::sink::{Flaw, Sink};
+use super::sink::{PushError, Sink};
 use crate::DecodeError;
 
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
@@ -43,7 +43,7 @@ fn point(
     labels: &LabelSet,
     time: Option<f64>,
     value: Option<f64>,
-) -> Result<(), Flaw> {
+) -> Result<(), PushError> {
     let timestamp_ms = time.and_then(|time| match time {
         0.0 => Some(sink.context.now_ms),
         // What doesn't fit into 32 bits is milliseconds.

@@ -13,22 +13,22 @@ use crate::{Batch, DecodeError, HistogramRef, InvalidReason, METRIC_NAME_LABEL, 
 
 /// Why a line, a data point or an element isn't taken.
 #[derive(Debug)]
-pub(super) enum Flaw {
+pub(super) enum PushError {
     /// It is wrong; the others may be right.
     Item(&'static str),
     /// The whole request is refused.
     Request(DecodeError),
 }
 
-impl From<&'static str> for Flaw {
-    fn from(what: &'static str) -> Flaw {
-        Flaw::Item(what)
+impl From<&'static str> for PushError {
+    fn from(what: &'static str) -> PushError {
+        PushError::Item(what)
     }
 }
 
-impl From<DecodeError> for Flaw {
-    fn from(error: DecodeError) -> Flaw {
-        Flaw::Request(error)
+impl From<DecodeError> for PushError {
+    fn from(error: DecodeError) -> PushError {
+        PushError::Request(error)
     }
 }
 
@@ -99,7 +99,7 @@ impl<'a> Sink<'a> {
 
     /// Begins a series. Its name comes in pieces.
     #[inline]
-    pub(super) fn series(&mut self, name: &[&[u8]], labels: &LabelSet) -> Result<(), Flaw> {
+    pub(super) fn series(&mut self, name: &[&[u8]], labels: &LabelSet) -> Result<(), PushError> {
         let max = self.context.limits.max_series_per_request;
         if self.batch.len() >= max {
             return Err(DecodeError::too_large("max_series_per_request", max + 1, max).into());
@@ -161,7 +161,7 @@ impl<'a> Sink<'a> {
 
     /// Adds a sample to the last series.
     #[inline]
-    pub(super) fn sample(&mut self, timestamp_ms: i64, value: f64) -> Result<(), Flaw> {
+    pub(super) fn sample(&mut self, timestamp_ms: i64, value: f64) -> Result<(), PushError> {
         self.has_room_for(1)?;
         if let Some(entry) = self.batch.entries.last_mut() {
             self.batch.timestamps.push(timestamp_ms);
@@ -187,7 +187,7 @@ impl<'a> Sink<'a> {
     }
 
     /// Adds a native histogram to the last series.
-    pub(super) fn histogram(&mut self, histogram: &HistogramRef<'_>) -> Result<(), Flaw> {
+    pub(super) fn histogram(&mut self, histogram: &HistogramRef<'_>) -> Result<(), PushError> {
         self.spend(8 * (histogram.positive_deltas.len() + histogram.negative_deltas.len()))?;
         Ok(self.batch.push_histogram(histogram, self.context.limits)?)
     }
@@ -220,13 +220,13 @@ impl<'a> Sink<'a> {
     #[inline]
     pub(super) fn settle(
         &mut self,
-        outcome: Result<(), Flaw>,
+        outcome: Result<(), PushError>,
         (kind, number, text): (&str, usize, &[u8]),
     ) -> Result<(), DecodeError> {
         match outcome {
             Ok(()) => {}
-            Err(Flaw::Request(error)) => return Err(error),
-            Err(Flaw::Item(what)) => {
+            Err(PushError::Request(error)) => return Err(error),
+            Err(PushError::Item(what)) => {
                 let reason = match what {
                     TOO_MANY_LABELS => InvalidReason::TooManyLabels,
                     _ => InvalidReason::Unreadable,
@@ -246,7 +246,7 @@ impl<'a> Sink<'a> {
     pub(super) fn lines<'b>(
         &mut self,
         body: &'b [u8],
-        mut read: impl FnMut(&mut Self, &'b [u8]) -> Result<(), Flaw>,
+        mut read: impl FnMut(&mut Self, &'b [u8]) -> Result<(), PushError>,
     ) -> Result<(), DecodeError> {
         check_line_ends(body).map_err(|what| DecodeError::Unreadable(what.into()))?;
         let mut start = 0;

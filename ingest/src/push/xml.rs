@@ -11,7 +11,7 @@ use quick_xml::{Reader, XmlVersion};
 
 use super::labels::LabelSet;
 use super::scan::{integer, number};
-use super::sink::{Flaw, Sink};
+use super::sink::{PushError, Sink};
 use crate::DecodeError;
 
 const SHAPE: &str = "expected <metrics> of <series> of <label> and <sample>, with all values in attributes";
@@ -44,7 +44,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
                     _ => return Err(wrong(reader.buffer_position(), SHAPE)),
                 };
                 sink.has_room_for(series.samples.len())?;
-                series.flaw = series.flaw.or(read.err());
+                series.error = series.error.or(read.err());
                 depth += 1;
             }
             Event::End(_) => {
@@ -71,7 +71,7 @@ struct Series {
     labels: LabelSet,
     samples: Vec<(i64, f64)>,
     /// The first that was found.
-    flaw: Option<&'static str>,
+    error: Option<&'static str>,
 }
 
 impl Series {
@@ -98,8 +98,8 @@ impl Series {
         Ok(())
     }
 
-    fn finish(&self, sink: &mut Sink<'_>) -> Result<(), Flaw> {
-        self.flaw.map_or(Ok(()), Err)?;
+    fn finish(&self, sink: &mut Sink<'_>) -> Result<(), PushError> {
+        self.error.map_or(Ok(()), Err)?;
         sink.series(&[self.name.as_bytes()], &self.labels)?;
         self.samples
             .iter()
@@ -107,7 +107,7 @@ impl Series {
     }
 }
 
-/// The attributes of these names; missing ones are empty. Another one is a mistake, since it may be a misspelt one.
+/// The attributes of these names; missing ones are empty. Another one is an error, since it may be a misspelt one.
 fn attributes<const N: usize>(
     element: &BytesStart<'_>,
     names: [&str; N],

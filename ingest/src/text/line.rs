@@ -200,7 +200,7 @@ impl<'a> Line<'a> {
         if value.is_nan() {
             return Ok(f64::from_bits(NORMAL_NAN_BITS));
         }
-        // An infinity must be spelled out; 1e999 is a mistake.
+        // An infinity must be spelled out; 1e999 is an error.
         if value.is_infinite() && text.bytes().any(|byte| byte.is_ascii_digit()) {
             return Err(self.error_at(start, "the value is out of range"));
         }

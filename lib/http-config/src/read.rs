@@ -1,6 +1,6 @@
-//! Reads the keys from YAML, each mistake with its line.
+//! Reads the keys from YAML, each error with its line.
 
-use quorate_yaml::{Fields, Mistakes, Node, Value};
+use quorate_yaml::{Diagnostics, Fields, Node, Value};
 use serde_json::{Map, Value as Json, json};
 
 use crate::{HttpConfig, TlsConfig};
@@ -31,28 +31,29 @@ impl HttpConfig {
     /// Reads a file that has only these keys.
     ///
     /// # Errors
-    /// Name line and column of each mistake, and show no value.
+    /// Name line and column of each error, and show no value.
     pub fn from_yaml(text: &str) -> Result<HttpConfig, String> {
         // Only serde's way keeps the numbers and lists in `claims`, and only the other way names the wrong key.
         let read = quorate_yaml::deserialize(text, "the keys of Prometheus's http_config");
-        read.map(Option::unwrap_or_default)
-            .map_err(|error| match Mistakes::gather(text, HttpConfig::read) {
-                Err(mistakes) => mistakes
+        read.map(Option::unwrap_or_default).map_err(|error| {
+            match Diagnostics::gather(text, HttpConfig::read) {
+                Err(diagnostics) => diagnostics
                     .iter()
                     .map(ToString::to_string)
                     .collect::<Vec<_>>()
                     .join("; "),
                 Ok(_) => format!("{}:{}: {}", error.line, error.column, error.message),
-            })
+            }
+        })
     }
 
     /// Reads and checks a section `http_config`.
-    pub fn read(node: &Node, mistakes: &Mistakes) -> HttpConfig {
-        let mut fields = Fields::of(node, mistakes);
+    pub fn read(node: &Node, diagnostics: &Diagnostics) -> HttpConfig {
+        let mut fields = Fields::of(node, diagnostics);
         let config = HttpConfig::take(&mut fields, |_, _| {});
         fields.finish();
         if let Err(what) = config.check() {
-            mistakes.at(node, format!("http_config: {what}"));
+            diagnostics.at(node, format!("http_config: {what}"));
         }
         config
     }
@@ -63,14 +64,14 @@ impl HttpConfig {
         for key in KEYS {
             let Some(node) = fields.take(key) else { continue };
             let value = as_json(key, node);
-            // Each key is read alone, so that a mistake has its line.
+            // Each key is read alone, so that an error has its line.
             match serde_json::from_value::<HttpConfig>(json!({key: value})) {
                 Ok(_) => {
                     all.insert(key.into(), value);
                     taken(key, node);
                 }
                 Err(error) => fields
-                    .mistakes()
+                    .diagnostics()
                     .at(node, format!("`{key}`: {}", without_text(&error))),
             }
         }
@@ -80,12 +81,12 @@ impl HttpConfig {
 
 impl TlsConfig {
     /// Reads and checks a section `tls_config` that stands alone.
-    pub fn read(node: &Node, mistakes: &Mistakes) -> TlsConfig {
+    pub fn read(node: &Node, diagnostics: &Diagnostics) -> TlsConfig {
         let read = serde_json::from_value::<TlsConfig>(as_json("tls_config", node));
         let read = read.map_err(|error| format!("`tls_config`: {}", without_text(&error)));
         let checked = read.and_then(|config| config.check().map(|()| config));
         checked.unwrap_or_else(|what| {
-            mistakes.at(node, what);
+            diagnostics.at(node, what);
             TlsConfig::default()
         })
     }

@@ -55,10 +55,10 @@ enum Action {
 impl Relabelling {
     /// The rules under a key.
     pub fn read(fields: &mut Fields<'_>, key: &str) -> Relabelling {
-        let mistakes = fields.mistakes();
+        let diagnostics = fields.diagnostics();
         let rules = fields.list(key).iter().filter_map(|node| {
-            Rule::read(Fields::of(node, mistakes))
-                .map_err(|what| mistakes.at(node, what))
+            Rule::read(Fields::of(node, diagnostics))
+                .map_err(|what| diagnostics.at(node, what))
                 .ok()
         });
         Relabelling(rules.collect())

@@ -13,7 +13,7 @@ impl Selectors {
     pub fn read(fields: &mut Fields<'_>, key: &str) -> Selectors {
         let sets = fields.one_or_more(key).into_iter().filter_map(|(node, text)| {
             parse_selector(text)
-                .map_err(|error| fields.mistakes().at(node, format!("`{key}`: {error}")))
+                .map_err(|error| fields.diagnostics().at(node, format!("`{key}`: {error}")))
                 .ok()
         });
         Selectors(sets.collect())

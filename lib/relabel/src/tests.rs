@@ -1,9 +1,9 @@
 use quorate_series::LabelsBuilder;
-use quorate_yaml::{Fields, Mistakes};
+use quorate_yaml::{Diagnostics, Fields};
 
 use crate::{Relabelling, parse_series};
 
-/// Series, rules, and the result or a part of the mistake.
+/// Series, rules, and the result or a part of the error.
 const CASES: &str = r#"
 m{a="x",b="y"} => {source_labels: [a, none, b], target_label: a} => m{a="x;;y",b="y"}
 m{a="x"} => {source_labels: [a], target_label: a, replacement: '$1_z'} => m
@@ -45,16 +45,16 @@ fn rules_give_what_is_expected() {
         let [series, rules, expected] = Vec::from_iter(case.split(" => "))[..] else {
             panic!("{case}")
         };
-        let rules = Mistakes::gather(&format!("rules: [{rules}]"), |root, mistakes| {
-            Relabelling::read(&mut Fields::of(root, mistakes), "rules")
+        let rules = Diagnostics::gather(&format!("rules: [{rules}]"), |root, diagnostics| {
+            Relabelling::read(&mut Fields::of(root, diagnostics), "rules")
         });
         let mut labels = LabelsBuilder::from(&parse_series(series).unwrap());
         match rules.map(|rules| rules.apply(&mut labels)) {
             Ok(true) => assert_eq!(Ok(labels.build()), parse_series(expected), "{case}"),
             Ok(false) => assert_eq!("dropped", expected, "{case}"),
-            Err(mistakes) => assert!(
-                parse_series(expected).is_err() && mistakes[0].what.contains(expected),
-                "{case}: {mistakes:?}"
+            Err(diagnostics) => assert!(
+                parse_series(expected).is_err() && diagnostics[0].what.contains(expected),
+                "{case}: {diagnostics:?}"
             ),
         }
     }

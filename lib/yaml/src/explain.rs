@@ -31,7 +31,7 @@ pub(crate) fn explain(error: &Error, text: &str, otherwise: &str) -> SyntaxError
         other => of_value(other).unwrap_or(otherwise).to_owned(),
     };
     let number = usize::try_from(explained.line).unwrap_or(usize::MAX);
-    // The line of the mistake, behind the one above it.
+    // The line of the error, behind the one above it.
     let near: Vec<&str> = text.lines().take(number).skip(number.saturating_sub(2)).collect();
     if near.last().is_some_and(|line| line.starts_with("```")) {
         "this line is Markdown, and no YAML; remove the lines with ```".clone_into(&mut explained.message);

@@ -1,4 +1,4 @@
-//! Reads a mapping key by key. What nobody asked for is a mistake.
+//! Reads a mapping key by key. What nobody asked for is an error.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashSet};
@@ -8,7 +8,7 @@ use crate::{Key, Node, Value};
 
 /// Something wrong in a document.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Mistake {
+pub struct Diagnostic {
     /// From 1.
     pub line: u64,
     /// From 1.
@@ -17,7 +17,7 @@ pub struct Mistake {
     pub what: String,
 }
 
-impl fmt::Display for Mistake {
+impl fmt::Display for Diagnostic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}: {}", self.line, self.column, self.what)
     }
@@ -25,47 +25,47 @@ impl fmt::Display for Mistake {
 
 /// All that is wrong in a document.
 #[derive(Debug, Default)]
-pub struct Mistakes(RefCell<Vec<Mistake>>);
+pub struct Diagnostics(RefCell<Vec<Diagnostic>>);
 
-impl Mistakes {
-    /// Notes a mistake at the place of a node.
+impl Diagnostics {
+    /// Notes an error at the place of a node.
     pub fn at(&self, node: &Node, what: impl Into<String>) {
         self.note(node.line, node.column, what.into());
     }
 
-    /// Notes a mistake at the place of a key.
+    /// Notes an error at the place of a key.
     pub fn at_key(&self, key: &Key, what: impl Into<String>) {
         self.note(key.line, key.column, what.into());
     }
 
-    /// Notes mistakes that were found apart.
-    pub fn extend(&self, mistakes: Vec<Mistake>) {
-        self.0.borrow_mut().extend(mistakes);
+    /// Notes errors that were found apart.
+    pub fn extend(&self, diagnostics: Vec<Diagnostic>) {
+        self.0.borrow_mut().extend(diagnostics);
     }
 
-    /// All mistakes, in order of their places.
-    pub fn into_sorted(self) -> Vec<Mistake> {
+    /// All errors, in order of their places.
+    pub fn into_sorted(self) -> Vec<Diagnostic> {
         let mut all = self.0.into_inner();
         all.sort();
         all
     }
 
     fn note(&self, line: u64, column: u64, what: String) {
-        self.0.borrow_mut().push(Mistake { line, column, what });
+        self.0.borrow_mut().push(Diagnostic { line, column, what });
     }
 
-    /// Parses `text` and has it read; fails with all mistakes, in order of their places.
-    pub fn gather<T>(text: &str, read: impl FnOnce(&Node, &Mistakes) -> T) -> Result<T, Vec<Mistake>> {
+    /// Parses `text` and has it read; fails with all errors, in order of their places.
+    pub fn gather<T>(text: &str, read: impl FnOnce(&Node, &Diagnostics) -> T) -> Result<T, Vec<Diagnostic>> {
         let root = Node::parse(text).map_err(|error| {
-            vec![Mistake {
+            vec![Diagnostic {
                 line: error.line,
                 column: error.column,
                 what: error.message,
             }]
         })?;
-        let mistakes = Mistakes::default();
-        let value = read(&root, &mistakes);
-        let mut all = mistakes.0.into_inner();
+        let diagnostics = Diagnostics::default();
+        let value = read(&root, &diagnostics);
+        let mut all = diagnostics.0.into_inner();
         all.sort();
         if all.is_empty() { Ok(value) } else { Err(all) }
     }
@@ -76,12 +76,12 @@ pub struct Fields<'a> {
     /// The mapping.
     pub node: &'a Node,
     entries: Vec<(&'a Key, &'a Node)>,
-    mistakes: &'a Mistakes,
+    diagnostics: &'a Diagnostics,
 }
 
 impl<'a> Fields<'a> {
     /// The entries of `node`; nothing is an empty mapping.
-    pub fn of(node: &'a Node, mistakes: &'a Mistakes) -> Fields<'a> {
+    pub fn of(node: &'a Node, diagnostics: &'a Diagnostics) -> Fields<'a> {
         let mut entries: Vec<(&Key, &Node)> = Vec::new();
         match &node.value {
             Value::Null => {}
@@ -91,36 +91,36 @@ impl<'a> Fields<'a> {
                     if seen.insert(key.name.as_str()) {
                         entries.push((key, value));
                     } else {
-                        mistakes.at_key(key, format!("key `{}` stands here twice", key.name));
+                        diagnostics.at_key(key, format!("key `{}` stands here twice", key.name));
                     }
                 }
             }
-            _ => mistakes.at(node, format!("expected a mapping, found {}", node.kind())),
+            _ => diagnostics.at(node, format!("expected a mapping, found {}", node.kind())),
         }
         Fields {
             node,
             entries,
-            mistakes,
+            diagnostics,
         }
     }
 
     /// No entries, at the place of `node`: every key has its default.
-    pub fn none(node: &'a Node, mistakes: &'a Mistakes) -> Fields<'a> {
+    pub fn none(node: &'a Node, diagnostics: &'a Diagnostics) -> Fields<'a> {
         Fields {
             node,
             entries: Vec::new(),
-            mistakes,
+            diagnostics,
         }
     }
 
-    /// Where mistakes are noted.
-    pub fn mistakes(&self) -> &'a Mistakes {
-        self.mistakes
+    /// Where errors are noted.
+    pub fn diagnostics(&self) -> &'a Diagnostics {
+        self.diagnostics
     }
 
-    /// Notes a mistake of the whole mapping.
-    pub fn mistake(&self, what: impl Into<String>) {
-        self.mistakes.at(self.node, what);
+    /// Notes an error of the whole mapping.
+    pub fn error(&self, what: impl Into<String>) {
+        self.diagnostics.at(self.node, what);
     }
 
     /// The value of a key.
@@ -142,7 +142,7 @@ impl<'a> Fields<'a> {
             Some(text) => Some((node, text)),
             None => {
                 let what = format!("`{name}` takes a single value, found {}", node.kind());
-                self.mistakes.at(node, what);
+                self.diagnostics.at(node, what);
                 None
             }
         }
@@ -165,7 +165,7 @@ impl<'a> Fields<'a> {
         match read(node.scalar().unwrap_or(text)) {
             Ok(value) => Some(value),
             Err(error) => {
-                self.mistakes.at(node, format!("`{name}`: {error}"));
+                self.diagnostics.at(node, format!("`{name}`: {error}"));
                 None
             }
         }
@@ -187,7 +187,7 @@ impl<'a> Fields<'a> {
             Value::Sequence(items) => items,
             _ => {
                 let what = format!("`{name}` takes a list, found {}", node.kind());
-                self.mistakes.at(node, what);
+                self.diagnostics.at(node, what);
                 &[]
             }
         }
@@ -201,7 +201,7 @@ impl<'a> Fields<'a> {
                 Some(text) => texts.push((item, text)),
                 None => {
                     let what = format!("`{name}` takes a list of texts, found {} in it", item.kind());
-                    self.mistakes.at(item, what);
+                    self.diagnostics.at(item, what);
                 }
             }
         }
@@ -257,7 +257,7 @@ impl<'a> Fields<'a> {
         let Some(node) = self.take(name) else {
             return BTreeMap::new();
         };
-        let fields = Fields::of(node, self.mistakes);
+        let fields = Fields::of(node, self.diagnostics);
         let mut map = BTreeMap::new();
         for (key, value) in &fields.entries {
             match &value.value {
@@ -269,7 +269,7 @@ impl<'a> Fields<'a> {
                 }
                 _ => {
                     let what = format!("`{}` takes a single value, found {}", key.name, value.kind());
-                    self.mistakes.at(value, what);
+                    self.diagnostics.at(value, what);
                 }
             }
         }
@@ -279,11 +279,11 @@ impl<'a> Fields<'a> {
     /// Notes what nobody asked for.
     pub fn finish(self) {
         for (key, _) in &self.entries {
-            self.mistakes.at_key(key, key.unknown());
+            self.diagnostics.at_key(key, key.unknown());
         }
     }
 
-    /// The entries that nobody asked for, as no mistakes.
+    /// The entries that nobody asked for, as not errors.
     pub fn rest(self) -> Vec<(&'a Key, &'a Node)> {
         self.entries
     }
@@ -294,10 +294,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_mistake_is_told_with_its_place() {
+    fn every_error_is_reported_with_its_place() {
         let text = "a: 1\nb: [x]\nc: maybe\nd:\n  e: 1\n  f: [2]\ng: 5\na: 2\nh: {}\ni:\n";
-        let read = Mistakes::gather(text, |root, mistakes| {
-            let mut fields = Fields::of(root, mistakes);
+        let read = Diagnostics::gather(text, |root, diagnostics| {
+            let mut fields = Fields::of(root, diagnostics);
             assert_eq!(fields.text("a"), "1");
             assert_eq!(fields.text("b"), "");
             assert_eq!(fields.flag("c"), None);

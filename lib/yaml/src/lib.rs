@@ -1,4 +1,4 @@
-//! YAML documents whose nodes know where they stand, so that each mistake in a file is reported with its line, and all
+//! YAML documents whose nodes know where they stand, so that each error in a file is reported with its line, and all
 //! of them at once.
 
 mod budget;
@@ -11,7 +11,7 @@ mod typed;
 mod write;
 
 pub use error::SyntaxError;
-pub use fields::{Fields, Mistake, Mistakes};
+pub use fields::{Diagnostic, Diagnostics, Fields};
 pub use node::{Key, MAX_FILE_BYTES, Node, Value, line_beyond_defaults};
 pub use typed::deserialize;
 pub use write::{scalar, write};

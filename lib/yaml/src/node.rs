@@ -1,4 +1,4 @@
-//! A YAML document as a tree. Deserialising straight into structs would stop at the first mistake.
+//! A YAML document as a tree. Deserialising straight into structs would stop at the first error.
 
 use std::fmt;
 use std::ops::Range;

@@ -13,7 +13,7 @@ const MAX_READ_BYTES: usize = 16 << 20;
 /// No line is indented by more than this at once.
 const MAX_INDENT: usize = 256;
 
-/// The text without those forms; `None` if it has none of them, too many, or another mistake in its syntax.
+/// The text without those forms; `None` if it has none of them, too many, or another error in its syntax.
 pub(crate) fn repaired(text: &str) -> Option<String> {
     let indent = |line: &str| line.len() - line.trim_start_matches([' ', '-', '?', ':']).len();
     let deepest = text.lines().map(indent).max()?.min(MAX_INDENT);
@@ -55,7 +55,7 @@ pub(crate) fn repaired(text: &str) -> Option<String> {
     None
 }
 
-/// Where the outermost `[ ]` and `{ }` are, or the first mistake.
+/// Where the outermost `[ ]` and `{ }` are, or the first error.
 fn brackets(text: &str) -> Result<Vec<Range<usize>>, ScanError> {
     let mut options = Options::default();
     options.set_emit_comments(false);
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn tabs_outside_of_brackets_stay_mistakes() {
+    fn tabs_outside_of_brackets_stay_errors() {
         for text in ["a:\n  b:\n\tc\n", "a: [x]\nb:\n  c: d\n\te\n"] {
             let error = Node::parse(text).unwrap_err();
             assert!(error.message.contains("tabs"), "{error:?}");

@@ -10,7 +10,7 @@ use crate::repair::repaired;
 
 /// Reads a text of any size straight into a `T`; `None` if it is empty.
 ///
-/// The error never quotes the text: it names a limit or a mistake of syntax, or says that `expected` was expected.
+/// The error never quotes the text: it names a limit or an error of syntax, or says that `expected` was expected.
 pub fn deserialize<T: DeserializeOwned>(text: &str, expected: &str) -> Result<Option<T>, SyntaxError> {
     deserialize_strictly(text, expected)
         .or_else(|error| deserialize_strictly(&repaired(text).ok_or(error)?, expected))

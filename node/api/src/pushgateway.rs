@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::BoxFuture;
-use quorate_ingest::PageFormat;
+use quorate_ingest::ExpositionFormat;
 
 use crate::{ApiError, Caller, WriteReport};
 
@@ -16,7 +16,7 @@ pub struct GroupPush<'a> {
     /// As a target would show them.
     pub page: &'a [u8],
     /// How they are written.
-    pub format: PageFormat,
+    pub format: ExpositionFormat,
     /// Whether the group keeps its metrics of other names.
     pub keeps_others: bool,
     /// How long the group stays without another push; 0 is for ever. `None`: as the configuration says.

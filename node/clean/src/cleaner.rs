@@ -25,7 +25,7 @@ use crate::ground::{CleaningOptions, Ground, Key, Node, Put};
 use crate::pairs::Elections;
 use crate::request::Request;
 
-const MISTAKES_TOLD: usize = 20;
+const MAX_DIAGNOSTICS: usize = 20;
 /// Tenants that a node aggregates for at once.
 const AGGREGATING: usize = 2;
 
@@ -149,8 +149,8 @@ impl Cleaner {
 }
 
 fn read(yaml: &str) -> Result<Cleaning, String> {
-    off_worker(true, || Cleaning::read(yaml)).map_err(|mistakes| {
-        Vec::from_iter(mistakes.iter().take(MISTAKES_TOLD).map(ToString::to_string)).join("\n")
+    off_worker(true, || Cleaning::read(yaml)).map_err(|diagnostics| {
+        Vec::from_iter(diagnostics.iter().take(MAX_DIAGNOSTICS).map(ToString::to_string)).join("\n")
     })
 }
 

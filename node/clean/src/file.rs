@@ -3,7 +3,7 @@
 use quorate_ingest::METRIC_NAME_LABEL;
 use quorate_relabel::{Relabelling, parse_series};
 use quorate_series::{Labels, LabelsBuilder};
-use quorate_yaml::{Fields, Mistake, Mistakes, Value};
+use quorate_yaml::{Diagnostic, Diagnostics, Fields, Value};
 
 use crate::aggregation::Aggregation;
 use crate::pairs::{Pairs, Server};
@@ -25,17 +25,17 @@ pub(crate) struct Kept {
 
 impl Cleaning {
     /// Reads a file. One that is a list holds rules of aggregation, as in VictoriaMetrics.
-    pub fn read(text: &str) -> Result<Cleaning, Vec<Mistake>> {
-        Mistakes::gather(text, |root, mistakes| {
+    pub fn read(text: &str) -> Result<Cleaning, Vec<Diagnostic>> {
+        Diagnostics::gather(text, |root, diagnostics| {
             let mut cleaning = Cleaning::default();
             let mut is_empty = false;
             let aggregation = if let Value::Sequence(_) = root.value {
                 Some(root)
             } else {
-                let mut fields = Fields::of(root, mistakes);
+                let mut fields = Fields::of(root, diagnostics);
                 cleaning.pairs = fields
                     .section("pairs")
-                    .map(|node| Pairs::read(Fields::of(node, mistakes)));
+                    .map(|node| Pairs::read(Fields::of(node, diagnostics)));
                 is_empty = cleaning.pairs.is_none() && !fields.has_list("relabel_configs");
                 cleaning.relabelling = Relabelling::read(&mut fields, "relabel_configs");
                 let aggregation = fields.section("aggregation");
@@ -47,9 +47,10 @@ impl Cleaning {
                 .pairs
                 .as_ref()
                 .map_or(1_000, |pairs| 2 * pairs.failover_timeout_ms);
-            cleaning.aggregation = aggregation.map(|node| Aggregation::read(node, mistakes, least_delay_ms));
+            cleaning.aggregation =
+                aggregation.map(|node| Aggregation::read(node, diagnostics, least_delay_ms));
             if is_empty && aggregation.is_none() {
-                mistakes.at(root, "expected `pairs`, `relabel_configs` or `aggregation`");
+                diagnostics.at(root, "expected `pairs`, `relabel_configs` or `aggregation`");
             }
             cleaning
         })

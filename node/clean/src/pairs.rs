@@ -68,7 +68,7 @@ impl Pairs {
         };
         let names = [pairs.cluster_label.as_str(), pairs.replica_label.as_str()];
         if names[0] == names[1] || names.contains(&"") || names.contains(&"__name__") {
-            fields.mistake("`cluster_label` and `replica_label` have to name two different labels");
+            fields.error("`cluster_label` and `replica_label` have to name two different labels");
         }
         fields.finish();
         pairs

@@ -67,8 +67,8 @@ pub(crate) fn read_config(source: Option<&NotifySource>) -> Arc<NotifyConfig> {
     match NotifyConfig::read_stored(&source.text, &source.templates) {
         Ok(config) => Arc::new(config),
         // It was checked when it came. Another version may know more than this one.
-        Err(mistakes) => {
-            let error = mistakes.first().map(ToString::to_string).unwrap_or_default();
+        Err(diagnostics) => {
+            let error = diagnostics.first().map(ToString::to_string).unwrap_or_default();
             tracing::error!(
                 error,
                 "the stored notification configuration can't be read; nobody is notified"

@@ -23,7 +23,7 @@ use quorate_config::Config;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{ScrapedRequest, ScrapedResponse};
 use quorate_proto::v1::ListTargetsResponse;
-use quorate_scrape::{Mistake, Reading, ScrapeConfig, Scraper, add_scrapes, hide_secrets, newer_feature};
+use quorate_scrape::{Diagnostic, Reading, ScrapeConfig, Scraper, add_scrapes, hide_secrets, newer_feature};
 use tonic::Status;
 
 use crate::cluster_api::Audit;
@@ -34,7 +34,7 @@ pub(crate) use ground::ClusterGround;
 const ROUND: Duration = Duration::from_millis(100);
 /// Longest wait for another node, and for this one to hear of its own change.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
-const MISTAKES_TOLD: usize = 20;
+const MAX_DIAGNOSTICS: usize = 20;
 /// Nodes tell each other one list of problems. Those that `/api/v1/alertmanagers` shows begin with this.
 const ALERTING: &str = "alerting: ";
 
@@ -146,9 +146,9 @@ impl Scraping {
                     format!("{ALERTING}node {node} can't use this section, and scrapes without it: {why}")
                 })
             }
-            Err(mistakes) => Some(format!(
+            Err(diagnostics) => Some(format!(
                 "node {node} can't use the configuration: {}",
-                list(&mistakes)
+                list(&diagnostics)
             )),
         };
         match problem {
@@ -166,7 +166,7 @@ impl Scraping {
             ..self.reading.clone()
         };
         off_worker(true, || ScrapeConfig::read(text, &reading))
-            .map_err(|mistakes| ApiError::new(ErrorCode::BadData, list(&mistakes)))
+            .map_err(|diagnostics| ApiError::new(ErrorCode::BadData, list(&diagnostics)))
     }
 
     fn own_targets(&self, tenant: &str, details: bool) -> ListTargetsResponse {
@@ -218,10 +218,10 @@ impl Scraping {
     }
 }
 
-fn list(mistakes: &[Mistake]) -> String {
-    let told: Vec<String> = mistakes
+fn list(diagnostics: &[Diagnostic]) -> String {
+    let told: Vec<String> = diagnostics
         .iter()
-        .take(MISTAKES_TOLD)
+        .take(MAX_DIAGNOSTICS)
         .map(ToString::to_string)
         .collect();
     told.join("\n")

@@ -118,7 +118,7 @@ impl Receiver for Email {
             .as_ref()
             .is_some_and(|hello| hello.contains(char::is_control))
         {
-            keys.mistake("`hello` takes the name of a host, without a line break");
+            keys.error("`hello` takes the name of a host, without a line break");
         }
         let is_implicit = keys
             .flag("force_implicit_tls")
@@ -259,7 +259,7 @@ fn read_smarthost(keys: &mut Keys<'_>, globals: &Globals) -> (String, u16) {
             Some((host.to_owned(), port))
         });
         parts.unwrap_or_else(|| {
-            keys.mistake("smarthost takes host:port, such as smtp.example.org:587");
+            keys.error("smarthost takes host:port, such as smtp.example.org:587");
             Default::default()
         })
     });
@@ -308,7 +308,7 @@ fn read_headers(keys: &mut Keys<'_>, to: &Text, has_threading: bool) -> BTreeMap
     for (name, text) in keys.template_map("headers") {
         let name = canonical(&name);
         if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_graphic() && byte != b':') {
-            keys.mistake(format!("{name:?} can't be the name of a header"));
+            keys.error(format!("{name:?} can't be the name of a header"));
         }
         if matches!(name.as_str(), "Cc" | "Bcc") && !are_recipients(&text, to) {
             keys.warn(format!(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_http_config::{HttpConfig, TlsConfig};
 use quorate_query::parse::parse_duration;
-use quorate_yaml::{Mistake, Mistakes, Node, Value};
+use quorate_yaml::{Diagnostic, Diagnostics, Node, Value};
 
 use super::keys::{Findings, Keys, Secret};
 use crate::notify::render::Text;
@@ -19,9 +19,9 @@ const BYTES_PER_INTEGRATION: usize = 16 << 10;
 pub(in crate::notify) struct Globals {
     pub(in crate::notify) resolve_timeout_ms: i64,
     /// For [`Keys::inherit`].
-    pub(super) http_config: Result<Arc<HttpConfig>, Mistake>,
+    pub(super) http_config: Result<Arc<HttpConfig>, Diagnostic>,
     /// For [`Keys::inherit`].
-    pub(super) smtp_tls_config: Result<TlsConfig, Mistake>,
+    pub(super) smtp_tls_config: Result<TlsConfig, Diagnostic>,
     pub(super) smtp_from: Option<Text>,
     pub(super) smtp_hello: Option<String>,
     pub(super) smtp_smarthost: Option<String>,
@@ -115,18 +115,18 @@ impl Globals {
                 .inline()
                 .is_none_or(|url| url != globals.slack_app_url && url != "<secret>")
         {
-            keys.mistake("beside slack_app_token, slack_api_url has to be absent or equal to slack_app_url");
+            keys.error("beside slack_app_token, slack_api_url has to be absent or equal to slack_app_url");
         }
         keys.finish();
         globals
     }
 
     /// Counts an integration, and answers whether it may be read.
-    pub(super) fn admits(&self, integration: &Node, mistakes: &Mistakes) -> bool {
+    pub(super) fn admits(&self, integration: &Node, diagnostics: &Diagnostics) -> bool {
         let (before, most) = (self.integrations.get(), self.max_integrations);
         self.integrations.set(before + 1);
         if before == most {
-            mistakes.at(
+            diagnostics.at(
                 integration,
                 format!("with a `global` of this size, a configuration has at most {most} integrations"),
             );
@@ -150,13 +150,13 @@ fn text_bytes(node: &Node) -> usize {
     }
 }
 
-/// A section or its default, unless it has a mistake.
+/// A section or its default, unless it has an error.
 fn sound<T: Default>(
     node: Option<&Node>,
     all: &Findings,
-    read: fn(&Node, &Mistakes) -> T,
-) -> Result<T, Mistake> {
+    read: fn(&Node, &Diagnostics) -> T,
+) -> Result<T, Diagnostic> {
     let own = Findings::default();
-    let section = node.map(|node| read(node, &own.mistakes)).unwrap_or_default();
+    let section = node.map(|node| read(node, &own.diagnostics)).unwrap_or_default();
     all.add(own).map_or(Ok(section), Err)
 }

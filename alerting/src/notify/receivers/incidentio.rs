@@ -30,7 +30,7 @@ impl Receiver for IncidentIo {
             .as_ref()
             .is_some_and(|own| own.authorization.is_some() == token.is_some())
         {
-            keys.mistake("give exactly one of alert_source_token and http_config.authorization");
+            keys.error("give exactly one of alert_source_token and http_config.authorization");
         }
         keys.unused("metadata", "Alertmanager 0.34 has no such key");
         IncidentIo {

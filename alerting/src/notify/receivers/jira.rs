@@ -98,7 +98,7 @@ impl Receiver for Jira {
             api_url,
         };
         if !matches!(jira.fields, None | Some(JsonTemplate::Map(_))) {
-            keys.mistake("`fields` takes a mapping from the ids of fields to their values");
+            keys.error("`fields` takes a mapping from the ids of fields to their values");
         }
         if jira.reopen_transition.is_some() != (jira.reopen_minutes > 0) {
             keys.warn("issues are reopened only with both `reopen_transition` and a `reopen_duration` of at least 1m");
@@ -291,7 +291,7 @@ fn search_url(keys: &mut Keys<'_>, api_url: &str) -> String {
             .nth(2)
             .is_some_and(|host| host.ends_with("atlassian.net")),
         Some(other) => {
-            keys.mistake(format!(
+            keys.error(format!(
                 "`api_type` takes auto, cloud or datacenter, found {other:?}"
             ));
             false

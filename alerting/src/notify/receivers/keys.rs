@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_http_config::{HttpConfig, TlsConfig};
 use quorate_query::parse::parse_duration;
-use quorate_yaml::{Fields, Mistake, Mistakes, Node};
+use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
 
 use super::Globals;
 use super::json::JsonTemplate;
@@ -20,21 +20,21 @@ const MASK: &str = "<secret>";
 #[derive(Default)]
 pub(in crate::notify) struct Findings {
     /// What can't work. In a stored configuration, the integration that has it fails at each attempt.
-    pub(in crate::notify) mistakes: Mistakes,
+    pub(in crate::notify) diagnostics: Diagnostics,
     /// What is refused when a file is checked or applied. A stored configuration works in spite of it.
-    pub(in crate::notify) objections: Mistakes,
+    pub(in crate::notify) objections: Diagnostics,
     /// What is accepted, but has no effect.
-    pub(in crate::notify) warnings: Mistakes,
-    /// A mistake of `global` that an integration inherits. It is listed once, with `global`.
-    inherited: OnceCell<Mistake>,
+    pub(in crate::notify) warnings: Diagnostics,
+    /// An error of `global` that an integration inherits. It is listed once, with `global`.
+    inherited: OnceCell<Diagnostic>,
 }
 
 impl Findings {
-    /// Takes over what was found in a part of the file, and returns its first mistake.
-    pub(super) fn add(&self, part: Findings) -> Option<Mistake> {
-        let mistakes = part.mistakes.into_sorted();
-        let first = mistakes.first().cloned().or(part.inherited.into_inner());
-        self.mistakes.extend(mistakes);
+    /// Takes over what was found in a part of the file, and returns its first error.
+    pub(super) fn add(&self, part: Findings) -> Option<Diagnostic> {
+        let diagnostics = part.diagnostics.into_sorted();
+        let first = diagnostics.first().cloned().or(part.inherited.into_inner());
+        self.diagnostics.extend(diagnostics);
         self.objections.extend(part.objections.into_sorted());
         self.warnings.extend(part.warnings.into_sorted());
         first
@@ -86,15 +86,15 @@ pub(super) struct Keys<'a> {
 impl<'a> Keys<'a> {
     pub(super) fn of(node: &'a Node, section: &'a str, findings: &'a Findings) -> Keys<'a> {
         Keys {
-            fields: Fields::of(node, &findings.mistakes),
+            fields: Fields::of(node, &findings.diagnostics),
             section,
             findings,
         }
     }
 
     /// Notes what keeps the integration from working.
-    pub(super) fn mistake(&self, what: impl std::fmt::Display) {
-        self.note(&self.findings.mistakes, what);
+    pub(super) fn error(&self, what: impl std::fmt::Display) {
+        self.note(&self.findings.diagnostics, what);
     }
 
     /// Notes what is refused in a new file, while a stored one goes on working with it.
@@ -107,7 +107,7 @@ impl<'a> Keys<'a> {
         self.note(&self.findings.warnings, what);
     }
 
-    fn note(&self, list: &Mistakes, what: impl std::fmt::Display) {
+    fn note(&self, list: &Diagnostics, what: impl std::fmt::Display) {
         list.at(self.fields.node, format!("{}: {what}", self.section));
     }
 
@@ -123,8 +123,8 @@ impl<'a> Keys<'a> {
     pub(super) fn need<T: Default>(&self, value: Option<T>, name: &str, global: &str) -> T {
         value.unwrap_or_else(|| {
             match global {
-                "" => self.mistake(format!("missing {name}")),
-                _ => self.mistake(format!("missing {name}, and no {global} in `global`")),
+                "" => self.error(format!("missing {name}")),
+                _ => self.error(format!("missing {name}, and no {global} in `global`")),
             }
             T::default()
         })
@@ -216,7 +216,7 @@ impl<'a> Keys<'a> {
 
     fn parse(&self, node: &Node, name: &'static str, text: &str) -> Text {
         Text::parse(name, text).unwrap_or_else(|error| {
-            self.findings.mistakes.at(node, error.to_string());
+            self.findings.diagnostics.at(node, error.to_string());
             Text::built_in(name, "?")
         })
     }
@@ -236,7 +236,7 @@ impl<'a> Keys<'a> {
             self.findings.warnings.at(node, what);
         } else if !is_http_url(text) {
             let what = format!("`{name}` takes an address that begins with http:// or https://");
-            self.findings.mistakes.at(node, what);
+            self.findings.diagnostics.at(node, what);
         } else if text.contains("{{") {
             let what = format!("`{name}` is no template: its braces are sent as they are");
             self.findings.warnings.at(node, what);
@@ -287,7 +287,7 @@ impl<'a> Keys<'a> {
         } else if Text::parse(name, text).is_err() {
             // The parser's message quotes the text.
             let what = format!("`{name}` has `{{{{` in it, but is no valid template");
-            self.findings.mistakes.at(node, what);
+            self.findings.diagnostics.at(node, what);
         }
     }
 
@@ -299,7 +299,7 @@ impl<'a> Keys<'a> {
             (None, Some(file)) => Source::File(file.into()),
             (Some((node, text)), file) => {
                 if file.is_some() {
-                    self.mistake(format!("at most one of {key} & {key}_file must be configured"));
+                    self.error(format!("at most one of {key} & {key}_file must be configured"));
                 }
                 check(self, node, text);
                 Source::Inline(text.into())
@@ -312,7 +312,7 @@ impl<'a> Keys<'a> {
     pub(super) fn drops_on_doubt(&mut self) -> bool {
         let choice = self.string("on_doubt");
         if !matches!(choice.as_deref(), None | Some("drop" | "repeat")) {
-            self.mistake("on_doubt is drop or repeat");
+            self.error("on_doubt is drop or repeat");
         }
         choice.as_deref() != Some("repeat")
     }
@@ -333,21 +333,21 @@ impl<'a> Keys<'a> {
 
     pub(super) fn own_http_config(&mut self) -> Option<HttpConfig> {
         let node = self.fields.take("http_config")?;
-        Some(HttpConfig::read(node, &self.findings.mistakes))
+        Some(HttpConfig::read(node, &self.findings.diagnostics))
     }
 
     pub(super) fn tls_config(&mut self, name: &str) -> Option<TlsConfig> {
         let node = self.fields.take(name)?;
-        Some(TlsConfig::read(node, &self.findings.mistakes))
+        Some(TlsConfig::read(node, &self.findings.diagnostics))
     }
 
-    /// A section of `global`. If that has a mistake, the integration has it too.
-    pub(super) fn inherit<T: Clone + Default>(&self, name: &str, section: &Result<T, Mistake>) -> T {
-        section.clone().unwrap_or_else(|mistake| {
-            let what = format!("in `{name}` of `global`: {}", mistake.what);
+    /// A section of `global`. If that has an error, the integration has it too.
+    pub(super) fn inherit<T: Clone + Default>(&self, name: &str, section: &Result<T, Diagnostic>) -> T {
+        section.clone().unwrap_or_else(|diagnostic| {
+            let what = format!("in `{name}` of `global`: {}", diagnostic.what);
             self.findings
                 .inherited
-                .get_or_init(|| Mistake { what, ..mistake });
+                .get_or_init(|| Diagnostic { what, ..diagnostic });
             T::default()
         })
     }

@@ -59,7 +59,7 @@ trait Receiver: Sized + Send + Sync + 'static {
     /// The default of `send_resolved`.
     const SEND_RESOLVED: bool;
 
-    /// Takes its keys, and notes what is wrong with them. A key that it doesn't take is a mistake.
+    /// Takes its keys, and notes what is wrong with them. A key that it doesn't take is an error.
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self;
 
     /// Renders the notification and delivers it, in as many requests as that takes.
@@ -125,7 +125,7 @@ pub struct Integration {
     kind: &'static str,
     timeout: Option<Duration>,
     drops_on_doubt: bool,
-    /// A stored configuration may hold an integration with a mistake, which is the error here.
+    /// A stored configuration may hold an integration with an error, which is the error here.
     receiver: Result<Arc<dyn AnyReceiver>, Arc<str>>,
 }
 
@@ -173,8 +173,8 @@ impl Integration {
         let mut sending = Sending::new(config, notification, now_ms, transport);
         let sent = match &self.receiver {
             Ok(receiver) => receiver.send_boxed(&mut sending).await,
-            Err(mistake) => Err(Verdict::Never(format!(
-                "the configuration has a mistake; correct it and apply it again: {mistake}"
+            Err(diagnostic) => Err(Verdict::Never(format!(
+                "the configuration has an error; correct it and apply it again: {diagnostic}"
             ))),
         };
         sending.finish(sent).await
@@ -196,13 +196,13 @@ fn read_kind<R: Receiver>(fields: &mut Fields<'_>, globals: &Globals, all: &Find
             drops_on_doubt: receiver.drops_on_doubt(),
             receiver: match all.add(own) {
                 None => Ok(Arc::new(receiver)),
-                Some(mistake) => Err(mistake.to_string().into()),
+                Some(diagnostic) => Err(diagnostic.to_string().into()),
             },
         }
     };
     let nodes = fields.list(&section).iter();
     nodes
-        .filter(|node| globals.admits(node, &all.mistakes))
+        .filter(|node| globals.admits(node, &all.diagnostics))
         .map(read)
         .collect()
 }

@@ -149,12 +149,12 @@ impl Responder {
         let [id, name, username, kind] =
             ["id", "name", "username", "type"].map(|name| keys.template(name, ""));
         if id.is_empty() && name.is_empty() && username.is_empty() {
-            keys.mistake("a responder needs id, name or username");
+            keys.error("a responder needs id, name or username");
         }
         if let Some(kind) = kind.literal()
             && !RESPONDER_TYPES.contains(&kind.to_lowercase().as_str())
         {
-            keys.mistake(format!(
+            keys.error(format!(
                 "responder type {kind:?} is none of {}",
                 RESPONDER_TYPES.join(", ")
             ));

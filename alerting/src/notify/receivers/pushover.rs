@@ -42,7 +42,7 @@ impl Receiver for Pushover {
         let (user_key, token) = (keys.templated_secret("user_key"), keys.templated_secret("token"));
         let [html, monospace] = ["html", "monospace"].map(|name| keys.flag(name).unwrap_or_default());
         if html && monospace {
-            keys.mistake("at most one of monospace & html must be configured");
+            keys.error("at most one of monospace & html must be configured");
         }
         Pushover {
             http: keys.http_config(globals),

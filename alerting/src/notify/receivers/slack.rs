@@ -93,7 +93,7 @@ impl Receiver for Slack {
                 .inline()
                 .is_some_and(|url| !url.ends_with("/chat.postMessage") && url != "<secret>")
         {
-            keys.mistake(
+            keys.error(
                 "update_message needs app_token, or https://slack.com/api/chat.postMessage as api_url",
             );
         }
@@ -305,7 +305,7 @@ impl Action {
             url,
         };
         if action.url.is_empty() && action.name.is_empty() {
-            keys.mistake("missing url or name");
+            keys.error("missing url or name");
         }
         action
     }

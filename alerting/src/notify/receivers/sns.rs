@@ -53,14 +53,14 @@ impl Receiver for Sns {
         });
         let mut destinations: Vec<_> = given.collect();
         if destinations.len() != 1 {
-            keys.mistake("give exactly one of topic_arn, target_arn and phone_number");
+            keys.error("give exactly one of topic_arn, target_arn and phone_number");
         }
         keys.unused("use_aws_http_client", "`http_config` always counts");
         let mut attributes = Vec::new();
         for (name, value) in keys.template_map("attributes") {
             match Text::parse("attributes", &name) {
                 Ok(name) => attributes.push((name, value)),
-                Err(error) => keys.mistake(error),
+                Err(error) => keys.error(error),
             }
         }
         let sigv4 = keys.section("sigv4", SigV4::read).unwrap_or_default();

@@ -32,7 +32,7 @@ impl Receiver for Twilio {
         let auth_token = keys.secret("auth_token");
         let (from, messaging_service_sid) = (keys.string("from"), keys.string("messaging_service_sid"));
         if from.is_none() && messaging_service_sid.is_none() {
-            keys.mistake("missing from or messaging_service_sid");
+            keys.error("missing from or messaging_service_sid");
         }
         Twilio {
             http: keys.http_config(globals),

@@ -43,7 +43,7 @@ impl Receiver for WeChat {
         let corp_id = keys.optional_template("corp_id").filter(|id| !id.is_empty());
         let message_type = keys.string("message_type").unwrap_or_else(|| "text".to_owned());
         if !matches!(message_type.as_str(), "text" | "markdown") {
-            keys.mistake("message_type is text or markdown");
+            keys.error("message_type is text or markdown");
         }
         WeChat {
             http: keys.http_config(globals),

@@ -255,7 +255,7 @@ impl<'a> Renderer<'a> {
         })
     }
 
-    /// What people get instead of a broken template, so that nobody sleeps through an alert because of a typing mistake.
+    /// What people get instead of a broken template, so that nobody sleeps through an alert because of a typo.
     fn stand_in(&mut self, text: &Text, format: Format, limit: Limit, failure: &Failure) -> String {
         self.warn(format!(
             "`{}` is a plain text, since its template is broken: {failure}",

@@ -5,7 +5,7 @@ mod sources;
 use super::json::Json;
 use super::labels::LabelSet;
 use super::scan::{ms_of_seconds, number};
-use super::sink::{Flaw, Sink};
+use super::sink::{PushError, Sink};
 use crate::DecodeError;
 
 pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
@@ -46,7 +46,7 @@ impl Identifier {
         Identifier { family, labels }
     }
 
-    fn series(&self, source: &str, suffix: &str, sink: &mut Sink<'_>) -> Result<(), Flaw> {
+    fn series(&self, source: &str, suffix: &str, sink: &mut Sink<'_>) -> Result<(), PushError> {
         let joint = if source.is_empty() { "" } else { "_" };
         sink.series(
             &[&self.family, joint, source, suffix].map(str::as_bytes),
@@ -56,7 +56,7 @@ impl Identifier {
 }
 
 /// `PUTVAL host/plugin-instance/type-instance interval=10 1700000000.5:1:2`
-fn command(sink: &mut Sink<'_>, line: &[u8]) -> Result<(), Flaw> {
+fn command(sink: &mut Sink<'_>, line: &[u8]) -> Result<(), PushError> {
     const SHAPE: &str = "expected PUTVAL host/plugin/type time:value";
     let mut rest = std::str::from_utf8(line).map_err(|_| "it is not UTF-8")?;
     let (verb, path) = (word(&mut rest), word(&mut rest));
@@ -119,7 +119,7 @@ fn word(rest: &mut &str) -> String {
     word
 }
 
-fn value_list(sink: &mut Sink<'_>, item: Json<'_>) -> Result<(), Flaw> {
+fn value_list(sink: &mut Sink<'_>, item: Json<'_>) -> Result<(), PushError> {
     let [values, kinds, sources, time, texts @ ..] = item.get([
         "values",
         "dstypes",

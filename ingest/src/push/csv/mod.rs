@@ -10,7 +10,7 @@ use self::rows::{MAX_COLUMNS, Row};
 use super::Context;
 use super::labels::LabelSet;
 use super::scan::{number, split_once};
-use super::sink::{Flaw, Sink};
+use super::sink::{PushError, Sink};
 use crate::DecodeError;
 use crate::canonical::shown;
 
@@ -140,7 +140,7 @@ impl<'a> Table<'a> {
         })
     }
 
-    fn check_row(&mut self) -> Result<(), Flaw> {
+    fn check_row(&mut self) -> Result<(), PushError> {
         let row = &self.row;
         let what = if row.has_wrong_quotes {
             "a cell lacks its closing quote, or goes on behind it"
@@ -169,7 +169,7 @@ impl<'a> Table<'a> {
     }
 
     /// Some programs write their header as a comment.
-    fn check_comment(&self) -> Result<(), Flaw> {
+    fn check_comment(&self) -> Result<(), PushError> {
         if self.row.width >= self.columns.width && self.is_header() {
             return self.check_header();
         }
@@ -206,7 +206,7 @@ impl<'a> Table<'a> {
     }
 
     /// Fails if the header has a name of the format in another column: the values would get wrong names.
-    fn check_header(&self) -> Result<(), Flaw> {
+    fn check_header(&self) -> Result<(), PushError> {
         let indexes: HashMap<_, _> = (0..self.row.width.min(MAX_COLUMNS))
             .map(|index| (self.row.cell(index).to_ascii_lowercase(), index))
             .collect();
@@ -224,7 +224,7 @@ impl<'a> Table<'a> {
         Ok(())
     }
 
-    fn put(&mut self, default_ms: i64, sink: &mut Sink<'_>) -> Result<(), Flaw> {
+    fn put(&mut self, default_ms: i64, sink: &mut Sink<'_>) -> Result<(), PushError> {
         if self.row.filled_width == 0 {
             return Ok(());
         }

@@ -10,7 +10,7 @@ use super::names::label_name;
 use crate::message::{Field, Message};
 use crate::push::json::MAX_DEPTH;
 use crate::push::labels::{LabelSet, MAX_LABELS};
-use crate::push::sink::{Flaw, TOO_MANY_LABELS};
+use crate::push::sink::{PushError, TOO_MANY_LABELS};
 use crate::{DecodeError, METRIC_NAME_LABEL};
 
 /// What `job` and `instance` are made of.
@@ -118,7 +118,7 @@ impl PointLabels {
         reserved: &[u8],
         translation: &Translation,
         most: usize,
-    ) -> Result<(), Flaw> {
+    ) -> Result<(), PushError> {
         self.labels.copy_from(&shared.all);
         let (mut rest, mut count, mut collides) = (point, 0, false);
         while let Some(pair) = rest.next_of(field)? {

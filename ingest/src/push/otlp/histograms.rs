@@ -1,7 +1,7 @@
 //! The buckets of histograms.
 
 use crate::message::Message;
-use crate::push::sink::Flaw;
+use crate::push::sink::PushError;
 use crate::{BucketSpan, HistogramRef, WireCount, wire};
 
 const MAX_BUCKETS: usize = 16 << 10;
@@ -23,7 +23,7 @@ pub(super) struct Explicit {
 }
 
 impl Explicit {
-    pub(super) fn read(point: Message<'_>) -> Result<Explicit, Flaw> {
+    pub(super) fn read(point: Message<'_>) -> Result<Explicit, PushError> {
         let counts = point.repeated(6, wire::fixed64, MAX_BUCKETS)?.ok_or(TOO_MANY)?;
         let bounds = point.repeated(7, wire::fixed64, MAX_BUCKETS)?.ok_or(TOO_MANY)?;
         let mut bounds: Vec<f64> = bounds.into_iter().map(f64::from_bits).collect();
@@ -47,7 +47,7 @@ pub(super) struct Native {
 }
 
 impl Native {
-    pub(super) fn custom(Explicit { bounds, counts }: Explicit) -> Result<Native, Flaw> {
+    pub(super) fn custom(Explicit { bounds, counts }: Explicit) -> Result<Native, PushError> {
         Ok(Native {
             schema: CUSTOM,
             positive: Side::of((0..).zip(counts))?,
@@ -57,7 +57,7 @@ impl Native {
     }
 
     /// Of an `ExponentialHistogramDataPoint`.
-    pub(super) fn exponential(point: Message<'_>) -> Result<Native, Flaw> {
+    pub(super) fn exponential(point: Message<'_>) -> Result<Native, PushError> {
         let [_, _, _, _, _, scale, zero_count, .., threshold] =
             point.numbers::<14>()?.map(Option::unwrap_or_default);
         let scale = sint32(scale);
@@ -65,7 +65,7 @@ impl Native {
             return Err("its scale is below -4".into());
         }
         let halvings = (scale - FINEST).clamp(0, 63);
-        let side = |buckets: Message<'_>| -> Result<Side, Flaw> {
+        let side = |buckets: Message<'_>| -> Result<Side, PushError> {
             let [offset] = buckets.numbers()?.map(Option::unwrap_or_default);
             let counts = buckets.repeated(2, wire::varint, MAX_BUCKETS)?.ok_or(TOO_MANY)?;
             // OpenTelemetry's bucket 0 begins at 1, where that of Prometheus ends.
@@ -116,7 +116,7 @@ struct Side {
 
 impl Side {
     /// Of (index, count), ascending. Counts of one index are added, empty buckets are left out.
-    fn of(buckets: impl Iterator<Item = (i64, u64)>) -> Result<Side, Flaw> {
+    fn of(buckets: impl Iterator<Item = (i64, u64)>) -> Result<Side, PushError> {
         let filled: Vec<_> = buckets.filter(|(_, count)| *count > 0).collect();
         let (mut side, mut end, mut before) = (Side::default(), 0, 0);
         for same in filled.chunk_by(|one, next| one.0 == next.0) {

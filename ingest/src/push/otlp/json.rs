@@ -6,7 +6,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use self::Type::*;
 use crate::DecodeError;
 use crate::push::json::{Json, MAX_DEPTH, of_request};
-use crate::push::sink::Flaw;
+use crate::push::sink::PushError;
 use crate::wire::{fixed64_key, len_key, put_varint, varint_key};
 
 /// What a field holds: a scalar, or from `Request` on a message.
@@ -140,7 +140,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn message(&mut self, message: Type, object: Json<'_>, depth: usize) -> Result<(), Flaw> {
+    fn message(&mut self, message: Type, object: Json<'_>, depth: usize) -> Result<(), PushError> {
         if depth == MAX_DEPTH {
             return Err("it is nested too deeply".into());
         }
@@ -155,16 +155,16 @@ impl Writer {
                 }
                 None => Ok(()),
             };
-            written.map_err(|flaw| match flaw {
-                Flaw::Item(what) => {
+            written.map_err(|error| match error {
+                PushError::Item(what) => {
                     DecodeError::Unreadable(format!("the field {name:.64} can't be read: {what}")).into()
                 }
-                flaw => flaw,
+                error => error,
             })
         })
     }
 
-    fn value(&mut self, (number, kind): (u32, Type), value: Json<'_>, depth: usize) -> Result<(), Flaw> {
+    fn value(&mut self, (number, kind): (u32, Type), value: Json<'_>, depth: usize) -> Result<(), PushError> {
         if self.out.len() > self.max_bytes {
             return Err(
                 DecodeError::too_large("max_decompressed_bytes", self.out.len(), self.max_bytes).into(),

@@ -10,7 +10,7 @@ mod reply;
 use self::attributes::{Resource, Shared};
 use self::points::{Kind, Metric, Points};
 pub use self::reply::{response, status};
-use super::sink::{Flaw, Sink};
+use super::sink::{PushError, Sink};
 use crate::message::{Field, Message};
 use crate::{DecodeError, MetadataRef};
 
@@ -116,7 +116,7 @@ fn walk_metric(
         position += 1;
         sink.decoded.points += 1;
         let outcome = metric
-            .map_err(Flaw::from)
+            .map_err(PushError::from)
             .and_then(|metric| points.add(&metric, point, sink));
         sink.settle(outcome, ("data point", position, sent_name))?;
     }
@@ -136,7 +136,7 @@ fn target_info(
     resource: &Resource,
     (first_ms, last_ms): (i64, i64),
     sink: &mut Sink<'_>,
-) -> Result<(), Flaw> {
+) -> Result<(), PushError> {
     let Some(labels) = &resource.target_info else {
         return Ok(());
     };

@@ -6,7 +6,7 @@ use crate::DecodeError;
 use crate::message::Message;
 use crate::push::datadog::NEGATIVE_COUNT;
 use crate::push::labels::LabelSet;
-use crate::push::sink::{Flaw, Sink};
+use crate::push::sink::{PushError, Sink};
 
 /// The value that ends a series.
 const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
@@ -70,7 +70,7 @@ impl Points {
         metric: &Metric<'_>,
         message: Message<'_>,
         sink: &mut Sink<'_>,
-    ) -> Result<(), Flaw> {
+    ) -> Result<(), PushError> {
         let [attributes, flags, exemplars] = metric.kind.fields();
         let numbers = message.numbers::<10>()?;
         let [_, start, time, fourth, sum, whole, ..] = numbers;
@@ -130,7 +130,7 @@ struct Point<'a, 's> {
 }
 
 impl Point<'_, '_> {
-    fn number(&mut self, value: Option<f64>) -> Result<(), Flaw> {
+    fn number(&mut self, value: Option<f64>) -> Result<(), PushError> {
         self.check(value)?;
         if self.metric.is_delta && self.metric.kind == Kind::Counter && value.is_some_and(|delta| delta < 0.0)
         {
@@ -144,7 +144,7 @@ impl Point<'_, '_> {
         )
     }
 
-    fn classic(&mut self, buckets: &Explicit, count: u64, sum: Option<f64>) -> Result<(), Flaw> {
+    fn classic(&mut self, buckets: &Explicit, count: u64, sum: Option<f64>) -> Result<(), PushError> {
         if let Some(sum) = sum {
             self.sample(b"_sum", sum)?;
         }
@@ -158,7 +158,7 @@ impl Point<'_, '_> {
         self.labelled(b"_bucket", ("le", f64::INFINITY), count as f64)
     }
 
-    fn summary(&mut self, mut message: Message<'_>, count: u64, sum: Option<f64>) -> Result<(), Flaw> {
+    fn summary(&mut self, mut message: Message<'_>, count: u64, sum: Option<f64>) -> Result<(), PushError> {
         self.sample(b"_sum", sum.unwrap_or(0.0))?;
         self.sample(b"_count", count as f64)?;
         while let Some(pair) = message.next_of(6)? {
@@ -168,7 +168,7 @@ impl Point<'_, '_> {
         Ok(())
     }
 
-    fn native(&mut self, buckets: Native, count: u64, sum: Option<f64>) -> Result<(), Flaw> {
+    fn native(&mut self, buckets: Native, count: u64, sum: Option<f64>) -> Result<(), PushError> {
         self.series(b"")?;
         match self.is_stale {
             true => self
@@ -189,7 +189,7 @@ impl Point<'_, '_> {
     }
 
     /// A sample of a series with one more label.
-    fn labelled(&mut self, suffix: &[u8], (name, number): (&str, f64), value: f64) -> Result<(), Flaw> {
+    fn labelled(&mut self, suffix: &[u8], (name, number): (&str, f64), value: f64) -> Result<(), PushError> {
         let before = self.labels.len();
         match number {
             f64::INFINITY => self.labels.push(name, "+Inf"),
@@ -201,13 +201,13 @@ impl Point<'_, '_> {
         Ok(())
     }
 
-    fn sample(&mut self, suffix: &[u8], value: f64) -> Result<(), Flaw> {
+    fn sample(&mut self, suffix: &[u8], value: f64) -> Result<(), PushError> {
         self.series(suffix)?;
         self.sink
             .sample(self.timestamp_ms, if self.is_stale { STALE } else { value })
     }
 
-    fn series(&mut self, suffix: &[u8]) -> Result<(), Flaw> {
+    fn series(&mut self, suffix: &[u8]) -> Result<(), PushError> {
         self.sink.series(&[self.metric.name, suffix], self.labels)?;
         if self.metric.is_delta {
             self.sink.mark_deltas();

@@ -12,7 +12,7 @@ use self::line::{Kind, Line};
 use super::datadog::counter;
 use super::labels::{LabelSet, put_escaped};
 use super::scan::number;
-use super::sink::{Flaw, Sink};
+use super::sink::{PushError, Sink};
 use super::{Context, Decoded};
 use crate::{Batch, BucketSpan, DecodeError, HistogramRef, WireCount};
 
@@ -192,7 +192,7 @@ impl Series {
         SERIES_BYTES + 2 * (name.len() + labels.bytes().len()) + (labels.len() + cells) * CELL_BYTES
     }
 
-    fn put(&self, sink: &mut Sink<'_>) -> Result<(), Flaw> {
+    fn put(&self, sink: &mut Sink<'_>) -> Result<(), PushError> {
         let ((name, labels), now_ms) = (&*self.identity, sink.context.now_ms);
         let time_ms = match (self.time_ms, &self.state) {
             (None, _) => now_ms,
@@ -242,7 +242,7 @@ impl State {
 }
 
 impl Timer {
-    fn put(&self, timestamp_ms: i64, sink: &mut Sink<'_>) -> Result<(), Flaw> {
+    fn put(&self, timestamp_ms: i64, sink: &mut Sink<'_>) -> Result<(), PushError> {
         let [negative, positive] = self.sides.each_ref().map(|side| {
             let (mut spans, mut end) = (Vec::<BucketSpan>::new(), 0);
             for index in side.keys() {

@@ -16,7 +16,7 @@ use crate::{DecodeError, HistogramRef};
 
 /// How a page is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PageFormat {
+pub enum ExpositionFormat {
     /// Prometheus's text format.
     Text,
     /// OpenMetrics text.
@@ -32,21 +32,21 @@ pub enum PageFormat {
 
 /// Why a page can't be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum PageError {
+pub enum ExpositionError {
     /// A line is wrong.
     #[error(transparent)]
     Text(#[from] TextError),
     /// A message is wrong.
     #[error(transparent)]
     Protobuf(#[from] DecodeError),
-    /// The [`PageReader`] wants no more, and says why.
+    /// The [`ExpositionReader`] wants no more, and says why.
     #[error("{0}")]
     Refused(String),
 }
 
 /// What a sample says.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum PageValue<'a> {
+pub enum ExpositionValue<'a> {
     /// A number.
     Float(f64),
     /// A native histogram, without a time.
@@ -55,11 +55,11 @@ pub enum PageValue<'a> {
 
 /// A sample of a page.
 #[derive(Debug, Clone, Copy)]
-pub struct PageSample<'a> {
-    /// Name and labels as in the text format. Not checked before [`PageSample::labels`].
+pub struct ExpositionSample<'a> {
+    /// Name and labels as in the text format. Not checked before [`ExpositionSample::labels`].
     pub series: &'a str,
     /// The value.
-    pub value: PageValue<'a>,
+    pub value: ExpositionValue<'a>,
     /// Milliseconds since the Unix epoch, if the target says when it measured.
     pub timestamp_ms: Option<i64>,
     /// Observations behind it.
@@ -69,11 +69,11 @@ pub struct PageSample<'a> {
     bound_label: Option<&'static str>,
 }
 
-impl<'a> PageSample<'a> {
+impl<'a> ExpositionSample<'a> {
     /// The labels, the metric name first. Bounds are spelled one way in all formats, as Prometheus 3 does: `le="1.0"`.
     ///
     /// # Errors
-    /// If [`PageSample::series`] is no series.
+    /// If [`ExpositionSample::series`] is no series.
     pub fn labels(&self) -> Result<Vec<TextLabel<'a>>, TextError> {
         let mut line = Line::new(self.series, self.line);
         let mut labels = line.series()?;
@@ -91,9 +91,9 @@ impl<'a> PageSample<'a> {
 }
 
 /// Takes what a page holds, in its order.
-pub trait PageReader {
+pub trait ExpositionReader {
     /// A sample. An error ends the reading.
-    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError>;
+    fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError>;
     /// What a metric is.
     fn description(&mut self, description: TextDescription<'_>);
 }
@@ -101,21 +101,29 @@ pub trait PageReader {
 /// Reads a page.
 ///
 /// # Errors
-/// At the first mistake. What the reader got until then must not be used.
-pub fn read_page(page: &[u8], format: PageFormat, reader: &mut dyn PageReader) -> Result<(), PageError> {
+/// At the first error. What the reader got until then must not be used.
+pub fn read_exposition(
+    page: &[u8],
+    format: ExpositionFormat,
+    reader: &mut dyn ExpositionReader,
+) -> Result<(), ExpositionError> {
     match format {
-        PageFormat::Text => read_text(page, false, reader),
-        PageFormat::OpenMetrics => read_text(page, true, reader),
-        PageFormat::Protobuf {
+        ExpositionFormat::Text => read_text(page, false, reader),
+        ExpositionFormat::OpenMetrics => read_text(page, true, reader),
+        ExpositionFormat::Protobuf {
             native_histograms,
             classic_too,
         } => protobuf::read(page, native_histograms, classic_too, reader),
     }
 }
 
-fn read_text(page: &[u8], is_openmetrics: bool, reader: &mut dyn PageReader) -> Result<(), PageError> {
+fn read_text(
+    page: &[u8],
+    is_openmetrics: bool,
+    reader: &mut dyn ExpositionReader,
+) -> Result<(), ExpositionError> {
     let wrong = |line, what| {
-        PageError::Text(TextError {
+        ExpositionError::Text(TextError {
             line,
             column: 1,
             what,
@@ -146,9 +154,9 @@ fn read_text(page: &[u8], is_openmetrics: bool, reader: &mut dyn PageReader) -> 
             }
             Some(_) => {
                 let series = line.unchecked_series()?;
-                let value = PageValue::Float(line.value()?);
+                let value = ExpositionValue::Float(line.value()?);
                 let (timestamp_ms, exemplar) = behind_value(&mut line, is_openmetrics)?;
-                reader.sample(&PageSample {
+                reader.sample(&ExpositionSample {
                     series,
                     value,
                     timestamp_ms,

@@ -15,7 +15,7 @@
 
 use std::borrow::Cow;
 
-use super::{PageError, PageReader, PageSample, PageValue, show_bound};
+use super::{ExpositionError, ExpositionReader, ExpositionSample, ExpositionValue, show_bound};
 use crate::message::Checked;
 use crate::text::line::{NORMAL_NAN_BITS, TextLabel};
 use crate::text::{MAX_TEXT_LABELS, Says, TextDescription, TextExemplar, metric_type};
@@ -39,8 +39,8 @@ pub(super) fn read(
     page: &[u8],
     native_histograms: bool,
     classic_too: bool,
-    reader: &mut dyn PageReader,
-) -> Result<(), PageError> {
+    reader: &mut dyn ExpositionReader,
+) -> Result<(), ExpositionError> {
     let (mut pos, mut series) = (0, String::new());
     while pos < page.len() {
         let family = Checked::delimited(page, &mut pos)?;
@@ -93,14 +93,14 @@ struct Metric<'a> {
     labels: Vec<TextLabel<'a>>,
     timestamp_ms: Option<i64>,
     series: &'a mut String,
-    reader: &'a mut dyn PageReader,
+    reader: &'a mut dyn ExpositionReader,
 }
 
 /// The label `le` or `quantile`.
 type Bound = Option<(&'static str, f64)>;
 
 impl Metric<'_> {
-    fn summary(&mut self, summary: Checked<'_>) -> Result<(), PageError> {
+    fn summary(&mut self, summary: Checked<'_>) -> Result<(), ExpositionError> {
         self.float("_count", None, summary.integer(1) as f64, None)?;
         self.float("_sum", None, summary.double(2), None)?;
         for quantile in summary.messages(3) {
@@ -115,7 +115,7 @@ impl Metric<'_> {
         Ok(())
     }
 
-    fn classic(&mut self, histogram: Checked<'_>) -> Result<(), PageError> {
+    fn classic(&mut self, histogram: Checked<'_>) -> Result<(), ExpositionError> {
         let count = |of: Checked<'_>| {
             if of.double(4) > 0.0 {
                 of.double(4)
@@ -137,7 +137,7 @@ impl Metric<'_> {
     }
 
     /// `false` if the histogram has no native part.
-    fn native(&mut self, histogram: Checked<'_>, is_gauge: bool) -> Result<bool, PageError> {
+    fn native(&mut self, histogram: Checked<'_>, is_gauge: bool) -> Result<bool, ExpositionError> {
         let (negative_spans, positive_spans) = (spans(histogram, 9)?, spans(histogram, 12)?);
         let has_zero_bucket =
             histogram.double(6) > 0.0 || histogram.integer(7) > 0 || histogram.double(8) > 0.0;
@@ -168,7 +168,7 @@ impl Metric<'_> {
         self.sample(
             "",
             None,
-            PageValue::Histogram(&value),
+            ExpositionValue::Histogram(&value),
             &native_exemplars(histogram)?,
         )?;
         Ok(true)
@@ -180,12 +180,12 @@ impl Metric<'_> {
         bound: Bound,
         value: f64,
         observed: Option<Checked<'_>>,
-    ) -> Result<(), PageError> {
+    ) -> Result<(), ExpositionError> {
         let observed = observed.map(exemplar).transpose()?;
         self.sample(
             suffix,
             bound,
-            PageValue::Float(no_marker(value)),
+            ExpositionValue::Float(no_marker(value)),
             observed.as_slice(),
         )
     }
@@ -194,9 +194,9 @@ impl Metric<'_> {
         &mut self,
         suffix: &str,
         bound: Bound,
-        value: PageValue<'_>,
+        value: ExpositionValue<'_>,
         exemplars: &[TextExemplar<'_>],
-    ) -> Result<(), PageError> {
+    ) -> Result<(), ExpositionError> {
         let bound = bound.map(|(name, number)| (Cow::from(name), Cow::from(show_bound(number))));
         self.series.clear();
         push_escaped(self.series, "{\"", self.name);
@@ -206,7 +206,7 @@ impl Metric<'_> {
             push_escaped(self.series, "\"=\"", value);
         }
         self.series.push_str("\"}");
-        self.reader.sample(&PageSample {
+        self.reader.sample(&ExpositionSample {
             series: self.series,
             value,
             timestamp_ms: self.timestamp_ms,

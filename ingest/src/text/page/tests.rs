@@ -3,16 +3,16 @@ use proptest::prelude::*;
 use super::*;
 use crate::wire::{fixed64_key, len_key, put_varint, varint_key};
 
-impl PageReader for Vec<String> {
-    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError> {
+impl ExpositionReader for Vec<String> {
+    fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError> {
         let mut words: Vec<String> = sample
             .labels()?
             .into_iter()
             .map(|(_, value)| value.into())
             .collect();
         words.push(match sample.value {
-            PageValue::Float(value) => format!("={value}"),
-            PageValue::Histogram(it) => format!(
+            ExpositionValue::Float(value) => format!("={value}"),
+            ExpositionValue::Histogram(it) => format!(
                 "={:?} {} {} {:?}",
                 it.count, it.schema, it.positive_spans[0].offset, it.positive_deltas
             ),
@@ -31,9 +31,9 @@ impl PageReader for Vec<String> {
     fn description(&mut self, _: TextDescription<'_>) {}
 }
 
-fn read(page: impl AsRef<[u8]>, format: PageFormat) -> Result<Vec<String>, String> {
+fn read(page: impl AsRef<[u8]>, format: ExpositionFormat) -> Result<Vec<String>, String> {
     let mut lines = Vec::new();
-    read_page(page.as_ref(), format, &mut lines).map_err(|error| error.to_string())?;
+    read_exposition(page.as_ref(), format, &mut lines).map_err(|error| error.to_string())?;
     Ok(lines)
 }
 
@@ -42,7 +42,7 @@ const OPENMETRICS: &str = "# TYPE h histogram\nh_bucket{le=\"1\"} 2 # {id=\"x\"}
 
 #[test]
 fn both_text_formats_are_read() {
-    let found = read(OPENMETRICS, PageFormat::OpenMetrics).unwrap();
+    let found = read(OPENMETRICS, ExpositionFormat::OpenMetrics).unwrap();
     assert_eq!(
         found,
         [
@@ -53,23 +53,35 @@ fn both_text_formats_are_read() {
     );
     let found = read(
         "\u{feff}# note\r\n a {b=\"c\",}\t1 15\r\n\nb -Inf",
-        PageFormat::Text,
+        ExpositionFormat::Text,
     )
     .unwrap();
     assert_eq!(found, ["a c =1 @15", "b =-inf"]);
 }
 
 #[test]
-fn mistakes_name_their_line() {
+fn errors_name_their_line() {
     for (page, format, said) in [
-        (&b"a 1\n"[..], PageFormat::OpenMetrics, "doesn't end with # EOF"),
-        (b"# EOF\na 1", PageFormat::OpenMetrics, "text after # EOF"),
-        (b"a 1\na{b=\"\xff\"} 1", PageFormat::Text, "not UTF-8"),
-        (b"a 1\na{b=\"c} 1", PageFormat::Text, "without closing quote"),
-        (b"a 1\na{b=\"c\",b=\"d\"} 1", PageFormat::Text, "occurs already"),
-        (b"a 1\na 1 # {} 1", PageFormat::Text, "timestamp"),
-        (b"a 1\ndisk-1 5", PageFormat::Text, "expected a blank"),
-        (b"\n<html>", PageFormat::Text, "expected a metric name"),
+        (
+            &b"a 1\n"[..],
+            ExpositionFormat::OpenMetrics,
+            "doesn't end with # EOF",
+        ),
+        (b"# EOF\na 1", ExpositionFormat::OpenMetrics, "text after # EOF"),
+        (b"a 1\na{b=\"\xff\"} 1", ExpositionFormat::Text, "not UTF-8"),
+        (
+            b"a 1\na{b=\"c} 1",
+            ExpositionFormat::Text,
+            "without closing quote",
+        ),
+        (
+            b"a 1\na{b=\"c\",b=\"d\"} 1",
+            ExpositionFormat::Text,
+            "occurs already",
+        ),
+        (b"a 1\na 1 # {} 1", ExpositionFormat::Text, "timestamp"),
+        (b"a 1\ndisk-1 5", ExpositionFormat::Text, "expected a blank"),
+        (b"\n<html>", ExpositionFormat::Text, "expected a metric name"),
     ] {
         let error = read(page, format).unwrap_err();
         assert!(error.starts_with("line 2") && error.contains(said), "{error}");
@@ -128,8 +140,8 @@ fn histogram_page() -> Vec<u8> {
     message(1, &[bytes(1, b"h"), int(3, 4), message(4, &[label, histogram])]).split_off(1)
 }
 
-fn protobuf(native_histograms: bool, classic_too: bool) -> PageFormat {
-    PageFormat::Protobuf {
+fn protobuf(native_histograms: bool, classic_too: bool) -> ExpositionFormat {
+    ExpositionFormat::Protobuf {
         native_histograms,
         classic_too,
     }
@@ -156,8 +168,8 @@ fn a_histogram_is_native_or_classic_or_both() {
 /// Looks at all labels, and keeps nothing.
 struct Looker;
 
-impl PageReader for Looker {
-    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError> {
+impl ExpositionReader for Looker {
+    fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError> {
         Ok(sample.labels().map(drop)?)
     }
 
@@ -170,8 +182,8 @@ proptest! {
         for mut page in [histogram_page(), OPENMETRICS.into()] {
             let length = page.len();
             damage.iter().for_each(|(at, byte)| page[at % length] = *byte);
-            for format in [PageFormat::Text, PageFormat::OpenMetrics, protobuf(true, true)] {
-                let _any = read_page(&page, format, &mut Looker);
+            for format in [ExpositionFormat::Text, ExpositionFormat::OpenMetrics, protobuf(true, true)] {
+                let _any = read_exposition(&page, format, &mut Looker);
             }
         }
     }
@@ -183,6 +195,6 @@ proptest! {
             let values: Vec<&str> = samples[0].label_pairs().map(|(_, value)| value).collect();
             vec![format!("{} =1", values.join(" "))]
         });
-        prop_assert_eq!(read(&line, PageFormat::Text).ok(), slow);
+        prop_assert_eq!(read(&line, ExpositionFormat::Text).ok(), slow);
     }
 }

@@ -7,7 +7,7 @@ mod rule;
 mod window;
 
 use quorate_api::{ApiError, INPUTS_SUFFIX};
-use quorate_yaml::{Fields, Mistakes, Node, Value};
+use quorate_yaml::{Diagnostics, Fields, Node, Value};
 
 use crate::documents::{self, Progress};
 use crate::ground::{Ground, Key};
@@ -36,18 +36,18 @@ pub(crate) fn inputs_tenant(tenant: &str) -> String {
 
 impl Aggregation {
     /// Of a mapping with `rules`, or of their list alone.
-    pub(crate) fn read(node: &Node, mistakes: &Mistakes, least_delay_ms: i64) -> Aggregation {
+    pub(crate) fn read(node: &Node, diagnostics: &Diagnostics, least_delay_ms: i64) -> Aggregation {
         let (rules, mut fields) = match &node.value {
-            Value::Sequence(rules) => (Some(&rules[..]), Fields::none(node, mistakes)),
-            _ => (None, Fields::of(node, mistakes)),
+            Value::Sequence(rules) => (Some(&rules[..]), Fields::none(node, diagnostics)),
+            _ => (None, Fields::of(node, diagnostics)),
         };
         let rules = rules.unwrap_or_else(|| fields.list("rules"));
         let rules: Vec<Rule> = rules
             .iter()
-            .map(|node| Rule::read(Fields::of(node, mistakes)))
+            .map(|node| Rule::read(Fields::of(node, diagnostics)))
             .collect();
         if rules.is_empty() {
-            fields.mistake("aggregation needs `rules`");
+            fields.error("aggregation needs `rules`");
         }
         let delay_ms = duration_ms(&mut fields, "delay", least_delay_ms, 60_000);
         let read_ms = rules

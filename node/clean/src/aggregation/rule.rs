@@ -8,7 +8,7 @@ use quorate_yaml::Fields;
 use super::group::Output;
 use crate::keys::{duration_ms, parse_ms};
 
-/// Keys that are mistakes unless they are off, and why.
+/// Keys that are errors unless they are off, and why.
 const UNSUPPORTED: [(&str, &str); 4] = [
     (
         "dedup_interval",
@@ -45,7 +45,7 @@ impl Rule {
             parse_ms(text, 1_000).map(|ms| (ms, format!(":{text}")))
         });
         let (interval_ms, mut suffix) = interval.unwrap_or_else(|| {
-            fields.mistake("a rule of aggregation needs an `interval` like 1m");
+            fields.error("a rule of aggregation needs an `interval` like 1m");
             Default::default()
         });
         let [mut by, without] = ["by", "without"].map(|key| {
@@ -65,7 +65,7 @@ impl Rule {
         if !by.is_empty() {
             by.push(METRIC_NAME_LABEL.into());
             if !without.is_empty() {
-                fields.mistake("a rule takes `by` or `without`, not both");
+                fields.error("a rule takes `by` or `without`, not both");
             }
         }
         for (key, why) in UNSUPPORTED {
@@ -74,7 +74,7 @@ impl Rule {
                 .filter(|(_, text)| !["false", "0", "0s"].contains(text))
             {
                 fields
-                    .mistakes()
+                    .diagnostics()
                     .at(node, format!("`{key}` is not supported: {why}"));
             }
         }
@@ -148,17 +148,17 @@ fn read_outputs(fields: &mut Fields<'_>, suffix: &str) -> Vec<(Output, String)> 
     let keeps_names = fields.flag("keep_metric_names").unwrap_or(false);
     let (texts, mut outputs) = (fields.texts("outputs"), Vec::new());
     match texts.len() {
-        0 => fields.mistake("a rule of aggregation needs `outputs`"),
-        2.. if keeps_names => fields.mistake("`keep_metric_names` takes only one output"),
+        0 => fields.error("a rule of aggregation needs `outputs`"),
+        2.. if keeps_names => fields.error("`keep_metric_names` takes only one output"),
         _ => {}
     }
     for (node, text) in texts {
-        let parsed = Output::parse(text).map_err(|what| fields.mistakes().at(node, what));
+        let parsed = Output::parse(text).map_err(|what| fields.diagnostics().at(node, what));
         let (name, parsed) = parsed.unwrap_or_default();
         for output in parsed {
             if outputs.iter().any(|(known, _)| *known == output) {
                 fields
-                    .mistakes()
+                    .diagnostics()
                     .at(node, format!("output {text} stands here twice"));
             }
             outputs.push((

@@ -2,7 +2,7 @@ use super::world::{OPTIONS, World, send};
 use crate::Cleaning;
 
 #[test]
-fn mistakes_are_named() {
+fn errors_are_named() {
     for (text, told) in [
         ("# nothing", "expected `pairs`"),
         ("pairs:\nrelabel_config: []", "2:1: unknown key `relabel_config`"),
@@ -25,10 +25,12 @@ fn mistakes_are_named() {
         ),
         ("- match: {job=a}", "`match` takes a single value"),
     ] {
-        let mistakes = Cleaning::read(text).unwrap_err();
+        let diagnostics = Cleaning::read(text).unwrap_err();
         assert!(
-            mistakes.iter().any(|mistake| mistake.to_string().contains(told)),
-            "{text}: {mistakes:?}"
+            diagnostics
+                .iter()
+                .any(|diagnostic| diagnostic.to_string().contains(told)),
+            "{text}: {diagnostics:?}"
         );
     }
 }

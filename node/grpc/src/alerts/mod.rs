@@ -34,8 +34,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) const MAX_REQUEST_BYTES: usize = MAX_RULE_BYTES + (1 << 20);
 /// A message of a stream is sent once it has this many bytes. Most clients take 4 MiB.
 const BATCH_BYTES: usize = 1 << 20;
-/// Most mistakes of a file that an error names.
-const MAX_MISTAKES: usize = 20;
+/// Most errors of a file that an error names.
+const MAX_DIAGNOSTICS: usize = 20;
 /// An error travels in a header, of which clients take 8 KiB, and a byte may take three there.
 const MAX_ERROR_BYTES: usize = 2_000;
 

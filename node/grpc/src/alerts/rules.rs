@@ -14,7 +14,7 @@ use quorate_proto::v1::{
 };
 use tonic::Request;
 
-use super::{AlertsService, MAX_MISTAKES, bad, count, unexpected};
+use super::{AlertsService, MAX_DIAGNOSTICS, bad, count, unexpected};
 
 /// How long a change waits for the rules in force, only to say what it replaces. It is made without them too.
 const COMPARE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -39,9 +39,9 @@ impl AlertsService {
             features: self.0.features,
             ignores_unknown_keys: false,
         };
-        off_worker(true, || read_rules(yaml, reading)).map_err(|mistakes| {
-            let lines = mistakes.iter().take(MAX_MISTAKES);
-            let lines: Vec<String> = lines.map(|mistake| format!("{prefix}{mistake}")).collect();
+        off_worker(true, || read_rules(yaml, reading)).map_err(|diagnostics| {
+            let lines = diagnostics.iter().take(MAX_DIAGNOSTICS);
+            let lines: Vec<String> = lines.map(|diagnostic| format!("{prefix}{diagnostic}")).collect();
             bad(lines.join("\n"))
         })
     }

@@ -101,8 +101,8 @@ pub(in crate::alerts) async fn put(
         let is_file = text
             .lines()
             .any(|line| line.trim_end() == "groups:" || line.starts_with("groups: "));
-        let wrong = |mistakes: Vec<_>| {
-            let told: Vec<String> = mistakes.iter().take(20).map(ToString::to_string).collect();
+        let wrong = |diagnostics: Vec<_>| {
+            let told: Vec<String> = diagnostics.iter().take(20).map(ToString::to_string).collect();
             ApiError::new(ErrorCode::BadData, told.join("\n"))
         };
         let (what, change) = if is_file {

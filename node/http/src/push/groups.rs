@@ -12,7 +12,7 @@ use http::request::Parts;
 use http::{Method, StatusCode};
 use quorate_api::{ApiError, Caller, Encoding, GroupPush, GroupingKey, PushedGroup, WriteReport, off_worker};
 use quorate_config::duration;
-use quorate_ingest::PageFormat;
+use quorate_ingest::ExpositionFormat;
 use quorate_proto::ErrorCode;
 use quorate_series::show_time_ms;
 use serde_json::{Value, json};
@@ -123,18 +123,18 @@ fn grouping_key(path: &str) -> Result<GroupingKey, String> {
 }
 
 /// Text unless the header says otherwise: curl calls it a form.
-fn page_format(head: &Parts) -> PageFormat {
+fn page_format(head: &Parts) -> ExpositionFormat {
     let media = head
         .headers
         .get(CONTENT_TYPE)
         .and_then(|value| value.to_str().ok()?.split(';').next());
     match media.unwrap_or_default().trim() {
-        "application/vnd.google.protobuf" => PageFormat::Protobuf {
+        "application/vnd.google.protobuf" => ExpositionFormat::Protobuf {
             native_histograms: true,
             classic_too: true,
         },
-        "application/openmetrics-text" => PageFormat::OpenMetrics,
-        _ => PageFormat::Text,
+        "application/openmetrics-text" => ExpositionFormat::OpenMetrics,
+        _ => ExpositionFormat::Text,
     }
 }
 

@@ -226,7 +226,8 @@ fn wrong_keys_are_refused() {
         ),
         (r#"hello: "a\r\nQUIT""#, "without a line break"),
     ] {
-        let mistakes = read(&receiver("RELAY", "a@b", keys).replace("%RELAY%", "localhost:25")).unwrap_err();
-        assert!(mistakes.contains(why), "{mistakes}");
+        let diagnostics =
+            read(&receiver("RELAY", "a@b", keys).replace("%RELAY%", "localhost:25")).unwrap_err();
+        assert!(diagnostics.contains(why), "{diagnostics}");
     }
 }

@@ -162,10 +162,10 @@ pub(crate) fn config_text(receiver: &str) -> String {
     format!("route: {{receiver: ops}}\nreceivers: [{{name: ops, {receiver}}}]")
 }
 
-/// That configuration, or its mistakes.
+/// That configuration, or its errors.
 pub(crate) fn read(receiver: &str) -> Result<NotifyConfig, String> {
     let files: [TemplateFile; 0] = [];
-    NotifyConfig::read(&config_text(receiver), &files).map_err(|mistakes| format!("{mistakes:?}"))
+    NotifyConfig::read(&config_text(receiver), &files).map_err(|diagnostics| format!("{diagnostics:?}"))
 }
 
 /// Makes a certificate as `openssl req -x509` does: an authority that serves.

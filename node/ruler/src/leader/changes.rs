@@ -261,8 +261,9 @@ impl Worker {
             Some(source) => {
                 self.check_storable("the configuration", source)?;
                 Arc::new(
-                    NotifyConfig::read(&source.text, &source.templates).map_err(|mistakes| {
-                        let shown: Vec<String> = mistakes.iter().take(20).map(ToString::to_string).collect();
+                    NotifyConfig::read(&source.text, &source.templates).map_err(|diagnostics| {
+                        let shown: Vec<String> =
+                            diagnostics.iter().take(20).map(ToString::to_string).collect();
                         refuse(shown.join("\n"))
                     })?,
                 )

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use quorate_api::{ApiError, GroupPush, GroupingKey};
 use quorate_ingest::{
-    Batch, DecodeError, DecodeLimits, METRIC_TYPES, MetadataRef, PageError, PageFormat, PageReader,
-    PageSample, PageValue, Says, TextDescription, read_page,
+    Batch, DecodeError, DecodeLimits, ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample,
+    ExpositionValue, METRIC_TYPES, MetadataRef, Says, TextDescription, read_exposition,
 };
 use quorate_proto::ErrorCode;
 
@@ -34,7 +34,8 @@ impl Page {
     /// [`ErrorCode::Rejected`] if it can be read, but not be kept.
     pub(crate) fn read(push: &GroupPush<'_>, key: &GroupingKey) -> Result<Page, ApiError> {
         // All of it would be one comment, and a PUT would empty the group.
-        if push.format == PageFormat::Text && push.page.contains(&b'\r') && !push.page.contains(&b'\n') {
+        if push.format == ExpositionFormat::Text && push.page.contains(&b'\r') && !push.page.contains(&b'\n')
+        {
             return Err(ApiError::new(
                 ErrorCode::BadData,
                 "lines end with CR alone; end them with LF",
@@ -45,13 +46,13 @@ impl Page {
             key,
             bytes: 0,
         };
-        match read_page(push.page, push.format, &mut reader) {
+        match read_exposition(push.page, push.format, &mut reader) {
             _ if reader.bytes > MAX_BYTES => Err(ApiError::new(
                 ErrorCode::TooLarge,
                 format!("the metrics take more than {MAX_BYTES} bytes; push them to several groups"),
             )),
             Ok(()) => Ok(reader.page),
-            Err(PageError::Refused(why)) => Err(ApiError::new(ErrorCode::Rejected, why)),
+            Err(ExpositionError::Refused(why)) => Err(ApiError::new(ErrorCode::Rejected, why)),
             Err(error) => Err(ApiError::new(ErrorCode::BadData, error.to_string())),
         }
     }
@@ -89,11 +90,11 @@ struct Reader<'a> {
     bytes: usize,
 }
 
-impl PageReader for Reader<'_> {
-    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError> {
+impl ExpositionReader for Reader<'_> {
+    fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError> {
         self.bytes += ITEM_BYTES + sample.series.len();
         if self.bytes > MAX_BYTES {
-            return Err(PageError::Refused("too large".into()));
+            return Err(ExpositionError::Refused("too large".into()));
         }
         let mut labels = sample
             .labels()?
@@ -101,7 +102,7 @@ impl PageReader for Reader<'_> {
             .map(|(name, value)| (name.into_owned(), value.into_owned()));
         let (_, name) = labels.next().unwrap_or_default();
         if sample.timestamp_ms.is_some() {
-            return Err(PageError::Refused(format!(
+            return Err(ExpositionError::Refused(format!(
                 "{name:.200} has a timestamp; leave it out, or send to /api/v1/import/prometheus"
             )));
         }
@@ -110,8 +111,8 @@ impl PageReader for Reader<'_> {
             .collect();
         labels.sort();
         let value = match sample.value {
-            PageValue::Float(value) => Value::Float(value),
-            PageValue::Histogram(sent) => {
+            ExpositionValue::Float(value) => Value::Float(value),
+            ExpositionValue::Histogram(sent) => {
                 let histogram = Histogram::new(sent);
                 self.bytes += histogram.numbers() * size_of::<f64>();
                 Value::Histogram(Box::new(histogram))

@@ -3,14 +3,14 @@
 use proptest::prelude::*;
 use quorate_api::{ApiError, GroupPush, GroupingKey};
 use quorate_cluster::meta::DocumentBody;
-use quorate_ingest::{Batch, DecodeLimits, PageFormat};
+use quorate_ingest::{Batch, DecodeLimits, ExpositionFormat};
 use quorate_proto::ErrorCode;
 use quorate_series::Labels;
 
 use crate::group::{Change, Group, name};
 use crate::page::Page;
 
-const PROTOBUF: PageFormat = PageFormat::Protobuf {
+const PROTOBUF: ExpositionFormat = ExpositionFormat::Protobuf {
     native_histograms: true,
     classic_too: true,
 };
@@ -26,7 +26,7 @@ fn empty() -> Group {
 }
 
 /// On a clock that stands still.
-fn push(group: Group, page: &[u8], format: PageFormat, keeps_others: bool) -> Result<Group, ApiError> {
+fn push(group: Group, page: &[u8], format: ExpositionFormat, keeps_others: bool) -> Result<Group, ApiError> {
     let ttl_ms = Some(9);
     let page = Page::read(
         &GroupPush {
@@ -48,7 +48,7 @@ fn push(group: Group, page: &[u8], format: PageFormat, keeps_others: bool) -> Re
 }
 
 fn post(group: Group, text: &str) -> Result<Group, ApiError> {
-    push(group, text.as_bytes(), PageFormat::Text, true)
+    push(group, text.as_bytes(), ExpositionFormat::Text, true)
 }
 
 fn samples(group: &Group) -> Vec<String> {
@@ -141,7 +141,7 @@ proptest! {
     fn a_deletion_ends_all_that_was_ever_pushed(pushes in prop::collection::vec(("[a-d]", any::<bool>()), 1..8)) {
         let mut group = empty();
         for (metric, keeps_others) in &pushes {
-            group = push(group, format!("{metric} 1\n").as_bytes(), PageFormat::Text, *keeps_others).unwrap();
+            group = push(group, format!("{metric} 1\n").as_bytes(), ExpositionFormat::Text, *keeps_others).unwrap();
             prop_assert!(group.ended.iter().all(|series| !group.families.contains_key(&series.name)));
         }
         let body = group.encode().unwrap();

@@ -5,7 +5,9 @@
 use std::borrow::Cow;
 
 use hashbrown::HashMap;
-use quorate_ingest::{METRIC_TYPES, PageError, PageFormat, PageSample, PageValue, TextExemplar};
+use quorate_ingest::{
+    ExpositionError, ExpositionFormat, ExpositionSample, ExpositionValue, METRIC_TYPES, TextExemplar,
+};
 use quorate_series::histogram::{CUSTOM_SCHEMA, Histogram, Span};
 
 use crate::target::NAME;
@@ -40,7 +42,7 @@ enum Part {
 
 /// Collects the histograms of a page.
 pub(crate) struct Collector {
-    format: PageFormat,
+    format: ExpositionFormat,
     /// The name of the current family, if it has histograms.
     family: Option<String>,
     is_gauge: bool,
@@ -51,7 +53,7 @@ pub(crate) struct Collector {
 }
 
 impl Collector {
-    pub(crate) fn new(format: PageFormat) -> Collector {
+    pub(crate) fn new(format: ExpositionFormat) -> Collector {
         Collector {
             format,
             family: None,
@@ -66,12 +68,13 @@ impl Collector {
     pub(crate) fn begin(&mut self, family: &str, kind: i32) {
         let kind = usize::try_from(kind).ok().and_then(|kind| METRIC_TYPES.get(kind));
         // In text, the series of a gauge histogram have other names, and Prometheus leaves them alone.
-        self.is_gauge = kind == Some(&"gaugehistogram") && matches!(self.format, PageFormat::Protobuf { .. });
+        self.is_gauge =
+            kind == Some(&"gaugehistogram") && matches!(self.format, ExpositionFormat::Protobuf { .. });
         self.family = (self.is_gauge || kind == Some(&"histogram")).then(|| family.to_owned());
     }
 
     /// Whether the sample is part of a classic histogram, and was collected.
-    pub(crate) fn collect(&mut self, sample: &PageSample<'_>) -> Result<bool, PageError> {
+    pub(crate) fn collect(&mut self, sample: &ExpositionSample<'_>) -> Result<bool, ExpositionError> {
         let Some(family) = &self.family else {
             return Ok(false);
         };
@@ -86,7 +89,7 @@ impl Collector {
         let Some(suffix) = suffix else { return Ok(false) };
         labels.push((NAME.to_owned(), family.clone()));
         labels.sort();
-        let PageValue::Float(value) = sample.value else {
+        let ExpositionValue::Float(value) = sample.value else {
             self.native = labels;
             return Ok(false);
         };

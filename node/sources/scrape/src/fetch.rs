@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
-use quorate_ingest::PageFormat;
+use quorate_ingest::ExpositionFormat;
 
 use crate::config::Job;
 use crate::target::Target;
@@ -15,7 +15,7 @@ use crate::target::Target;
 pub(crate) struct Page {
     pub body: Bytes,
     pub is_gzip: bool,
-    pub format: PageFormat,
+    pub format: ExpositionFormat,
     pub max_bytes: usize,
 }
 
@@ -50,7 +50,7 @@ pub(crate) async fn fetch(
     let media_type = header(CONTENT_TYPE);
     let named = format_of(job, media_type).or_else(|| format_of(job, job.fallback?.0));
     // A target without metrics is up, whatever it calls its empty page.
-    let format = answer.body.is_empty().then_some(PageFormat::Text).or(named).ok_or_else(|| {
+    let format = answer.body.is_empty().then_some(ExpositionFormat::Text).or(named).ok_or_else(|| {
         format!("the Content-Type \"{media_type:.100}\" is no format of metrics; if the page has metrics, give the job `fallback_scrape_protocol: PrometheusText0.0.4`")
     })?;
     Ok(Page {
@@ -61,11 +61,11 @@ pub(crate) async fn fetch(
     })
 }
 
-fn format_of(job: &Job, media_type: &str) -> Option<PageFormat> {
+fn format_of(job: &Job, media_type: &str) -> Option<ExpositionFormat> {
     match media_type.split(';').next()?.trim().to_ascii_lowercase().as_str() {
-        "text/plain" => Some(PageFormat::Text),
-        "application/openmetrics-text" => Some(PageFormat::OpenMetrics),
-        "application/vnd.google.protobuf" => Some(PageFormat::Protobuf {
+        "text/plain" => Some(ExpositionFormat::Text),
+        "application/openmetrics-text" => Some(ExpositionFormat::OpenMetrics),
+        "application/vnd.google.protobuf" => Some(ExpositionFormat::Protobuf {
             native_histograms: job.settings.scrape_native_histograms,
             classic_too: job.settings.always_scrape_classic_histograms,
         }),

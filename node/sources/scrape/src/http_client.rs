@@ -23,7 +23,7 @@ pub(crate) struct HttpClient {
 
 impl HttpClient {
     pub(crate) fn read(fields: &mut Fields<'_>, reading: &Reading) -> HttpClient {
-        let mistakes = fields.mistakes();
+        let diagnostics = fields.diagnostics();
         let (mut has_keys, mut may_read) = (false, true);
         let config = HttpConfig::take(fields, |key, node| {
             has_keys = true;
@@ -35,7 +35,7 @@ impl HttpClient {
                         .last()
                         .is_some_and(|key| key == "files" || (key.ends_with("_file") && !text.is_empty()))
                     {
-                        may_read &= reading.file(node, text, mistakes).is_some();
+                        may_read &= reading.file(node, text, diagnostics).is_some();
                     }
                     String::new()
                 },
@@ -44,7 +44,7 @@ impl HttpClient {
         let is_checked = reading.checks_logins && may_read && has_keys;
         // A file may be missing here and be on the nodes.
         if is_checked && let Err(Error::Config(what)) = Client::new(&config, &reading.folder) {
-            fields.mistake(what);
+            fields.error(what);
         }
         HttpClient {
             config,

@@ -4,7 +4,7 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use quorate_config::text_input::read_text;
-use quorate_yaml::{Fields, MAX_FILE_BYTES, Mistakes, Node, Value};
+use quorate_yaml::{Diagnostics, Fields, MAX_FILE_BYTES, Node, Value};
 
 /// How a configuration is read.
 #[derive(Debug, Clone, Default)]
@@ -13,7 +13,7 @@ pub struct Reading {
     pub folder: PathBuf,
     /// The folders that files have to be in. `None`: anywhere.
     pub allowed: Option<Vec<PathBuf>>,
-    /// Whether logins and certificates are checked now. Else their mistakes show at the targets that need them.
+    /// Whether logins and certificates are checked now. Else their errors show at the targets that need them.
     pub checks_logins: bool,
     /// The variables that external labels may name. `None`: they may name none.
     pub environment: Option<fn(&str) -> Option<String>>,
@@ -21,9 +21,9 @@ pub struct Reading {
 
 impl Reading {
     /// Where a file is that the configuration names at `node`.
-    pub(crate) fn file(&self, node: &Node, name: &str, mistakes: &Mistakes) -> Option<PathBuf> {
+    pub(crate) fn file(&self, node: &Node, name: &str, diagnostics: &Diagnostics) -> Option<PathBuf> {
         self.locate(name)
-            .map_err(|why| mistakes.at(node, format!("{name} {why}")))
+            .map_err(|why| diagnostics.at(node, format!("{name} {why}")))
             .ok()
     }
 
@@ -123,7 +123,7 @@ pub(crate) trait Keys {
     fn duration_ms(&mut self, name: &str) -> Option<i64>;
     fn refresh_interval(&mut self, default_seconds: u64) -> Duration;
     fn one_of(&mut self, name: &str, words: &[&'static str]) -> Option<&'static str>;
-    /// A key of Prometheus that is a mistake here unless it is off.
+    /// A key of Prometheus that is an error here unless it is off.
     fn unsupported(&mut self, name: &str, advice: &str);
 }
 
@@ -151,7 +151,7 @@ impl Keys for Fields<'_> {
         if let Some((node, text)) = self.scalar(name)
             && !is_off(text)
         {
-            self.mistakes()
+            self.diagnostics()
                 .at(node, format!("`{name}` is not supported; {advice}"));
         }
     }

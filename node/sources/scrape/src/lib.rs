@@ -30,5 +30,5 @@ pub use config::{AlertingConfig, AlertmanagerSet, ScrapeConfig, hide_secrets, ne
 pub use keys::Reading;
 pub use messages::Requests;
 pub use metrics::ScrapeMetrics;
-pub use quorate_yaml::Mistake;
+pub use quorate_yaml::Diagnostic;
 pub use scraper::{Scraper, add_scrapes};

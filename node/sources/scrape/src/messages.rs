@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 use prost::encoding::{WireType, double, encode_key, encode_varint, encoded_len_varint, int64, message};
-use quorate_ingest::{BucketSpan, HistogramRef, PageValue, TextExemplar, WireCount};
+use quorate_ingest::{BucketSpan, ExpositionValue, HistogramRef, TextExemplar, WireCount};
 use quorate_proto::v1::{self, histogram};
 use quorate_series::labels::canonical_pairs;
 use quorate_series::{Labels, STALE_NAN_BITS};
@@ -23,7 +23,7 @@ pub struct Requests {
 impl Requests {
     /// Adds a number. Times are milliseconds since the Unix epoch.
     pub fn float(&mut self, labels: &Labels, time_ms: i64, value: f64) {
-        self.sample(labels, time_ms, PageValue::Float(value), &[]);
+        self.sample(labels, time_ms, ExpositionValue::Float(value), &[]);
     }
 
     /// Says that a series has ended.
@@ -35,7 +35,7 @@ impl Requests {
         &mut self,
         labels: &Labels,
         time_ms: i64,
-        value: PageValue<'_>,
+        value: ExpositionValue<'_>,
         exemplars: &[TextExemplar<'_>],
     ) {
         let mut series = std::mem::take(&mut self.series);
@@ -47,14 +47,14 @@ impl Requests {
             put(&mut series, 2, pair.value);
         }
         match value {
-            PageValue::Float(value) => {
+            ExpositionValue::Float(value) => {
                 // The generated message would leave -0 out.
                 self.sample.clear();
                 double::encode(1, &value, &mut self.sample);
                 int64::encode(2, &time_ms, &mut self.sample);
                 put(&mut series, 2, &self.sample);
             }
-            PageValue::Histogram(value) => message::encode(4, &histogram(value, time_ms), &mut series),
+            ExpositionValue::Histogram(value) => message::encode(4, &histogram(value, time_ms), &mut series),
         }
         for exemplar in exemplars {
             let labels = exemplar.labels.iter().map(|(name, value)| v1::Label {

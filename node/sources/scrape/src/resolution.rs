@@ -1,6 +1,6 @@
 //! Lowers the resolution of native histograms to what a job allows.
 
-use quorate_ingest::{BucketSpan, HistogramRef, PageValue, WireCount};
+use quorate_ingest::{BucketSpan, ExpositionValue, HistogramRef, WireCount};
 use quorate_series::histogram::{CUSTOM_SCHEMA, Histogram, MAX_SCHEMA, MIN_SCHEMA, Span};
 
 /// The finest schema that is reserved for exponential buckets.
@@ -23,17 +23,23 @@ pub(crate) fn schema_of_factor(factor: f64) -> Option<i32> {
 
 impl Resolution {
     /// Calls `store` with the value, or with a coarser one. It fails if even the coarsest has too many buckets.
-    pub(crate) fn fit(self, value: PageValue<'_>, store: impl FnOnce(PageValue<'_>)) -> Result<(), String> {
+    pub(crate) fn fit(
+        self,
+        value: ExpositionValue<'_>,
+        store: impl FnOnce(ExpositionValue<'_>),
+    ) -> Result<(), String> {
         let limit = self.max_buckets.unwrap_or(usize::MAX);
         let excess = || format!("more buckets than native_histogram_bucket_limit={limit}");
         let limited = match value {
             // Custom buckets have no lower resolution.
-            PageValue::Histogram(sent)
+            ExpositionValue::Histogram(sent)
                 if sent.schema == CUSTOM_SCHEMA && sent.positive_counts.len() > limit =>
             {
                 return Err(excess());
             }
-            PageValue::Histogram(sent) if self != Resolution::default() => Some(sent).zip(checked(sent)),
+            ExpositionValue::Histogram(sent) if self != Resolution::default() => {
+                Some(sent).zip(checked(sent))
+            }
             _ => None,
         };
         // An invalid histogram goes on too: the write refuses it, and says why.
@@ -59,13 +65,13 @@ impl Resolution {
 pub(crate) fn with_value<T>(
     histogram: &Histogram,
     reset_hint: i32,
-    take: impl FnOnce(PageValue<'_>) -> T,
+    take: impl FnOnce(ExpositionValue<'_>) -> T,
 ) -> T {
     let span = |&Span { offset, length }: &Span| BucketSpan { offset, length };
     let negative_spans: Vec<_> = histogram.negative_spans.iter().map(span).collect();
     let positive_spans: Vec<_> = histogram.positive_spans.iter().map(span).collect();
     // Nodes store whole counts alike, whether they come as integers or as floats.
-    take(PageValue::Histogram(&HistogramRef {
+    take(ExpositionValue::Histogram(&HistogramRef {
         timestamp_ms: 0,
         schema: histogram.schema,
         count: WireCount::Float(histogram.count),

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use hashbrown::{HashMap, HashSet};
 use quorate_ingest::{
-    PageError, PageFormat, PageReader, PageSample, PageValue, Says, TextDescription, TextError, TextExemplar,
-    read_page,
+    ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample, ExpositionValue, Says,
+    TextDescription, TextError, TextExemplar, read_exposition,
 };
 use quorate_proto::v1::MetricMetadata;
 use quorate_series::{Labels, LabelsBuilder};
@@ -66,7 +66,7 @@ type PageLabels<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
 struct Sample<'a> {
     /// The same for the same series on each page.
     series: &'a str,
-    value: PageValue<'a>,
+    value: ExpositionValue<'a>,
     timestamp_ms: Option<i64>,
     exemplars: &'a [TextExemplar<'a>],
 }
@@ -112,7 +112,7 @@ impl Sampler {
         }
     }
 
-    /// The samples of a page, and stale markers for the series of `before` that it lacks. A page with any mistake has
+    /// The samples of a page, and stale markers for the series of `before` that it lacks. A page with any error has
     /// no samples.
     pub(crate) fn read(
         &mut self,
@@ -195,7 +195,7 @@ impl Sampler {
     }
 
     /// `None`: the series is dropped.
-    fn labels_of(&self, of_page: &PageLabels<'_>) -> Result<Option<Labels>, PageError> {
+    fn labels_of(&self, of_page: &PageLabels<'_>) -> Result<Option<Labels>, ExpositionError> {
         let mut labels = LabelsBuilder::new();
         for (name, value) in of_page {
             labels.set(name, value);
@@ -233,7 +233,7 @@ impl Sampler {
             return Ok(None);
         }
         // Limits were chosen for Prometheus, which adds external labels only when it sends.
-        self.check(&own).map_err(PageError::Refused)?;
+        self.check(&own).map_err(ExpositionError::Refused)?;
         Ok(Some(all))
     }
 
@@ -304,7 +304,7 @@ impl Reader<'_> {
         self.scrape.body_bytes = body.len();
         self.scrape.live.reserve(self.before.len());
         let format = self.choose_histograms(page.format);
-        read_page(&body, format, self)
+        read_exposition(&body, format, self)
             .and_then(|()| self.store_collected())
             .map_err(|error| error.to_string())?;
         let count = self.scrape.kept - self.scrape.repeated;
@@ -315,7 +315,7 @@ impl Reader<'_> {
     }
 
     /// Settles which forms of histograms are stored. The target's labels count before the job's keys.
-    fn choose_histograms(&mut self, format: PageFormat) -> PageFormat {
+    fn choose_histograms(&mut self, format: ExpositionFormat) -> ExpositionFormat {
         let (own, settings) = (self.sampler.target.histograms, &self.sampler.job.settings);
         self.keeps_classic = own
             .classic_too
@@ -323,9 +323,9 @@ impl Reader<'_> {
         let converts = own.convert.unwrap_or(settings.convert_classic_histograms_to_nhcb);
         self.collector = converts.then(|| Collector::new(format));
         match format {
-            PageFormat::Protobuf {
+            ExpositionFormat::Protobuf {
                 native_histograms, ..
-            } => PageFormat::Protobuf {
+            } => ExpositionFormat::Protobuf {
                 native_histograms: own.native.unwrap_or(native_histograms),
                 classic_too: self.keeps_classic,
             },
@@ -354,7 +354,7 @@ impl Reader<'_> {
     }
 
     /// Converts the histograms of the family that has ended.
-    fn store_collected(&mut self) -> Result<(), PageError> {
+    fn store_collected(&mut self) -> Result<(), ExpositionError> {
         for mut classic in self.collector.as_mut().map(Collector::take).unwrap_or_default() {
             let histogram = match classic.convert() {
                 Ok(histogram) => histogram,
@@ -388,9 +388,9 @@ impl Reader<'_> {
         &mut self,
         sample: &Sample<'_>,
         labels: impl FnOnce() -> Result<PageLabels<'a>, TextError>,
-    ) -> Result<(), PageError> {
+    ) -> Result<(), ExpositionError> {
         self.scrape.scraped += 1;
-        self.check_size().map_err(PageError::Refused)?;
+        self.check_size().map_err(ExpositionError::Refused)?;
         let (sampler, scrape) = (&mut *self.sampler, &mut self.scrape);
         let known = match sampler.known.get_mut(sample.series) {
             Some(known) => known,
@@ -439,14 +439,14 @@ impl Reader<'_> {
     }
 }
 
-impl PageReader for Reader<'_> {
-    fn sample(&mut self, sample: &PageSample<'_>) -> Result<(), PageError> {
+impl ExpositionReader for Reader<'_> {
+    fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError> {
         self.spelled_bytes += sample.series.len();
         if let Some(collector) = &mut self.collector
             && collector.collect(sample)?
             && !self.keeps_classic
         {
-            return self.check_size().map_err(PageError::Refused);
+            return self.check_size().map_err(ExpositionError::Refused);
         }
         let own = Sample {
             series: sample.series,

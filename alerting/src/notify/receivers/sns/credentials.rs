@@ -28,7 +28,7 @@ impl SigV4 {
     pub(super) fn read(keys: &mut Keys<'_>) -> SigV4 {
         let (access_key, secret_key) = (keys.string("access_key"), keys.secret("secret_key"));
         if access_key.is_some() != secret_key.is_some() {
-            keys.mistake("give both access_key and secret_key, or neither");
+            keys.error("give both access_key and secret_key, or neither");
         }
         if access_key.is_some() {
             keys.unused("profile", "`access_key` is used");
@@ -46,10 +46,10 @@ impl SigV4 {
             external_id: keys.string("external_id"),
         };
         if sigv4.external_id.is_some() && sigv4.role_arn.is_none() {
-            keys.mistake("external_id needs role_arn");
+            keys.error("external_id needs role_arn");
         }
         if sigv4.region.as_ref().is_some_and(|region| !is_region(region)) {
-            keys.mistake("`region` takes a name such as eu-west-1");
+            keys.error("`region` takes a name such as eu-west-1");
         }
         sigv4
     }

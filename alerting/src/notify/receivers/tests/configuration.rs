@@ -5,21 +5,24 @@ use std::time::Duration;
 use super::*;
 use crate::notify::{file_key, mask_secrets};
 
-fn shown(mistakes: &[crate::Mistake]) -> String {
-    mistakes.iter().map(|mistake| format!("{mistake}\n")).collect()
+fn shown(diagnostics: &[crate::Diagnostic]) -> String {
+    diagnostics
+        .iter()
+        .map(|diagnostic| format!("{diagnostic}\n"))
+        .collect()
 }
 
-fn mistakes(text: &str) -> String {
+fn diagnostics(text: &str) -> String {
     shown(&NotifyConfig::read(text, &[]).expect_err(text))
 }
 
 #[test]
-fn all_mistakes_of_a_configuration_are_told() {
+fn all_errors_of_a_configuration_are_reported() {
     let text = "global: {slack_api_url: ftp://x, nonsense: 1}\nroute: {receiver: a, routes: [{receiver: b, \
                 match_re: {x: }}]}\nreceivers:\n- name: a\n  slack_configs: [{text: '{{ .x'}]\n  \
                 wechat_configs: [{}]\n- name: a\n";
-    let mistakes = NotifyConfig::read(text, &[]).unwrap_err();
-    let told: Vec<String> = mistakes.iter().map(ToString::to_string).collect();
+    let diagnostics = NotifyConfig::read(text, &[]).unwrap_err();
+    let told: Vec<String> = diagnostics.iter().map(ToString::to_string).collect();
     let told = told.join("\n");
     for part in [
         "`slack_api_url` takes an address",
@@ -38,7 +41,7 @@ fn all_mistakes_of_a_configuration_are_told() {
 fn an_undefined_name_has_its_line() {
     let text = "receivers: [{name: r}]\nroute:\n  receiver: r\n  routes:\n  - receiver: x\n    routes: [{}]\n    mute_time_intervals: [night]\n";
     assert_eq!(
-        mistakes(text),
+        diagnostics(text),
         "5:15: undefined receiver \"x\" used in route\n7:27: undefined time interval \"night\" used in route\n"
     );
 }
@@ -72,14 +75,15 @@ fn http_config_is_checked_and_keeps_its_texts() {
                 usual_file("webhook", "")
             ),
         ] {
-            let mistakes = mistakes(&text);
+            let diagnostics = diagnostics(&text);
             assert!(
-                mistakes.contains(part) && !mistakes.contains("hush"),
-                "{keys}: {mistakes}"
+                diagnostics.contains(part) && !diagnostics.contains("hush"),
+                "{keys}: {diagnostics}"
             );
         }
     }
-    let read = quorate_yaml::Mistakes::gather("basic_auth: {username: NO, password: 12e4}", HttpConfig::read);
+    let read =
+        quorate_yaml::Diagnostics::gather("basic_auth: {username: NO, password: 12e4}", HttpConfig::read);
     let login = read.unwrap().basic_auth.unwrap();
     assert_eq!(
         (login.username.unwrap().as_str(), login.password.unwrap().reveal()),
@@ -110,7 +114,7 @@ fn a_stored_configuration_works_with_what_a_new_one_may_not_have() {
         ),
         (file("webex", "room_id: r"), "missing http_config.authorization"),
     ] {
-        assert!(mistakes(&text).contains(part), "{}", mistakes(&text));
+        assert!(diagnostics(&text).contains(part), "{}", diagnostics(&text));
         let stored = NotifyConfig::read_stored(&text, &[]).unwrap();
         assert!(shown(&stored.warnings).contains(part));
         assert_eq!(
@@ -201,7 +205,7 @@ fn timeouts_and_doubts() {
         first("pagerduty", "timeout: 1.5s").timeout(),
         Some(Duration::from_millis(1_500))
     );
-    assert!(mistakes(&usual_file("webhook", "timeout: -1s")).contains("`timeout`"));
+    assert!(diagnostics(&usual_file("webhook", "timeout: -1s")).contains("`timeout`"));
     assert!(first("twilio", "").drops_on_doubt() && !first("twilio", "on_doubt: repeat").drops_on_doubt());
 }
 
@@ -215,7 +219,7 @@ fn slack_takes_the_token_of_global_unless_it_has_a_login() {
     let own = send(&(global.to_owned() + &usual_file("slack", "")), &of_team("db"));
     assert!(own.last().headers.iter().all(|(name, _)| name != "Authorization"));
     assert!(
-        mistakes(&(global.replace("chat.postMessage", "hook") + &file("slack", "")))
+        diagnostics(&(global.replace("chat.postMessage", "hook") + &file("slack", "")))
             .contains("beside slack_app_token")
     );
 }
@@ -240,7 +244,7 @@ fn a_route_has_at_most_100_labels() {
         )
     };
     read(&with(100));
-    assert!(mistakes(&with(101)).contains("at most 100 labels"));
+    assert!(diagnostics(&with(101)).contains("at most 100 labels"));
 }
 
 #[test]
@@ -249,10 +253,13 @@ fn what_is_inherited_is_bounded() {
     let integrations = format!(
         "global: {{slack_api_url: 'http://h/{large}'}}\nroute: {{receiver: r}}\nreceivers: [{{name: r, slack_configs: [{many}]}}]"
     );
-    assert!(mistakes(&integrations).ends_with("at most 519 integrations\n"));
+    assert!(diagnostics(&integrations).ends_with("at most 519 integrations\n"));
     let routes =
         format!("receivers: [{{name: r}}]\nroute: {{receiver: r, group_by: [{large}], routes: [{many}]}}");
-    assert_eq!(mistakes(&routes).matches("the routes have more than").count(), 1);
+    assert_eq!(
+        diagnostics(&routes).matches("the routes have more than").count(),
+        1
+    );
 }
 
 #[test]
@@ -265,7 +272,7 @@ fn addresses_are_checked_as_far_as_they_are_known() {
         "http://a b/",
         "ftp://{{ .Status }}",
     ] {
-        assert!(mistakes(&file("webhook", &format!("url: '{url}'"))).contains("`url` takes an address"));
+        assert!(diagnostics(&file("webhook", &format!("url: '{url}'"))).contains("`url` takes an address"));
     }
     for url in [
         "http://[::1]",

@@ -8,7 +8,7 @@ use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use quorate_alerting::notify::{NotifyConfig, TemplateFile, file_key, mask_secrets};
 use quorate_api::{NotifySource, RulerRequest, RulerResponse, off_worker};
-use quorate_yaml::{Fields, Mistakes};
+use quorate_yaml::{Diagnostics, Fields};
 use serde_json::{Value, json};
 
 use super::bad;
@@ -43,8 +43,8 @@ fn answer_yaml(result: Answered) -> Response {
 pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> Response {
     let put = async {
         let asked = Asked::read(&app, request).await?;
-        let read = Mistakes::gather(asked.text()?, |root, mistakes| {
-            let mut fields = Fields::of(root, mistakes);
+        let read = Diagnostics::gather(asked.text()?, |root, diagnostics| {
+            let mut fields = Fields::of(root, diagnostics);
             let files = fields.map("template_files").into_iter();
             let source = NotifySource {
                 text: fields.text("alertmanager_config"),
@@ -53,8 +53,8 @@ pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> 
             fields.finish();
             source
         });
-        let source = read.map_err(|mistakes| {
-            let first = mistakes.first().map(ToString::to_string).unwrap_or_default();
+        let source = read.map_err(|diagnostics| {
+            let first = diagnostics.first().map(ToString::to_string).unwrap_or_default();
             bad(format!(
                 "expected alertmanager_config and template_files: {first}"
             ))
@@ -87,7 +87,7 @@ pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> 
 /// What has no effect in a configuration that was accepted, perhaps by a leader of an older version.
 fn warnings(source: &NotifySource) -> Vec<String> {
     let read = NotifyConfig::read_stored(&source.text, &source.templates);
-    let all = read.map_or_else(|mistakes| mistakes, |config| config.warnings);
+    let all = read.map_or_else(|diagnostics| diagnostics, |config| config.warnings);
     let mut shown: Vec<String> = all.iter().take(MAX_WARNINGS).map(ToString::to_string).collect();
     if all.len() > MAX_WARNINGS {
         let more = all.len() - MAX_WARNINGS;

@@ -7,7 +7,7 @@ use axum::response::Response;
 use quorate_alerting::notify::{mask_secrets, show_time};
 use quorate_api::{ApiError, off_worker};
 use quorate_series::Matcher;
-use quorate_yaml::{Fields, Mistakes, Node};
+use quorate_yaml::{Diagnostics, Fields, Node};
 use serde::Serialize;
 use serde_json::json;
 
@@ -98,10 +98,10 @@ fn read_receivers(text: &str) -> Vec<Receiver> {
     let Ok(root) = Node::parse(text) else {
         return Vec::new();
     };
-    let mistakes = Mistakes::default();
-    let nodes = Fields::of(&root, &mistakes).list("receivers");
+    let diagnostics = Diagnostics::default();
+    let nodes = Fields::of(&root, &diagnostics).list("receivers");
     let read = |node: &Node| {
-        let mut fields = Fields::of(node, &mistakes);
+        let mut fields = Fields::of(node, &diagnostics);
         let (name, mut labels) = (fields.text("name"), fields.map("labels"));
         labels.insert("name".to_owned(), name.clone());
         Receiver { name, labels }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_relabel::Relabelling;
 use quorate_series::Labels;
-use quorate_yaml::{Fields, Mistake};
+use quorate_yaml::{Diagnostic, Fields};
 
 use crate::discovery::Source;
 use crate::http_client::HttpClient;
@@ -53,7 +53,7 @@ impl AlertingConfig {
         mut fields: Fields<'_>,
         external_labels: Labels,
         reading: &Reading,
-        warnings: &mut Vec<Mistake>,
+        warnings: &mut Vec<Diagnostic>,
     ) -> AlertingConfig {
         let mut config = AlertingConfig {
             external_labels,
@@ -61,9 +61,9 @@ impl AlertingConfig {
             ..AlertingConfig::default()
         };
         for node in fields.list("alertmanagers") {
-            let mut entry = Fields::of(node, fields.mistakes());
+            let mut entry = Fields::of(node, fields.diagnostics());
             if let Some(why) = unsupported(&mut entry) {
-                warnings.push(Mistake {
+                warnings.push(Diagnostic {
                     line: node.line,
                     column: node.column,
                     what: format!("this entry of `alertmanagers` is skipped and gets no alerts: {why}"),

@@ -47,17 +47,17 @@ impl Settings {
         new.interval_ms = fields.duration_ms("scrape_interval").or(self.interval_ms);
         let timeout_ms = fields.duration_ms("scrape_timeout");
         if timeout_ms.is_some_and(|ms| ms > new.interval_ms()) {
-            fields.mistake("`scrape_timeout` is longer than `scrape_interval`");
+            fields.error("`scrape_timeout` is longer than `scrape_interval`");
         }
         new.timeout_ms = timeout_ms.or(Some(self.timeout_ms().min(new.interval_ms())));
         let mut protocols = Vec::new();
         for (node, name) in fields.texts("scrape_protocols") {
             match Protocol::parse(name) {
                 Ok(known) if protocols.contains(&known) => {
-                    fields.mistakes().at(node, format!("{name} stands here twice"))
+                    fields.diagnostics().at(node, format!("{name} stands here twice"))
                 }
                 Ok(protocol) => protocols.push(protocol),
-                Err(what) => fields.mistakes().at(node, what),
+                Err(what) => fields.diagnostics().at(node, what),
             }
         }
         if !protocols.is_empty() {
@@ -71,8 +71,7 @@ impl Settings {
             .one_of("metric_name_escaping_scheme", &schemes)
             .or(new.escaping_scheme);
         if new.has_legacy_names() && new.escaping_scheme == Some("allow-utf-8") {
-            fields
-                .mistake("`allow-utf-8` asks for names that `metric_name_validation_scheme: legacy` refuses");
+            fields.error("`allow-utf-8` asks for names that `metric_name_validation_scheme: legacy` refuses");
         }
         let body_size_limit = fields
             .read("body_size_limit", parse_bytes)
@@ -202,7 +201,7 @@ impl Job {
             relabelling,
         };
         if job.name.is_empty() {
-            fields.mistake("a job needs a `job_name`");
+            fields.error("a job needs a `job_name`");
         }
         Source::refuse_rest(fields);
         job
@@ -213,7 +212,7 @@ fn params(job: &mut Fields<'_>) -> BTreeMap<String, Vec<String>> {
     let Some(node) = job.take("params") else {
         return BTreeMap::new();
     };
-    let mut fields = Fields::of(node, job.mistakes());
+    let mut fields = Fields::of(node, job.diagnostics());
     let Value::Mapping(entries) = &node.value else {
         return BTreeMap::new();
     };

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use quorate_outgoing::MaskedUrl;
 use quorate_series::LabelsBuilder;
-use quorate_yaml::{Fields, Mistake, Mistakes, Node, Value};
+use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
 
 pub use alerting::{AlertingConfig, AlertmanagerSet};
 pub(crate) use job::Job;
@@ -68,7 +68,7 @@ pub struct ScrapeConfig {
     /// The section `alerting`, with the external labels.
     pub alerting: AlertingConfig,
     /// What the file says in vain.
-    pub warnings: Vec<Mistake>,
+    pub warnings: Vec<Diagnostic>,
     /// The patterns in `scrape_config_files`. Who has the files passes them to [`ScrapeConfig::include`].
     pub includes: Vec<String>,
     /// Whether external labels name variables. Nodes then need [`ScrapeConfig::text`], which has their values.
@@ -78,14 +78,14 @@ pub struct ScrapeConfig {
 }
 
 impl ScrapeConfig {
-    /// Reads a `prometheus.yml`. It fails with every mistake.
-    pub fn read(text: &str, reading: &Reading) -> Result<ScrapeConfig, Vec<Mistake>> {
+    /// Reads a `prometheus.yml`. It fails with every error.
+    pub fn read(text: &str, reading: &Reading) -> Result<ScrapeConfig, Vec<Diagnostic>> {
         ScrapeConfig::read_with(text, reading, |config, file| {
             if let Some(node) = file.take("alerting") {
-                refuse_masks(node, file.mistakes());
+                refuse_masks(node, file.diagnostics());
                 let external_labels = config.global.external_labels.clone();
                 config.alerting = AlertingConfig::read(
-                    Fields::of(node, file.mistakes()),
+                    Fields::of(node, file.diagnostics()),
                     external_labels,
                     reading,
                     &mut config.warnings,
@@ -94,14 +94,17 @@ impl ScrapeConfig {
         })
     }
 
-    /// Reads what was accepted earlier, or by a node with other folders. Mistakes in `alerting` don't stop scraping: that
+    /// Reads what was accepted earlier, or by a node with other folders. Errors in `alerting` don't stop scraping: that
     /// section is left out then, and they come with the rest.
-    pub fn read_stored(text: &str, reading: &Reading) -> Result<(ScrapeConfig, Vec<Mistake>), Vec<Mistake>> {
+    pub fn read_stored(
+        text: &str,
+        reading: &Reading,
+    ) -> Result<(ScrapeConfig, Vec<Diagnostic>), Vec<Diagnostic>> {
         match ScrapeConfig::read(text, reading) {
             Ok(config) => Ok((config, Vec::new())),
-            Err(mistakes) => Ok((
-                ScrapeConfig::read_without_alerting(text, reading, "it has mistakes")?,
-                mistakes,
+            Err(diagnostics) => Ok((
+                ScrapeConfig::read_without_alerting(text, reading, "it has errors")?,
+                diagnostics,
             )),
         }
     }
@@ -111,7 +114,7 @@ impl ScrapeConfig {
         text: &str,
         reading: &Reading,
         why: &str,
-    ) -> Result<ScrapeConfig, Vec<Mistake>> {
+    ) -> Result<ScrapeConfig, Vec<Diagnostic>> {
         ScrapeConfig::read_with(text, reading, |config, file| config.ignore(file, "alerting", why))
     }
 
@@ -119,12 +122,12 @@ impl ScrapeConfig {
         text: &str,
         reading: &Reading,
         read_alerting: impl FnOnce(&mut ScrapeConfig, &mut Fields<'_>),
-    ) -> Result<ScrapeConfig, Vec<Mistake>> {
-        Mistakes::gather(text, |root, mistakes| {
+    ) -> Result<ScrapeConfig, Vec<Diagnostic>> {
+        Diagnostics::gather(text, |root, diagnostics| {
             let mut config = ScrapeConfig::default();
-            let mut fields = Fields::of(root, mistakes);
+            let mut fields = Fields::of(root, diagnostics);
             if let Some(node) = fields.take("global") {
-                config.read_global(Fields::of(node, mistakes), reading);
+                config.read_global(Fields::of(node, diagnostics), reading);
             }
             read_alerting(&mut config, &mut fields);
             for (key, why) in OTHER_SECTIONS {
@@ -137,9 +140,9 @@ impl ScrapeConfig {
     }
 
     /// Adds the jobs of a file that has only `scrape_configs`.
-    pub fn include(mut self, text: &str, reading: &Reading) -> Result<ScrapeConfig, Vec<Mistake>> {
-        Mistakes::gather(text, |root, mistakes| {
-            self.read_jobs(Fields::of(root, mistakes), reading)
+    pub fn include(mut self, text: &str, reading: &Reading) -> Result<ScrapeConfig, Vec<Diagnostic>> {
+        Diagnostics::gather(text, |root, diagnostics| {
+            self.read_jobs(Fields::of(root, diagnostics), reading)
         })?;
         Ok(self)
     }
@@ -179,7 +182,7 @@ impl ScrapeConfig {
         for (name, value) in fields.map("external_labels") {
             // The first two say which target a series is from.
             if ["job", "instance", "__name__", ""].contains(&&*name) {
-                fields.mistake(format!(
+                fields.error(format!(
                     "`external_labels`: {name:?} can't be job, instance or __name__"
                 ));
             }
@@ -208,7 +211,7 @@ impl ScrapeConfig {
         let expanded = variables::expand(value, |name| {
             self.has_variables = true;
             let Some(environment) = reading.environment else {
-                global.mistake(about(
+                global.error(about(
                     "nodes replace no variables; `quorate scrape apply FILE` does, and $$ stands for $",
                 ));
                 return String::new();
@@ -216,7 +219,7 @@ impl ScrapeConfig {
             environment(name)
                 .filter(|value| !value.is_empty())
                 .unwrap_or_else(|| {
-                    self.warnings.push(Mistake {
+                    self.warnings.push(Diagnostic {
                         line: global.node.line,
                         column: global.node.column,
                         what: about(&format!(
@@ -227,19 +230,19 @@ impl ScrapeConfig {
                 })
         });
         expanded
-            .map_err(|what| global.mistake(about(what)))
+            .map_err(|what| global.error(about(what)))
             .unwrap_or_default()
     }
 
     fn read_jobs(&mut self, mut file: Fields<'_>, reading: &Reading) {
-        let mistakes = file.mistakes();
+        let diagnostics = file.diagnostics();
         for node in file.list("scrape_configs") {
-            refuse_masks(node, mistakes);
-            let mut fields = Fields::of(node, mistakes);
+            refuse_masks(node, diagnostics);
+            let mut fields = Fields::of(node, diagnostics);
             self.ignore_failure_log(&mut fields);
             let job = Job::read(fields, &self.global, reading);
             if self.jobs.iter().any(|known| known.name == job.name) {
-                mistakes.at(node, format!("there is a job named {:?} already", job.name));
+                diagnostics.at(node, format!("there is a job named {:?} already", job.name));
             }
             self.warnings.extend(Source::warnings(&job.sources));
             self.jobs.push(Arc::new(job));
@@ -252,7 +255,7 @@ impl ScrapeConfig {
     }
 
     fn ignore(&mut self, fields: &mut Fields<'_>, key: &str, why: &str) {
-        self.warnings.extend(fields.take(key).map(|node| Mistake {
+        self.warnings.extend(fields.take(key).map(|node| Diagnostic {
             line: node.line,
             column: node.column,
             what: format!("`{key}` is ignored: {why}"),
@@ -261,10 +264,10 @@ impl ScrapeConfig {
 }
 
 /// What `scrape show` prints must not be applied as it is.
-fn refuse_masks(node: &Node, mistakes: &Mistakes) {
+fn refuse_masks(node: &Node, diagnostics: &Diagnostics) {
     rewrite(&mut node.clone(), &mut Vec::new(), &mut |_, node, text| {
         if text.contains(MASK) {
-            mistakes.at(
+            diagnostics.at(
                 node,
                 format!("{MASK} only hides a secret; write the secret itself"),
             );

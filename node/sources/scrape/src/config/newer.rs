@@ -1,7 +1,7 @@
 //! What the releases before format level 6 can't read of a configuration. During an upgrade such a node would refuse
 //! the whole file, and its targets wouldn't be scraped.
 
-use quorate_yaml::{Fields, Mistakes};
+use quorate_yaml::{Diagnostics, Fields};
 
 use super::job::CONVERT;
 use crate::keys::Keys as _;
@@ -16,15 +16,15 @@ const DISCOVERIES: [&str; 4] = [
 
 /// For a configuration that this version accepts: the first thing in it that those releases refuse.
 pub fn newer_feature(text: &str) -> Option<String> {
-    let found = Mistakes::gather(text, |root, mistakes| {
-        let mut file = Fields::of(root, mistakes);
-        let global = file.take("global").map(|node| Fields::of(node, mistakes));
+    let found = Diagnostics::gather(text, |root, diagnostics| {
+        let mut file = Fields::of(root, diagnostics);
+        let global = file.take("global").map(|node| Fields::of(node, diagnostics));
         global.and_then(in_global).or_else(|| {
             // Alertmanagers are found by the same keys as targets.
             let alerting = file.take("alerting");
-            let sets = alerting.map(|node| Fields::of(node, mistakes).list("alertmanagers"));
+            let sets = alerting.map(|node| Fields::of(node, diagnostics).list("alertmanagers"));
             let mut jobs = file.list("scrape_configs").iter().chain(sets.unwrap_or_default());
-            jobs.find_map(|node| in_job(Fields::of(node, mistakes)))
+            jobs.find_map(|node| in_job(Fields::of(node, diagnostics)))
         })
     });
     found.ok().flatten()
@@ -41,9 +41,9 @@ fn in_global(mut global: Fields<'_>) -> Option<String> {
 }
 
 fn in_job(mut job: Fields<'_>) -> Option<String> {
-    let mistakes = job.mistakes();
+    let diagnostics = job.diagnostics();
     let mut kubernetes = job.list("kubernetes_sd_configs").iter();
-    if kubernetes.any(|node| has_idle_selector(Fields::of(node, mistakes))) {
+    if kubernetes.any(|node| has_idle_selector(Fields::of(node, diagnostics))) {
         return Some("a selector for nodes without `attach_metadata`".to_owned());
     }
     in_settings(&mut job).or_else(|| {
@@ -54,11 +54,11 @@ fn in_job(mut job: Fields<'_>) -> Option<String> {
 }
 
 fn has_idle_selector(mut source: Fields<'_>) -> bool {
-    let mistakes = source.mistakes();
+    let diagnostics = source.diagnostics();
     let is_for_nodes = |fields: &mut Fields<'_>| fields.text("role").eq_ignore_ascii_case("node");
     let attached = source.take("attach_metadata");
     let lists_nodes = is_for_nodes(&mut source)
-        || attached.is_some_and(|node| Fields::of(node, mistakes).switch("node") == Some(true));
+        || attached.is_some_and(|node| Fields::of(node, diagnostics).switch("node") == Some(true));
     let mut selectors = source.list("selectors").iter();
-    !lists_nodes && selectors.any(|node| is_for_nodes(&mut Fields::of(node, mistakes)))
+    !lists_nodes && selectors.any(|node| is_for_nodes(&mut Fields::of(node, diagnostics)))
 }

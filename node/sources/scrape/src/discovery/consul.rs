@@ -37,7 +37,7 @@ impl Consul {
         let scheme = fields.one_of("scheme", &["http", "https"]).unwrap_or("http");
         let mut base = fields.text_or("server", "localhost:8500");
         if base.trim().is_empty() {
-            fields.mistake("expected a `server`");
+            fields.error("expected a `server`");
         }
         if !base.contains("://") {
             base = format!("{scheme}://{base}");
@@ -71,7 +71,7 @@ impl Consul {
                 ..BasicAuth::default()
             };
             if client.config.basic_auth.replace(login).is_some() {
-                fields.mistake("`username` and `basic_auth` are both given; keep one");
+                fields.error("`username` and `basic_auth` are both given; keep one");
             }
         }
         let datacenter = fields.text("datacenter");

@@ -44,10 +44,10 @@ impl Dns {
             every: fields.refresh_interval(30),
         };
         if dns.names.is_empty() {
-            fields.mistake("expected `names`");
+            fields.error("expected `names`");
         }
         if dns.kind != TYPE::SRV && dns.port == 0 {
-            fields.mistake("expected a `port`: only SRV records have their own");
+            fields.error("expected a `port`: only SRV records have their own");
         }
         dns
     }

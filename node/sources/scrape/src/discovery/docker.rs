@@ -50,7 +50,7 @@ impl Docker {
             Some(("tcp", place)) => (format!("http://{place}"), plain),
             Some(("unix", path)) => {
                 let path = reading.locate(path).unwrap_or_else(|_| {
-                    fields.mistake(format!(
+                    fields.error(format!(
                         "the socket {path} is outside of what nodes may open for scraping; add this path to `scrape.folders` on every node"
                     ));
                     Default::default()
@@ -58,7 +58,7 @@ impl Docker {
                 ("http://docker".into(), HttpClient::over_socket(path))
             }
             _ => {
-                fields.mistake(format!(
+                fields.error(format!(
                     "expected a `host` with unix://, tcp://, http:// or https://, found \"{}\"",
                     MaskedUrl::new(&host)
                 ));

@@ -20,9 +20,9 @@ pub(super) struct Filter {
 
 impl Filter {
     pub(super) fn read_all(source: &mut Fields<'_>) -> Vec<Filter> {
-        let mistakes = source.mistakes();
+        let diagnostics = source.diagnostics();
         let filters = source.list("filters").iter().map(|node| {
-            let mut fields = Fields::of(node, mistakes);
+            let mut fields = Fields::of(node, diagnostics);
             let filter = Filter {
                 name: fields.text("name"),
                 values: fields.strings("values"),

@@ -100,7 +100,7 @@ pub(super) fn read_static(fields: &mut Fields<'_>, is_final: bool) -> Vec<Labels
     let mut targets = Vec::new();
     for (node, address) in fields.texts("targets") {
         if is_final && let Err(what) = check_address(address) {
-            fields.mistakes().at(node, what);
+            fields.diagnostics().at(node, what);
         }
         targets.push(address.to_owned());
     }
@@ -131,7 +131,7 @@ impl Http {
             .parse::<http::Uri>()
             .is_ok_and(|url| matches!(url.scheme_str(), Some("http" | "https")))
         {
-            fields.mistake("expected a `url` with http:// or https://");
+            fields.error("expected a `url` with http:// or https://");
         }
         Http {
             url: MaskedUrl::new(url),
@@ -178,10 +178,10 @@ impl Files {
     pub(super) fn read(fields: &mut Fields<'_>, reading: &Reading) -> Files {
         let (names, mut patterns) = (fields.texts("files"), Vec::new());
         if names.is_empty() {
-            fields.mistake("expected `files`");
+            fields.error("expected `files`");
         }
         for (node, name) in names {
-            let Some(path) = reading.file(node, name, fields.mistakes()) else {
+            let Some(path) = reading.file(node, name, fields.diagnostics()) else {
                 continue;
             };
             let folder = path
@@ -194,7 +194,7 @@ impl Files {
                 Some((folder, pattern)) if ["json", "yml", "yaml"].iter().any(|end| ends_in(&path, end)) => {
                     patterns.push((folder.to_owned(), pattern))
                 }
-                _ => fields.mistakes().at(
+                _ => fields.diagnostics().at(
                     node,
                     "expected a path that ends in .json, .yml or .yaml, with * only in its last part",
                 ),

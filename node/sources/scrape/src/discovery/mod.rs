@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
 use quorate_series::Labels;
-use quorate_yaml::{Fields, Mistake};
+use quorate_yaml::{Diagnostic, Fields};
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
@@ -37,7 +37,7 @@ pub(crate) struct Source {
     pub text: String,
     kind: Kind,
     /// What it says in vain, or lacks.
-    warnings: Vec<Mistake>,
+    warnings: Vec<Diagnostic>,
 }
 
 enum Kind {
@@ -68,12 +68,12 @@ impl Source {
         let mut sources = Vec::new();
         let mut read = |key, kind: &dyn Fn(&mut Fields<'_>) -> Kind| {
             for node in job.list(key) {
-                let mut fields = Fields::of(node, job.mistakes());
+                let mut fields = Fields::of(node, job.diagnostics());
                 if matches!(node.value, quorate_yaml::Value::Null) {
-                    fields.mistake(format!("an entry of `{key}` is empty"));
+                    fields.error(format!("an entry of `{key}` is empty"));
                 }
                 let kind = kind(&mut fields);
-                let warnings = kind.warnings().iter().map(|what| Mistake {
+                let warnings = kind.warnings().iter().map(|what| Diagnostic {
                     line: node.line,
                     column: node.column,
                     what: format!("`{key}`: {what}"),
@@ -113,13 +113,13 @@ impl Source {
     }
 
     /// What these sources say in vain.
-    pub(crate) fn warnings(sources: &[Arc<Source>]) -> impl Iterator<Item = Mistake> {
+    pub(crate) fn warnings(sources: &[Arc<Source>]) -> impl Iterator<Item = Diagnostic> {
         sources.iter().flat_map(|source| source.warnings.clone())
     }
 
     /// Notes the keys that nobody asked for, with advice for other kinds of discovery.
     pub(crate) fn refuse_rest(fields: Fields<'_>) {
-        let mistakes = fields.mistakes();
+        let diagnostics = fields.diagnostics();
         for (key, _) in fields.rest() {
             let what = if key.name.ends_with("_sd_configs") {
                 format!(
@@ -129,7 +129,7 @@ impl Source {
             } else {
                 key.unknown()
             };
-            mistakes.at_key(key, what);
+            diagnostics.at_key(key, what);
         }
     }
 }

@@ -86,7 +86,7 @@ fn what_has_no_effect_is_a_warning_and_the_rest_applies() {
 }
 
 #[test]
-fn mistakes_refuse_a_new_file_and_leave_a_stored_one_its_jobs() {
+fn errors_refuse_a_new_file_and_leave_a_stored_one_its_jobs() {
     for (keys, words) in [
         ("api_version: v3", "expected one of v1, v2"),
         ("azure_sd_configs: []", "`azure_sd_configs` is not supported"),
@@ -107,15 +107,15 @@ fn mistakes_refuse_a_new_file_and_leave_a_stored_one_its_jobs() {
         let file = format!(
             "global: {{external_labels: {{a: b}}}}\nalerting: {{alertmanagers: [{{{keys}}}]}}\nscrape_configs: [{{job_name: j}}]"
         );
-        let mistakes = ScrapeConfig::read(&file, &reading()).unwrap_err();
+        let diagnostics = ScrapeConfig::read(&file, &reading()).unwrap_err();
         assert!(
-            mistakes[0].line == 2 && mistakes[0].what.contains(words),
-            "{mistakes:?}"
+            diagnostics[0].line == 2 && diagnostics[0].what.contains(words),
+            "{diagnostics:?}"
         );
         let (stored, of_alerting) = ScrapeConfig::read_stored(&file, &reading()).unwrap();
         assert_eq!(
             (stored.job_names(), of_alerting),
-            (vec!["j".to_owned()], mistakes)
+            (vec!["j".to_owned()], diagnostics)
         );
         assert!(stored.alerting.sets.is_empty() && stored.alerting.external_labels.get("a") == Some("b"));
     }

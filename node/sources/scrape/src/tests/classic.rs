@@ -1,5 +1,5 @@
 use prost::Message as _;
-use quorate_ingest::PageFormat;
+use quorate_ingest::ExpositionFormat;
 use quorate_proto::v1::TimeSeries;
 
 use super::samples::last_scrape;
@@ -13,7 +13,7 @@ struct Request {
 }
 
 /// What is stored of the last page, and what is wrong with it. Times are shown unless they are the slot's.
-fn stored(keys: &str, format: PageFormat, pages: &[impl AsRef<[u8]>]) -> String {
+fn stored(keys: &str, format: ExpositionFormat, pages: &[impl AsRef<[u8]>]) -> String {
     let (_, scrape) = last_scrape(keys, format, pages);
     let request = Request::decode(&scrape.samples.all().concat()[..]).unwrap();
     let shown = request.series.iter().map(|series| {
@@ -82,11 +82,11 @@ fn the_series_of_a_histogram_become_one() {
             "the histogram h can't be converted: its _count differs from its bucket le=\"+Inf\"",
         ),
     ] {
-        assert_eq!(stored(CONVERT, PageFormat::Text, &[page(lines)]), expected);
+        assert_eq!(stored(CONVERT, ExpositionFormat::Text, &[page(lines)]), expected);
     }
     let others = "# TYPE s summary\ns_count 1\n# TYPE h histogram\nh_count 2\nx_count 3\n# TYPE g gauge\ng 4";
     assert_eq!(
-        stored(CONVERT, PageFormat::Text, &[others]),
+        stored(CONVERT, ExpositionFormat::Text, &[others]),
         "s_count 1 | x_count 3 | h [] 0:[2.0] 0 | g 4"
     );
 }
@@ -134,7 +134,7 @@ fn keys_and_labels_say_which_forms_are_stored() {
         ),
     ] {
         assert_eq!(
-            stored(&keys, PageFormat::Text, &[page(&["<1> 1", "count 2"])]),
+            stored(&keys, ExpositionFormat::Text, &[page(&["<1> 1", "count 2"])]),
             expected,
             "{keys}"
         );
@@ -149,18 +149,18 @@ fn converted_histograms_have_exemplars_stale_markers_and_a_limit() {
         "<+Inf> 3 # {t=\"c\"} 3 3",
     ]) + "# EOF";
     assert_eq!(
-        stored(CONVERT, PageFormat::OpenMetrics, &[&text]),
+        stored(CONVERT, ExpositionFormat::OpenMetrics, &[&text]),
         "h [1.0, 2.0] 0:[1.0, 1.0, 1.0] 0 #3000 #4000"
     );
     assert_eq!(
-        stored(CONVERT, PageFormat::OpenMetrics, &[&text, "# EOF"]),
+        stored(CONVERT, ExpositionFormat::OpenMetrics, &[&text, "# EOF"]),
         "h NaN"
     );
     for (count, is_refused) in [(10, false), (11, true)] {
         let lines = (0..count).map(|a| format!("h_sum{{a=\"{a}\"}} 0\nh_count{{a=\"{a}\"}} 0\n"));
         let said = stored(
             CONVERT,
-            PageFormat::Text,
+            ExpositionFormat::Text,
             &[page(&[]) + &lines.collect::<String>()],
         );
         assert_eq!(said.contains("scrape.max_samples"), is_refused, "{said}");
@@ -174,7 +174,7 @@ fn protobuf_is_converted_unless_its_native_histogram_is_read() {
     let bucket = [&b"\x08\x02\x11"[..], &1_f64.to_le_bytes()].concat();
     let metric = sized(b"\x3a", &sized(b"\x08\x03\x38\x03\x1a", &bucket));
     let page = |kind: u8| [sized(b"", &sized(&[0x0a, 1, b'h', 0x18, kind, 0x22], &metric))];
-    let format = |native_histograms| PageFormat::Protobuf {
+    let format = |native_histograms| ExpositionFormat::Protobuf {
         native_histograms,
         classic_too: false,
     };

@@ -2,7 +2,7 @@ use super::*;
 use crate::{hide_secrets, newer_feature};
 
 #[test]
-fn mistakes_say_what_is_wrong() {
+fn errors_say_what_is_wrong() {
     for (keys, said) in [
         ("scrape_intervall: 1s", "1:32: unknown key `scrape_intervall`"),
         ("scrape_interval: 15", "not a valid duration"),

@@ -24,7 +24,7 @@ const OPTIONS: ScrapeOptions = ScrapeOptions {
     allow_aws_credentials: false,
 };
 
-/// One job with these keys, or its mistakes.
+/// One job with these keys, or its errors.
 fn read(keys: &str) -> Result<ScrapeConfig, String> {
     let reading = Reading {
         folder: "/allowed".into(),
@@ -33,7 +33,7 @@ fn read(keys: &str) -> Result<ScrapeConfig, String> {
         environment: None,
     };
     let config = ScrapeConfig::read(&format!("scrape_configs: [{{job_name: j, {keys}}}]"), &reading);
-    config.map_err(|mistakes| mistakes.iter().map(ToString::to_string).collect())
+    config.map_err(|diagnostics| diagnostics.iter().map(ToString::to_string).collect())
 }
 
 fn target(job: &Job) -> Arc<Target> {

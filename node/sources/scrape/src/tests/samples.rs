@@ -1,6 +1,6 @@
 use std::io::Read as _;
 
-use quorate_ingest::PageFormat;
+use quorate_ingest::ExpositionFormat;
 use quorate_series::STALE_NAN_BITS;
 
 use super::*;
@@ -8,7 +8,11 @@ use crate::fetch::Page;
 use crate::samples::{Sampler, Scrape};
 
 /// The scrape of the last of these pages.
-pub(super) fn last_scrape(keys: &str, format: PageFormat, pages: &[impl AsRef<[u8]>]) -> (Sampler, Scrape) {
+pub(super) fn last_scrape(
+    keys: &str,
+    format: ExpositionFormat,
+    pages: &[impl AsRef<[u8]>],
+) -> (Sampler, Scrape) {
     let job = read(keys).unwrap().jobs.remove(0);
     let (mut sampler, mut scrape) = (Sampler::new(job.clone(), target(&job)), Scrape::default());
     for page in pages {
@@ -29,7 +33,7 @@ pub(super) fn last_scrape(keys: &str, format: PageFormat, pages: &[impl AsRef<[u
 
 /// What is stored of the last of these pages, and why it failed.
 fn scrape(keys: &str, pages: &[&str]) -> (String, String) {
-    let (_, scrape) = last_scrape(keys, PageFormat::Text, pages);
+    let (_, scrape) = last_scrape(keys, ExpositionFormat::Text, pages);
     let samples = decode(&scrape.samples.all().concat()).into_iter().map(|it| {
         let value = if it.value.to_bits() == STALE_NAN_BITS {
             "stale".into()
@@ -79,7 +83,7 @@ fn external_labels_fill_in_what_a_series_lacks() {
     let page = Page {
         body: "a 1\nb{site=\"own\"} 1\nup 0".into(),
         is_gzip: false,
-        format: PageFormat::Text,
+        format: ExpositionFormat::Text,
         max_bytes: 100,
     };
     let mut sampler = Sampler::new(job.clone(), target(&job));
@@ -153,7 +157,7 @@ fn the_report_counts_as_prometheus_does() {
         (&["a 1\n# EOF", "b 1\n# EOF", "a 1\n# EOF"], [1, 1, 1, 1, 9]),
     ] {
         let keys = "sample_limit: 1, extra_scrape_metrics: true";
-        let (sampler, mut scrape) = last_scrape(keys, PageFormat::OpenMetrics, pages);
+        let (sampler, mut scrape) = last_scrape(keys, ExpositionFormat::OpenMetrics, pages);
         sampler.add_report(&mut scrape, 9);
         let stored = decode(&scrape.samples.all().concat());
         let found = [0_usize, 2, 3, 4, 7].map(|index| {
@@ -173,7 +177,7 @@ fn a_label_in_conflict_moves_aside_unless_it_is_honored() {
         ("honor_labels: true", r#"a{job="x"} 1"#, ["x", "", ""]),
         ("honor_labels: true", r#"a{job=""} 1"#, ["", "", ""]),
     ] {
-        let (_, scrape) = last_scrape(keys, PageFormat::Text, &[page]);
+        let (_, scrape) = last_scrape(keys, ExpositionFormat::Text, &[page]);
         let series = scrape.live.iter().next().unwrap();
         let names = ["job", "exported_job", "exported_exported_job"];
         let found = names.map(|name| series.get(name).unwrap_or_default());
@@ -191,7 +195,7 @@ fn native_histograms_get_as_coarse_as_the_job_says() {
         b"\x08\x07\x28\x06\x62\x02\x10\x04\x6a\x04\x02\x02\x03\x08",
     );
     let page = sized(&behind(b"\x0a\x01h\x18\x04\x22", &metric));
-    let format = PageFormat::Protobuf {
+    let format = ExpositionFormat::Protobuf {
         native_histograms: true,
         classic_too: false,
     };

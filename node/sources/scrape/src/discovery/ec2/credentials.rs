@@ -93,7 +93,7 @@ impl Identity {
                 session_token: None,
             });
         let file = fields.scalar("credentials_file");
-        let file = file.and_then(|(node, name)| reading.file(node, name, fields.mistakes()));
+        let file = file.and_then(|(node, name)| reading.file(node, name, fields.diagnostics()));
         let machine = api::read_url(fields, "instance_metadata_url", "http");
         let origins = [
             keys.map(Origin::Keys),
@@ -103,7 +103,7 @@ impl Identity {
         let mut origins = origins.into_iter().flatten();
         let origin = origins.next().unwrap_or(Origin::Environment);
         if origins.next().is_some() {
-            fields.mistake("give only one of `access_key`, `credentials_file` and `instance_metadata_url`");
+            fields.error("give only one of `access_key`, `credentials_file` and `instance_metadata_url`");
         }
         if profile.is_some() && matches!(origin, Origin::Keys(_) | Origin::Machine(_)) {
             warnings.push("`profile` is ignored: the credentials come from no file".into());

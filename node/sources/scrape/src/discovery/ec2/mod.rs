@@ -55,7 +55,7 @@ impl Ec2 {
         let mut filters = BTreeMap::new();
         for (number, Filter { name, values }) in (1..).zip(Filter::read_all(fields)) {
             if values.is_empty() {
-                fields.mistake(format!("the filter {name:?} needs `values`"));
+                fields.error(format!("the filter {name:?} needs `values`"));
             }
             filters.insert(format!("Filter.{number}.Name"), name);
             filters.extend(

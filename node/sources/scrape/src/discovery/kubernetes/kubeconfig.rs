@@ -139,7 +139,7 @@ impl Kubeconfig {
     }
 }
 
-/// A mapping, if there is one. Unknown keys are no mistakes, and empty values count as absent.
+/// A mapping, if there is one. Unknown keys are not errors, and empty values count as absent.
 #[derive(Clone, Copy)]
 struct Section<'a>(Option<&'a Node>);
 

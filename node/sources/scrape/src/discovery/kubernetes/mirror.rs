@@ -15,7 +15,7 @@ use crate::discovery::{TIMEOUT, unexpected_json};
 use crate::http_client::{HttpClient, blocking, with_query};
 
 const VERSION: &str = "/metadata/resourceVersion";
-const RULER_SECONDS: &str = "5";
+const WATCH_SECONDS: &str = "5";
 const OBJECTS_PER_PAGE: &str = "500";
 /// Most paths that a warning names for one cause.
 const PATHS_NAMED: usize = 30;
@@ -142,7 +142,7 @@ impl Mirror {
         let parameters = [
             ("watch", "true"),
             ("allowWatchBookmarks", "true"),
-            ("timeoutSeconds", RULER_SECONDS),
+            ("timeoutSeconds", WATCH_SECONDS),
             ("resourceVersion", &version),
         ];
         let url = self.url(api, &parameters);

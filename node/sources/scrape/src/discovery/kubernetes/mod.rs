@@ -52,20 +52,20 @@ pub(super) struct Kubernetes {
 
 fn read_role(fields: &mut Fields<'_>) -> Resource {
     let role = named(&ROLES, &fields.text("role"));
-    role.map_err(|what| fields.mistake(format!("`role`: {what}")))
+    role.map_err(|what| fields.error(format!("`role`: {what}")))
         .map_or(Resource::Pod, |(_, role)| role)
 }
 
 impl Kubernetes {
     pub(super) fn read(fields: &mut Fields<'_>, reading: &Reading) -> Kubernetes {
-        let (mistakes, role) = (fields.mistakes(), read_role(fields));
+        let (diagnostics, role) = (fields.diagnostics(), read_role(fields));
         let kubeconfig_file = fields
             .scalar("kubeconfig_file")
             .filter(|(_, name)| !name.is_empty());
         let mut new = Kubernetes {
             api_server: fields.text("api_server"),
             kubeconfig: kubeconfig_file
-                .and_then(|(node, name)| reading.file(node, name, mistakes))
+                .and_then(|(node, name)| reading.file(node, name, diagnostics))
                 .map(|path| Kubeconfig::new(path, reading)),
             client: HttpClient::read(fields, reading),
             role,
@@ -79,7 +79,7 @@ impl Kubernetes {
             new.resources.extend([Resource::Pod, Resource::Service]);
         }
         if let Some(node) = fields.take("attach_metadata") {
-            let mut attach = Fields::of(node, mistakes);
+            let mut attach = Fields::of(node, diagnostics);
             if attach.switch("node") == Some(true) && new.resources.contains(&Resource::Pod) {
                 new.resources.push(Resource::Node);
             }
@@ -92,22 +92,22 @@ impl Kubernetes {
             attach.finish();
         }
         if let Some(node) = fields.take("namespaces") {
-            let mut namespaces = Fields::of(node, mistakes);
+            let mut namespaces = Fields::of(node, diagnostics);
             new.namespaces = namespaces.strings("names");
             new.own_namespace = namespaces.switch("own_namespace") == Some(true);
             namespaces.finish();
         }
         for node in fields.list("selectors") {
-            new.read_selector(Fields::of(node, mistakes));
+            new.read_selector(Fields::of(node, diagnostics));
         }
         if kubeconfig_file.is_some() {
             if !new.api_server.is_empty() || new.own_namespace || new.client.config != HttpConfig::default() {
-                fields.mistake("`kubeconfig_file` takes no `api_server`, `own_namespace` or keys of HTTP");
+                fields.error("`kubeconfig_file` takes no `api_server`, `own_namespace` or keys of HTTP");
             }
         } else if new.api_server.is_empty() {
             new.use_service_account(fields, reading);
         } else if new.own_namespace {
-            fields.mistake("`own_namespace` and `api_server` are both given; keep one");
+            fields.error("`own_namespace` and `api_server` are both given; keep one");
         }
         new
     }
@@ -119,13 +119,13 @@ impl Kubernetes {
             .split(',')
             .find(|term| !term.is_empty() && !term.contains('='))
         {
-            fields.mistake(format!(
+            fields.error(format!(
                 "`field`: expected name=value or name!=value, found {term:?}"
             ));
         }
         let selector = vec![("labelSelector", label), ("fieldSelector", field)];
         if self.selectors.insert(of, selector).is_some() {
-            fields.mistake("there is a selector for this role already");
+            fields.error("there is a selector for this role already");
         }
         match (self.role, of) {
             _ if self.resources.contains(&of) => {}
@@ -136,7 +136,7 @@ impl Kubernetes {
             _ => {
                 let roles = ROLES.iter().filter(|(_, role)| self.resources.contains(role));
                 let names: Vec<&str> = roles.map(|(name, _)| *name).collect();
-                fields.mistake(format!(
+                fields.error(format!(
                     "expected a selector for one of these roles: {}",
                     names.join(", ")
                 ));
@@ -148,9 +148,9 @@ impl Kubernetes {
     fn use_service_account(&mut self, fields: &Fields<'_>, reading: &Reading) {
         let config = &mut self.client.config;
         if *config != HttpConfig::default() {
-            fields.mistake("logins and certificates need an `api_server`");
+            fields.error("logins and certificates need an `api_server`");
         }
-        if let Some(account) = reading.file(fields.node, ACCOUNT, fields.mistakes()) {
+        if let Some(account) = reading.file(fields.node, ACCOUNT, fields.diagnostics()) {
             config.bearer_token_file = Some(account.join("token"));
             config.tls_config = Some(TlsConfig {
                 ca_file: Some(account.join("ca.crt")),
