@@ -39,7 +39,7 @@ pub(crate) async fn bootstrap(
             match described {
                 Ok(command) => {
                     if let Err(e) = group.propose(command).await {
-                        tracing::warn!(error = %e, "describing the cluster did not work yet");
+                        tracing::warn!(error = %e, "the description of the cluster is not committed yet");
                     }
                 }
                 Err(e) => tracing::error!(error = %e, "the configuration describes no cluster"),

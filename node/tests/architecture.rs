@@ -83,10 +83,18 @@ const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "transport",
+        &["proto", "raft-log", "replica", "cluster", "access", "grpc"],
+    ),
+    (
+        "testbed",
+        &["proto", "ring", "raft-log", "api", "cluster", "transport"],
+    ),
+    (
         "ruler",
         &[
-            "fault", "series", "proto", "ring", "raft-log", "ingest", "query", "alerting", "notifier", "api",
-            "replica", "cluster",
+            "fault", "series", "proto", "raft-log", "ingest", "query", "alerting", "notifier", "api",
+            "cluster", "testbed",
         ],
     ),
     (
@@ -99,7 +107,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     (
         "read",
         &[
-            "series", "proto", "ring", "raft-log", "storage", "query", "api", "replica", "cluster",
+            "series", "proto", "ring", "storage", "query", "api", "replica", "cluster",
         ],
     ),
     (
@@ -113,10 +121,6 @@ const IMPORTS: &[(&str, &[&str])] = &[
         &[
             "fault", "proto", "ingest", "outgoing", "api", "cluster", "config", "metrics",
         ],
-    ),
-    (
-        "transport",
-        &["proto", "raft-log", "replica", "cluster", "access", "grpc"],
     ),
     (
         "node",
@@ -183,6 +187,7 @@ const NESTED: &[(&str, &str)] = &[
     ("http", "node/http"),
     ("grpc", "node/grpc"),
     ("transport", "node/transport"),
+    ("testbed", "node/testbed"),
     ("sockets", "node/sources/sockets"),
     ("pushgateway", "node/sources/pushgateway"),
     ("kafka", "node/sources/kafka"),
@@ -202,7 +207,7 @@ const ONLY: &[(&str, &[&str])] = &[
     (
         "rocksdb",
         &[
-            "raft-log", "storage", "cluster", "ruler", "read", "node", "sim", "bench",
+            "raft-log", "storage", "cluster", "testbed", "ruler", "read", "node", "sim", "bench",
         ],
     ),
     (
@@ -216,6 +221,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "replica",
             "cluster",
             "transport",
+            "testbed",
             "access",
             "scrape",
             "alertmanagers",
@@ -243,6 +249,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "api",
             "cluster",
             "transport",
+            "testbed",
             "grpc",
             "ruler",
             "write",

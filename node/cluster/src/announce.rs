@@ -1,4 +1,4 @@
-//! Tells the meta group when this node's addresses, zone or weight are not what it has.
+//! Updates the meta state when it has other addresses, another zone or another weight for this node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::{CurrentView, MetaReplica, Peers};
 const ROUND: Duration = Duration::from_secs(1);
 
 /// Runs until cancelled: the meta state may fall behind at any time, by an announcement of an earlier
-/// life of this node that was under way when it stopped.
+/// run of this node that was under way when it stopped.
 pub async fn announce(
     view: Arc<CurrentView>,
     meta: MetaReplica,

@@ -31,7 +31,7 @@ type Answer = Result<Bytes, NetworkError>;
 /// The links to all peers.
 pub(super) struct AppendLinks(Links<mpsc::UnboundedSender<Frames>, Open>);
 
-/// New streams join it; those that are not over wait for answers.
+/// New streams join the link, and open ones wait for their responses.
 type AppendLink = Link<mpsc::UnboundedSender<Frames>, Open>;
 
 struct Open {
@@ -41,7 +41,7 @@ struct Open {
 
 /// The requests of one stream.
 struct Requests {
-    /// `None` once they are over, or nobody waits for the answers.
+    /// `None` once they have ended, or nobody waits for the responses.
     source: Mutex<Option<BoxStream<'static, Bytes>>>,
     unanswered: Mutex<Unanswered>,
     waker: AtomicWaker,
@@ -58,7 +58,7 @@ impl AppendLinks {
         AppendLinks(Links::new(peers, Purpose::Log))
     }
 
-    /// Opens a stream to a replica on `node`. Failures come as answers.
+    /// Opens a stream to a replica on `node`. A failure arrives as an item of the returned stream.
     pub(super) fn open(
         &self,
         node: u64,
@@ -146,7 +146,7 @@ impl Requests {
 struct RequestFrames {
     requests: Arc<Requests>,
     id: u64,
-    /// Until the first frame named it.
+    /// `None` after the first frame, which names the target.
     target: Option<Target>,
     ended: bool,
 }
@@ -210,7 +210,7 @@ impl Stream for Answers {
 impl Drop for Answers {
     fn drop(&mut self) {
         self.link.forget(self.id);
-        // At once, whatever the connection does: openraft's next stream waits for what this one holds.
+        // This can't wait for the connection, because openraft's next stream needs what this one holds.
         let source = self.requests.source.lock().take();
         drop(source);
         self.requests.waker.wake();

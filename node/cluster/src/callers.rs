@@ -1,6 +1,6 @@
-//! Whether who calls as a node is that node.
+//! Checks that a caller who claims to be a node is that node.
 //!
-//! What nodes have for each other, the Raft log first of all, is no one else's. With certificates the connection says
+//! Only nodes may use the internal services, above all the Raft log. With certificates the connection says
 //! who calls. Without them each process has a pass: a random number that it shows to its peers alone. A pass that isn't
 //! known yet is checked with the node that it should be from, at the address that this node has for it.
 
@@ -19,9 +19,9 @@ use super::{Peers, Purpose};
 
 /// How long a node may take to say whether a pass is its own.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
-/// How often it is asked: the first connection may still lead to the process before.
+/// How often a node is asked, because the first connection may still lead to its previous process.
 const ATTEMPTS: u32 = 2;
-/// How long a node of the first release, which has no pass, is taken for one without asking again.
+/// How long a node of the first release, which has no pass, is accepted as such without asking again.
 const FIRST_RELEASE_FOR: Duration = Duration::from_secs(10);
 
 /// The passes of other nodes, as far as they were checked.
@@ -45,7 +45,7 @@ impl Known {
 }
 
 impl Callers {
-    /// Of the nodes in `peers`.
+    /// Checks callers against the nodes in `peers`.
     pub fn new(peers: Arc<Peers>) -> Callers {
         Callers {
             peers,
@@ -54,7 +54,7 @@ impl Callers {
         }
     }
 
-    /// Refuses a call that claims to be of `node` and isn't.
+    /// Refuses a call that claims to come from `node` and doesn't.
     pub async fn check(&self, node: Option<u64>, pass: Option<u128>) -> Result<(), Status> {
         if mutant!("any_caller") {
             return Ok(());

@@ -9,8 +9,10 @@ use quorate_fault::mutant;
 use quorate_raft_log::{GroupId, LogKey};
 use quorate_replica::RaftLog;
 
-use super::MetaReplica;
-use super::meta::{META_GROUP, RULES_GROUP};
+use crate::groups::host::GroupHost;
+use crate::groups::replicas::Replicas;
+use crate::meta::META_GROUP;
+use crate::meta_replica::MetaReplica;
 
 const SUBJECT: &str = "replicas";
 const POLL: Duration = Duration::from_millis(50);
@@ -33,7 +35,7 @@ enum Lack {
 /// Makes the node unready at once. The future makes it ready when each of its replicas has had a vote and the
 /// leader's entries. It isn't asked again: one shard without a leader would empty every load balancer.
 pub fn await_replicas(
-    log: RaftLog,
+    host: GroupHost,
     meta: MetaReplica,
     own: u64,
     readiness: Arc<Readiness>,
@@ -43,8 +45,8 @@ pub fn await_replicas(
         if !mutant!("ready_without_vote") {
             // Only an up-to-date meta state names all replicas of this node.
             let (group, replica) = (META_GROUP, meta.replica);
-            catch_up(&log, vec![LogKey { group, replica }], &readiness).await;
-            catch_up(&log, replicas_of(&meta, own).await, &readiness).await;
+            catch_up(&host, vec![LogKey { group, replica }], &readiness).await;
+            catch_up(&host, replicas_of(&meta, own).await, &readiness).await;
         }
         readiness.done(SUBJECT);
     }
@@ -62,9 +64,10 @@ async fn replicas_of(meta: &MetaReplica, own: u64) -> Vec<LogKey> {
     }
 }
 
-async fn catch_up(log: &RaftLog, mut replicas: Vec<LogKey>, readiness: &Readiness) {
+async fn catch_up(host: &GroupHost, mut replicas: Vec<LogKey>, readiness: &Readiness) {
     loop {
-        let lacks = futures_util::future::join_all(replicas.iter().map(|replica| lack(log, *replica))).await;
+        let lacks =
+            futures_util::future::join_all(replicas.iter().map(|replica| lack(&host.log, *replica))).await;
         let mut groups: BTreeMap<Lack, Vec<GroupId>> = BTreeMap::new();
         for (replica, lack) in std::mem::take(&mut replicas).into_iter().zip(lacks) {
             if let Err(lack) = lack {
@@ -77,7 +80,7 @@ async fn catch_up(log: &RaftLog, mut replicas: Vec<LogKey>, readiness: &Readines
         }
         let reasons: Vec<String> = groups
             .iter()
-            .map(|(lack, groups)| reason(*lack, groups))
+            .map(|(lack, groups)| reason(*lack, groups, &host.replicas))
             .collect();
         readiness.wait_for(SUBJECT, reasons.join("; "));
         tokio::time::sleep(POLL).await;
@@ -91,13 +94,11 @@ async fn lack(log: &RaftLog, LogKey { group, replica }: LogKey) -> Result<(), La
     open.wait_applied(index, MAX_LAG).await.map_err(|_| Lack::Entries)
 }
 
-fn reason(lack: Lack, groups: &[GroupId]) -> String {
+fn reason(lack: Lack, groups: &[GroupId], replicas: &Replicas) -> String {
     let named: Vec<String> = groups.iter().take(NAMED_GROUPS).map(u32::to_string).collect();
     let named = named.join(", ");
     match groups {
-        [META_GROUP] => format!("{lack} in the meta group"),
-        [RULES_GROUP] => format!("{lack} in the group of rules and alerts"),
-        [_] => format!("{lack} in group {named}"),
+        [group] => format!("{lack} in {}", replicas.describe(*group)),
         _ if groups.len() <= NAMED_GROUPS => format!("{lack} in groups {named}"),
         _ => format!(
             "{lack} in groups {named} and {} more",

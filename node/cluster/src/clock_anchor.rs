@@ -3,7 +3,7 @@
 //! The time of a log entry moves its shard's retention cut and its bounds of what is too old and too new, for
 //! ever and on every replica (STO-6). One entry of a clock that jumped a year ahead would hide all that
 //! the shard holds. Comparing clocks with the other nodes once a second finds a wrong clock up to a second
-//! late, so between comparisons the wall clock is held against the monotonic one.
+//! late, so between comparisons the wall clock is checked against the monotonic one.
 
 use std::time::{Duration, Instant};
 
@@ -28,9 +28,9 @@ pub(super) struct Reading {
 pub(super) struct Comparison {
     /// Nodes of the cluster.
     pub(super) nodes: usize,
-    /// Of them, those that told their time.
+    /// The nodes that reported their time.
     pub(super) answered: usize,
-    /// Of these, those that are close enough to this node's clock.
+    /// The nodes whose time is close enough to this node's clock.
     pub(super) agreeing: usize,
 }
 
@@ -38,7 +38,7 @@ pub(super) struct Comparison {
 struct Anchor {
     /// A reading that a majority agreed with.
     agreed: Reading,
-    /// When clocks were last compared and nothing spoke against this one.
+    /// When clocks were last compared without a reason to distrust this one.
     compared: Instant,
 }
 
@@ -47,7 +47,7 @@ struct Anchor {
 pub(super) struct ClockAnchor(Mutex<Option<Anchor>>);
 
 impl ClockAnchor {
-    /// Takes the result of a comparison. If no majority answered, the clock is trusted as long as it runs evenly
+    /// Records the result of a comparison. If no majority answered, the clock is trusted as long as it runs evenly
     /// since a majority last agreed with it. So a node that is down does not stop the others.
     pub(super) fn compared(&self, reading: Reading, found: Comparison) {
         let majority = |count: usize| 2 * count > found.nodes;

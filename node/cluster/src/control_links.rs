@@ -63,11 +63,11 @@ impl ControlLinks {
     }
 }
 
-/// Messages of all the requests that wait.
+/// Puts all requests that are waiting into one message.
 fn bundles(queue: mpsc::Receiver<ControlRequest>) -> impl Stream<Item = ControlRequests> + Send {
     stream::unfold(queue, |mut queue| async move {
         let mut requests = vec![queue.recv().await?];
-        // The groups that beat along with the first have their turn now.
+        // Lets the other groups queue the heartbeats that are due at the same time.
         tokio::task::yield_now().await;
         let more = std::iter::from_fn(|| queue.try_recv().ok());
         requests.extend(more.take(MAX_BUNDLED_MESSAGES - 1));

@@ -1,4 +1,4 @@
-//! Questions to a peer and its answers over one stream. Answers come in any order; a number says which question each
+//! Requests to a peer and its responses over one stream. Responses come in any order; a number says which request each
 //! belongs to.
 
 use std::sync::Arc;
@@ -44,7 +44,7 @@ impl<Q: Send + 'static, A: Send + 'static> Exchanges<Q, A> {
                     let answers = answers(message).into_iter();
                     answers.for_each(|(number, answer)| running.answered(number, answer));
                 };
-                // Whoever still waits learns of the end when these senders are dropped.
+                // Dropping these senders notifies the remaining waiters.
                 drop(running.run(&peers, node, opening, each).await);
             });
             exchange

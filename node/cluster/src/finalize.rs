@@ -24,7 +24,7 @@ pub struct LevelKeeper {
 }
 
 impl LevelKeeper {
-    /// For the cluster of this node.
+    /// A keeper of the level of this node's cluster.
     pub fn new(view: Arc<CurrentView>, peers: Arc<Peers>, meta: MetaReplica) -> LevelKeeper {
         LevelKeeper { view, peers, meta }
     }
@@ -62,7 +62,7 @@ impl LevelKeeper {
     }
 
     /// Raises the level once every node has known a higher one for `after`, which leaves time to go back to the
-    /// version before. Zero: never by itself.
+    /// version before. With zero, it never raises the level.
     pub async fn run(self: Arc<Self>, after: Duration, stop: CancellationToken) {
         let mut due = Due::default();
         loop {
@@ -90,7 +90,7 @@ impl Due {
     fn check(&mut self, level: u32, common: Option<u32>, after: Duration) -> bool {
         match common {
             Some(common) if common > level => self.0.get_or_insert_with(Instant::now).elapsed() >= after,
-            // A node that is being restarted doesn't say that it went back.
+            // A node that doesn't answer may just be restarting, which is no sign of a downgrade.
             None => false,
             Some(_) => {
                 self.0 = None;

@@ -1,4 +1,4 @@
-//! How a cluster comes to be, and how an empty node comes back.
+//! How a cluster is founded, and how an empty node rejoins it.
 //!
 //! The peer with the lowest id founds: once every configured peer has answered and all are empty, it
 //! makes the cluster id, binds itself, then binds each peer. All else follows from what a data
@@ -91,7 +91,7 @@ impl Binding {
         }
     }
 
-    /// Binds an empty node to the founder's cluster; fine to repeat. `Err` says why it is refused.
+    /// Binds an empty node to the founder's cluster. It is idempotent. `Err` says why it is refused.
     pub fn found(&self, request: &FoundRequest) -> Result<(), String> {
         let mut identity = self.identity.lock();
         if let Some(bound) = identity.as_ref() {
@@ -178,7 +178,7 @@ impl Binding {
         }
     }
 
-    /// Binds unless the founder was faster. Returns what holds now.
+    /// Binds unless the founder was faster. Returns the identity that is in force now.
     fn bind_if_empty(&self, new: Identity) -> Result<Identity, IdentityError> {
         let mut identity = self.identity.lock();
         if let Some(bound) = identity.as_ref() {
@@ -199,7 +199,7 @@ pub async fn form(
     readiness: &Readiness,
 ) -> Result<Identity, IdentityError> {
     let mut polls_bound_elsewhere = 0;
-    // One for all tries, so that a repeated request gets the same replica ids.
+    // All attempts share one nonce, so that a repeated request gets the same replica ids.
     let nonce = rand::random();
     loop {
         if let Some(identity) = binding.identity() {
@@ -437,11 +437,11 @@ async fn hello_all(peers: &Arc<Peers>) -> (BTreeMap<u64, HelloResponse>, Vec<Str
     (answers, silent)
 }
 
-/// Tells every peer that this node is stopping, so that none gives it leadership any more.
-pub async fn say_goodbye(peers: &Arc<Peers>) {
+/// Notifies every peer that this node is stopping, so that none gives it leadership any more.
+pub async fn announce_shutdown(peers: &Arc<Peers>) {
     peers.leave();
     let calls = peers.others().into_iter().map(|node| async move {
-        // A peer that is away has nothing to give.
+        // A peer that doesn't answer can't hand leadership to this node either.
         let _ = tokio::time::timeout(GOODBYE_TIMEOUT, hello(peers, node)).await;
     });
     futures_util::future::join_all(calls).await;
@@ -449,7 +449,7 @@ pub async fn say_goodbye(peers: &Arc<Peers>) {
 
 /// Asks one peer who it is.
 pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Status> {
-    // Also to a node that is too old for anything else: after its upgrade it says so.
+    // A node that is too old for all other calls gets this one, so that its upgrade is noticed.
     let channel = peers.dial(node, Purpose::Read)?;
     let request = HelloRequest {
         node_id: peers.own(),

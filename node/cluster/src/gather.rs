@@ -74,7 +74,7 @@ impl Stream for Gather {
             };
         }
         if !self.waited && self.bytes < MESSAGE_BYTES {
-            // The groups that were woken along with the first have their turn now.
+            // Lets the other groups that were woken at the same time add their frames.
             self.waited = true;
             cx.waker().wake_by_ref();
             return Poll::Pending;

@@ -2,6 +2,7 @@
 //! that is off.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -10,6 +11,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use quorate_api::{ApiError, Clock, next_round};
 use quorate_proto::ErrorCode;
+use quorate_raft_log::GroupId;
 use quorate_replica::RaftLog;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -19,6 +21,7 @@ use super::formation::hello;
 use super::identity::Identity;
 use super::peers::Peers;
 use super::starts::{StartError, Starts};
+use crate::groups::replicas::Replicas;
 use crate::memory::MemoryBudget;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,10 +45,12 @@ pub struct Gate {
     stopping: AtomicBool,
     log_stalled: OnceLock<watch::Receiver<bool>>,
     memory: OnceLock<Arc<MemoryBudget>>,
+    /// The groups that take entries below the reserve.
+    reserve_users: OnceLock<Vec<RangeInclusive<GroupId>>>,
 }
 
 impl Gate {
-    /// Open but for the clock, which has to be compared first.
+    /// The gate is closed until this node's clock has been compared with those of its peers.
     pub fn new(clock: Arc<dyn Clock>) -> Gate {
         Gate {
             clock,
@@ -57,6 +62,7 @@ impl Gate {
             stopping: AtomicBool::new(false),
             log_stalled: OnceLock::new(),
             memory: OnceLock::new(),
+            reserve_users: OnceLock::new(),
         }
     }
 
@@ -135,9 +141,24 @@ impl Gate {
         *self.disk_headroom_bytes.lock()
     }
 
-    /// Whether this node may write commands of this size that another node proposed. Below the reserve this soon
-    /// ends.
-    pub fn room_for(&self, bytes: usize) -> bool {
+    /// From now on [`Gate::room_in`] exempts the kinds that may use the disk's reserve.
+    pub fn follow_kinds(&self, replicas: &Replicas) {
+        let specs = replicas.kinds().iter().map(|kind| kind.spec());
+        let users = specs
+            .filter(|spec| spec.uses_disk_reserve)
+            .map(|spec| spec.ids.clone());
+        // Set once: the kinds of a node never change.
+        let _ = self.reserve_users.set(users.collect());
+    }
+
+    /// Whether this node may write commands of this size that the leader of `group` has sent.
+    pub fn room_in(&self, group: GroupId, bytes: usize) -> bool {
+        let mut users = self.reserve_users.get().into_iter().flatten();
+        users.any(|ids| ids.contains(&group)) || self.room_for(bytes)
+    }
+
+    /// Below the reserve, only [`DRAIN_BYTES`] more are taken.
+    fn room_for(&self, bytes: usize) -> bool {
         let more =
             |drained: u64| Some(drained.saturating_add(bytes as u64)).filter(|sum| *sum <= DRAIN_BYTES);
         !self.disk_low()
@@ -167,8 +188,8 @@ impl Gate {
     }
 }
 
-/// Watches free space under `dir` until cancelled.
-pub async fn watch_disk(gate: Arc<Gate>, dir: PathBuf, reserve_bytes: u64, stop: CancellationToken) {
+/// Monitors free space under `dir` until cancelled.
+pub async fn monitor_disk(gate: Arc<Gate>, dir: PathBuf, reserve_bytes: u64, stop: CancellationToken) {
     loop {
         match rustix::fs::statvfs(&dir) {
             Ok(stat) => {
@@ -190,7 +211,7 @@ pub async fn watch_disk(gate: Arc<Gate>, dir: PathBuf, reserve_bytes: u64, stop:
 
 /// Compares clocks and starts with all peers. The same calls tell the peer table which peers answer. Changes are
 /// logged. It ends only if this node must not take part in the cluster.
-pub async fn watch_peers(
+pub async fn probe_peers(
     gate: Arc<Gate>,
     peers: Arc<Peers>,
     identity: Identity,
@@ -199,9 +220,9 @@ pub async fn watch_peers(
 ) -> StartError {
     let mut reachable: BTreeMap<u64, bool> = BTreeMap::new();
     loop {
-        // Told with the calls.
+        // The probes carry it to the peers.
         peers.set_fit(gate.check().is_ok());
-        // One reading for all: one taken when the answers are there could have jumped meanwhile.
+        // The clock is read once, before the probes: it could jump while they are under way.
         let reading = gate.read_clock();
         let calls = peers.others().into_iter().map(|node| {
             let peers = &peers;

@@ -105,7 +105,7 @@ pub enum IdentityError {
 /// What a data directory is bound to.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// That of the certificates, or random.
+    /// The cluster id that the certificates name, or a random one.
     pub cluster_id: String,
     /// Random, made once by the founder: the same certificates may found a cluster again. It is empty if an older
     /// version took part in the founding, and stored behind the other fields otherwise.
@@ -156,7 +156,7 @@ impl Identity {
         Ok(Some(identity))
     }
 
-    /// Whether the directory is of this founding.
+    /// Whether the directory belongs to this founding.
     pub fn is_of(&self, cluster_id: &str, origin: &str) -> bool {
         self.cluster_id == cluster_id && self.origin == origin
     }

@@ -1,5 +1,5 @@
 //! What makes nodes a cluster: identity, formation, the meta group, peers, the Raft transport, and the
-//! loops that keep groups as the meta state wants them.
+//! life cycle of all Raft groups.
 
 mod announce;
 mod append_links;
@@ -7,6 +7,7 @@ mod callers;
 mod catch_up;
 mod clock_anchor;
 mod control_links;
+mod db;
 mod document_store;
 mod errors;
 mod exchange;
@@ -14,46 +15,45 @@ mod finalize;
 mod formation;
 pub mod framed;
 mod gather;
+pub mod groups;
 mod health;
 mod identity;
-mod leaders;
 pub mod level;
 mod links;
 pub mod memory;
 pub mod meta;
 mod meta_replica;
-mod others;
 mod peers;
 mod reconcile;
+mod shard_kind;
 mod starts;
 mod supervisor;
+pub mod table;
 mod transport;
 mod view;
 
 pub use announce::announce;
 pub use callers::Callers;
 pub use catch_up::await_replicas;
+pub use db::Db;
 pub use document_store::DocumentStore;
 pub use errors::propose_error;
 pub use exchange::{Exchange, Exchanges};
 pub use finalize::LevelKeeper;
-pub use formation::{Binding, bind_peers, form, hello, say_goodbye};
+pub use formation::{Binding, announce_shutdown, bind_peers, form, hello};
 pub use gather::{Frames, Gather};
-pub use health::{Gate, watch_disk, watch_peers};
+pub use groups::{Leader, Leaders};
+pub use health::{Gate, monitor_disk, probe_peers};
 pub use identity::{DataDir, Identity, IdentityError, REJOIN};
-pub use leaders::{Leader, Leaders};
 pub use meta::{ClusterLimits, MetaMachine, NodeInfo};
-pub use meta_replica::{MetaReplica, flush_meta, run_meta_flushes};
-pub use others::{GroupKind, OtherGroups};
+pub use meta_replica::{MetaKind, MetaReplica, flush_meta};
 pub use peers::{
     CONNECTION_WINDOW_BYTES, Connect, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, Peers, Purpose, Release,
     STREAM_WINDOW_BYTES, answer_within,
 };
-pub use reconcile::{Reconciler, missing_limits};
+pub use reconcile::Reconciler;
+pub use shard_kind::{ShardKind, missing_limits};
 pub use starts::{Conflict, StartError, Starts, accept_rollback};
-pub use supervisor::{Supervisor, SupervisorParts, open_meta, report_leader};
+pub use supervisor::{Supervisor, SupervisorParts, open_meta};
 pub use transport::Transport;
 pub use view::{CurrentView, View};
-
-/// The one database of a node.
-pub type Db = rocksdb::DBWithThreadMode<rocksdb::MultiThreaded>;

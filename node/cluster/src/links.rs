@@ -1,5 +1,5 @@
-//! Streams to peers, each shared by many who wait for something from it. A stream is opened at first use and again after
-//! a failure, and all who wait hear at once when it breaks.
+//! Streams to peers, each shared by many callers that wait for responses. A stream is opened at first use and again after
+//! a failure, and all waiters are notified at once when it breaks.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub struct Links<S, W> {
 /// A stream to a peer. `S` takes what is sent; a `W` waits for something that comes back.
 pub struct Link<S, W> {
     pub(super) out: S,
-    /// Those who wait, by number; or why the stream broke.
+    /// The waiters by number, or the reason why the stream broke.
     waiting: Mutex<Result<HashMap<u64, W>, NetworkError>>,
     next: AtomicU64,
 }
@@ -68,7 +68,7 @@ impl<S, W> Link<S, W> {
         })
     }
 
-    /// Gives somebody who waits a number. It is theirs until they are [forgotten](Link::forget).
+    /// Registers a waiter and returns its number, which is valid until it is [forgotten](Link::forget).
     pub(super) fn enter(&self, waiter: W) -> Result<u64, NetworkError> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         match self.waiting.lock().as_mut() {
@@ -82,7 +82,7 @@ impl<S, W> Link<S, W> {
         self.waiting.lock().as_mut().ok()?.remove(&number)
     }
 
-    /// Shows who waits under a number, if somebody does.
+    /// Gives access to the waiter with this number, if there is one.
     pub(super) fn look_up(&self, number: u64, see: impl FnOnce(&W)) {
         if let Ok(waiting) = self.waiting.lock().as_ref()
             && let Some(waiter) = waiting.get(&number)
@@ -93,19 +93,19 @@ impl<S, W> Link<S, W> {
 
     /// Why the stream broke.
     pub(super) fn broken(&self) -> NetworkError {
-        // The way out closes a moment before the reason is known.
+        // The sending side closes a moment before the reason is known.
         let closing = || NetworkError::Unreachable("the connection broke".into());
         let why = self.waiting.lock().as_ref().err().cloned();
         why.unwrap_or_else(closing)
     }
 
-    /// Ends the wait of all; they are returned.
+    /// Marks the stream as broken, and returns all waiters.
     pub(super) fn break_off(&self, why: NetworkError) -> HashMap<u64, W> {
         let waiting = std::mem::replace(&mut *self.waiting.lock(), Err(why));
         waiting.unwrap_or_default()
     }
 
-    /// Opens the stream and hands out its messages until it breaks. Returns those who still waited then, and why it
+    /// Opens the stream and hands out its messages until it breaks. Returns the remaining waiters, and why it
     /// broke.
     pub(super) async fn run<M>(
         &self,
@@ -134,7 +134,7 @@ impl<S, W> Link<S, W> {
     }
 }
 
-/// Gives a stream to a peer up that doesn't open soon.
+/// Fails if a stream to a peer doesn't open soon.
 pub(super) async fn opened_soon<T>(opening: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
     let late = |_| Err(Status::unavailable(format!("no answer within {OPEN_TIMEOUT:?}")));
     let opened = tokio::time::timeout(OPEN_TIMEOUT, opening).await;

@@ -12,11 +12,11 @@ use tokio_util::sync::CancellationToken;
 
 /// How often the resident memory is read: one small file of /proc.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// The same while at least [`AMPLE_BYTES`] of the budget are left.
+/// The interval while at least [`AMPLE_BYTES`] of the budget are left.
 const AMPLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// More than a node takes in [`AMPLE_CHECK_INTERVAL`].
 const AMPLE_BYTES: u64 = 2 << 30;
-/// Writes are taken again below this share of the budget, so that a node does not go to and fro.
+/// Writes are taken again below this share of the budget, so that a node does not flap.
 const RESUME_PERCENT: u64 = 90;
 /// From this share on, shards are flushed before their time.
 const RELIEVE_PERCENT: u64 = 80;
@@ -37,7 +37,7 @@ const BUDGET_PER_KEPT_BYTE: u64 = 256;
 const KEPT_BYTES: (u64, u64) = (4 << 20, 16 << 20);
 /// How long senders are asked to wait.
 const RETRY_AFTER_MS: u64 = 2_000;
-/// Below it nothing works.
+/// The smallest budget with which a node works.
 const LEAST_BYTES: u64 = 64 << 20;
 
 /// What a node may use, and what it does use.
@@ -49,7 +49,7 @@ pub struct MemoryBudget {
     sheds: AtomicU64,
     /// What queries account for now.
     queries: AtomicU64,
-    /// The most of that since freed memory was last returned to the kernel.
+    /// The peak of that since freed memory was last returned to the kernel.
     queries_peak: AtomicU64,
     /// What large queries have freed since then.
     queries_freed: AtomicU64,
@@ -85,7 +85,7 @@ impl MemoryBudget {
         self.resident.load(Ordering::Relaxed)
     }
 
-    /// Takes note of what all queries account for.
+    /// Records how much memory all queries account for.
     pub fn note_queries(&self, bytes: u64) {
         let freed = self.queries.swap(bytes, Ordering::SeqCst).saturating_sub(bytes);
         if freed >= LARGE_QUERY_BYTES {
@@ -94,7 +94,7 @@ impl MemoryBudget {
         self.queries_peak.fetch_max(bytes, Ordering::SeqCst);
     }
 
-    /// Takes note of what the cache of answers holds.
+    /// Records how much memory the query cache holds.
     pub fn note_query_cache(&self, bytes: u64) {
         self.query_cache.store(bytes, Ordering::Relaxed);
     }
@@ -134,7 +134,7 @@ impl MemoryBudget {
         self.shedding.load(Ordering::Relaxed)
     }
 
-    /// How often that began.
+    /// How often the node began to refuse writes.
     pub fn times_shed(&self) -> u64 {
         self.sheds.load(Ordering::Relaxed)
     }
@@ -157,7 +157,7 @@ impl MemoryBudget {
         Err(ApiError::new(ErrorCode::Overloaded, what).retry_after(RETRY_AFTER_MS))
     }
 
-    /// Takes a reading; whether shedding began or ended by it.
+    /// Records a reading, and returns whether shedding began or ended with it.
     fn note(&self, resident: u64) -> bool {
         self.resident.store(resident, Ordering::Relaxed);
         let resident = self.resident_without_queries();
@@ -173,8 +173,8 @@ impl MemoryBudget {
     }
 }
 
-/// Watches the resident memory until cancelled.
-pub async fn watch_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) {
+/// Monitors the resident memory until cancelled.
+pub async fn monitor_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) {
     tracing::info!(budget_bytes = memory.bytes(), "memory budget");
     limit_kept_memory(memory.bytes());
     let (mut trimmed, mut left, mut was_wanted) = (Instant::now(), 0, false);

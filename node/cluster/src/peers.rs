@@ -63,7 +63,7 @@ struct Peer {
     release: Option<Release>,
 }
 
-/// What a node runs, by its own word.
+/// What a node reports that it runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Release {
     /// Empty: the first release, which doesn't say.
@@ -102,7 +102,7 @@ pub struct Peers {
     cluster: OnceLock<(String, AsciiMetadataValue)>,
     /// Whether peers have to be admitted.
     admits: AtomicBool,
-    /// Told when a peer calls that isn't admitted.
+    /// Notified when a peer calls that isn't admitted.
     unadmitted_call: Notify,
     leaving: AtomicBool,
     unfit: AtomicBool,
@@ -144,7 +144,7 @@ impl Peers {
         self.own
     }
 
-    /// Has connections to other nodes made by `connect`. Only the first call counts, before anything is dialled.
+    /// Sets how connections to other nodes are made. Only the first call counts, before anything is dialled.
     pub fn connect_by(&self, connect: Connect) {
         // The node's start sets it once.
         let _ = self.connect.set(connect);
@@ -164,7 +164,7 @@ impl Peers {
         }
     }
 
-    /// Whether this node is of this founding, or of none yet.
+    /// Whether this node belongs to this founding, or to none yet.
     pub(crate) fn may_belong_to(&self, id: &str, origin: &str) -> bool {
         let own = self.cluster.get();
         own.is_none_or(|(_, header)| *header == cluster_header(id, origin).as_str())
@@ -185,7 +185,7 @@ impl Peers {
         }
     }
 
-    /// Returns when a peer that isn't admitted has called, so that it can be greeted at once.
+    /// Returns when a peer that isn't admitted has called, so that it can be probed at once.
     pub(crate) async fn unadmitted_call(&self) {
         self.unadmitted_call.notified().await;
     }
@@ -227,7 +227,7 @@ impl Peers {
         self.cluster.get().map(|(id, _)| id.as_str())
     }
 
-    /// Takes over what the meta state says of other nodes. A changed address drops the old connections.
+    /// Applies what the meta state says of other nodes. A changed address drops the old connections.
     pub fn update(&self, nodes: impl IntoIterator<Item = NodeInfo>) {
         let mut table = self.table.write();
         for mut info in nodes.into_iter().filter(|info| info.id != self.own) {
@@ -254,7 +254,7 @@ impl Peers {
         self.leaving.store(true, Ordering::Relaxed);
     }
 
-    /// Whether this node may take writes, and so lead. Its peers hear of it.
+    /// Sets whether this node may take writes, and so lead. Its probes report that to its peers.
     pub fn set_fit(&self, fit: bool) {
         self.unfit.store(!fit, Ordering::Relaxed);
     }
@@ -400,7 +400,7 @@ impl Peers {
         Ok(channel)
     }
 
-    /// Asks `node` one question. `timeout` includes connecting; after it, the status is `DeadlineExceeded`.
+    /// Sends one request to `node`. `timeout` includes connecting; after it, the status is `DeadlineExceeded`.
     pub async fn call<Q, A, F: Future<Output = Result<Response<A>, Status>>>(
         &self,
         node: u64,

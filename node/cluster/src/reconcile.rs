@@ -1,24 +1,26 @@
-//! What leaders do to keep their groups as the meta state wants them: membership, limits, the
+//! What leaders do to keep their groups as the meta state wants them: membership, the entries that their kind needs, the
 //! preferred leader. Also the hand-over of leadership before a node stops.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use quorate_api::next_round;
 use quorate_raft_log::{GroupStatus, ReplicaId, Role};
-use quorate_replica::{Group, Shards};
-use quorate_storage::{Limits, Shard, encode_limits_entry, encode_retentions_entry, encode_write_entry};
+use quorate_replica::Group;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::meta::{Cluster, GroupInfo, META_GROUP};
-use super::view::View;
-use super::{CurrentView, Gate, MetaReplica, OtherGroups, Peers};
+use crate::groups::replica::Replica;
+use crate::groups::replicas::Replicas;
+use crate::health::Gate;
+use crate::meta::{Cluster, GroupInfo, META_GROUP};
+use crate::meta_replica::MetaReplica;
+use crate::peers::Peers;
+use crate::view::{CurrentView, View};
 
 const ROUND: Duration = Duration::from_secs(1);
-/// A round while a shard waits for its first limits.
+/// A round while a new group waits to be initialized.
 const FIRST_ROUND: Duration = Duration::from_millis(50);
 /// Longest step of a membership change; the next round goes on where it stopped.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -26,51 +28,43 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Leadership goes to the preferred node only after it was reachable for so long, so that a node that
 /// flaps does not take every group with it.
 const MIN_REACHABLE_TIME: Duration = Duration::from_secs(5);
-/// How far the time of a shard's log may fall behind while nobody writes to it.
-const MAX_IDLE_MS: i64 = 10 * 60_000;
 
 /// Keeps the groups that this node leads as they are wanted.
 pub struct Reconciler {
     view: Arc<CurrentView>,
     peers: Arc<Peers>,
     gate: Arc<Gate>,
-    shards: Arc<Shards>,
-    others: Arc<OtherGroups>,
+    replicas: Arc<Replicas>,
     meta: MetaReplica,
 }
 
 impl Reconciler {
-    /// Over all replicas of this node.
+    /// A reconciler for all replicas of this node.
     pub fn new(
         view: Arc<CurrentView>,
         peers: Arc<Peers>,
         gate: Arc<Gate>,
-        shards: Arc<Shards>,
-        others: Arc<OtherGroups>,
+        replicas: Arc<Replicas>,
         meta: MetaReplica,
     ) -> Reconciler {
         Reconciler {
             view,
             peers,
             gate,
-            shards,
-            others,
+            replicas,
             meta,
         }
     }
 
     /// Every group with a replica here, the meta group first.
-    pub fn groups(&self) -> Vec<Group> {
-        let shards = self.shards.with_successors();
-        std::iter::once(self.meta.group.clone())
-            .chain(shards.iter().map(|r| r.group().clone()))
-            .chain(self.others.open())
-            .collect()
+    fn groups(&self) -> Vec<Group> {
+        let open = self.replicas.with_successors();
+        open.iter().map(|replica| replica.group().clone()).collect()
     }
 
     /// Runs until cancelled. All of it is repeatable: what fails is tried again in the next round.
     pub async fn run(self: Arc<Self>, stop: CancellationToken) {
-        // Apart from each other, because a replica may take long to catch up.
+        // The two loops are separate, because a replica may take long to catch up.
         tokio::select! {
             () = stop.cancelled() => {}
             () = self.keep_groups() => {}
@@ -82,17 +76,17 @@ impl Reconciler {
         loop {
             next_round(self.pause()).await;
             let Some(view) = self.view.get() else { continue };
-            let groups = self.groups();
-            let kept = groups.iter().map(|group| self.keep(&view, group));
+            let open = self.replicas.with_successors();
+            let kept = open.iter().map(|replica| self.keep(&view, replica));
             futures_util::future::join_all(kept).await;
         }
     }
 
-    /// A new shard takes no samples before it has limits.
+    /// Rounds are short while a new group can't take writes yet, and until the placement's first replica is open.
     fn pause(&self) -> Duration {
-        let shards = self.shards.all();
-        let waits = shards.iter().any(|r| r.leads() && r.storage().limits().is_none());
-        if waits || shards.is_empty() {
+        let open = self.replicas.all();
+        let waits = open.iter().any(|r| r.leads() && !r.is_initialized());
+        if waits || open.iter().all(|r| r.id() == META_GROUP) {
             FIRST_ROUND
         } else {
             ROUND
@@ -131,8 +125,9 @@ impl Reconciler {
         }
     }
 
-    /// Brings a group that is led here to its wanted membership, and its limits into its log.
-    async fn keep(&self, view: &View, group: &Group) {
+    /// Brings a group that is led here to its wanted membership, and lets its kind propose what it needs.
+    async fn keep(&self, view: &View, replica: &Replica) {
+        let group = replica.group();
         let status = group.status();
         if status.role != Role::Leader {
             return;
@@ -148,9 +143,7 @@ impl Reconciler {
                 tracing::warn!(group = group.group(), error = %e, "the membership is not as wanted yet");
             }
         }
-        if group.group() != META_GROUP {
-            self.keep_shard(group).await;
-        }
+        replica.reconcile().await;
     }
 
     /// The replica that should lead a group instead of the one here, which does.
@@ -165,34 +158,7 @@ impl Reconciler {
         elsewhere.then(|| wanted.on(preferred)).flatten()
     }
 
-    /// Writes the cluster's limits into the shard's log when they differ, and the time when it is behind: apply knows
-    /// no others.
-    async fn keep_shard(&self, group: &Group) {
-        // The view of the round may be older than limits that a command has put into the log since.
-        let Some(view) = self.view.get() else { return };
-        let shard = group.group();
-        let mut open = self.shards.with_successors().into_iter();
-        let Some(replica) = open.find(|open| open.replica() == group.replica()) else {
-            return;
-        };
-        let Ok(missing) = missing_limits(replica.storage(), &view, || self.gate.stamp()) else {
-            return;
-        };
-        if missing.is_empty()
-            && let Ok(now_ms) = self.gate.stamp()
-            && is_behind(replica.storage(), now_ms)
-            && let Err(e) = replica.group().propose(encode_write_entry(now_ms, &[])).await
-        {
-            tracing::debug!(shard, error = %e, "the time of the shard's log stays behind for now");
-        }
-        for entry in missing {
-            if let Err(e) = replica.group().propose(entry).await {
-                tracing::warn!(shard, error = %e, "the limits are not in the shard's log yet");
-            }
-        }
-    }
-
-    /// Of the voters whose nodes can lead, the one that has most of the log.
+    /// The voter with the longest log among those whose nodes can lead.
     fn any_other(&self, status: &GroupStatus) -> Option<ReplicaId> {
         let view = self.view.get()?;
         let able = |replica: &ReplicaId| {
@@ -252,7 +218,7 @@ async fn membership(
     if voters.is_empty() {
         return Ok(());
     }
-    // Added for a node that came back empty once more before it had a vote.
+    // These were added for a node that came back empty once more before they had a vote.
     let stray: Vec<ReplicaId> = status
         .learners
         .iter()
@@ -280,66 +246,8 @@ async fn membership(
     Ok(())
 }
 
-/// Whether a shard needs an entry only to learn the time, by which its samples expire and its series become inactive.
-fn is_behind(shard: &Shard, now_ms: i64) -> bool {
-    if now_ms.saturating_sub(shard.now_ms()) < MAX_IDLE_MS {
-        return false;
-    }
-    let stats = shard.stats();
-    stats.series > 0 || stats.generations > 0 || stats.head_samples > 0
-}
-
-/// The entries that bring a shard's log to the limits and retentions of the cluster; none when it has them.
-/// `stamp` is the time of the log, asked for when one is needed.
-pub fn missing_limits<E>(
-    shard: &Shard,
-    view: &View,
-    stamp: impl Fn() -> Result<i64, E>,
-) -> Result<Vec<Bytes>, E> {
-    let mut entries = Vec::new();
-    let wanted = storage_limits(view);
-    let is_newer = |limits: Limits| {
-        view.tenants.is_before(limits.quota_epoch) || (limits.active_series && !wanted.active_series)
-    };
-    // An earlier leader knew more than this node does.
-    if shard.limits().is_some_and(is_newer) {
-        return Ok(entries);
-    }
-    if shard.limits() != Some(wanted) {
-        // Apply takes an entry's time before its limits, and below `level::ACTIVE_SERIES` the retention cut never goes
-        // back. So the first limits are dated back: else the default retention would rule out older samples for ever.
-        let back_ms = match shard.limits() {
-            None => wanted.retention_ms.saturating_sub(Limits::default().retention_ms),
-            Some(_) => 0,
-        };
-        entries.push(encode_limits_entry(
-            stamp()?.saturating_sub_unsigned(back_ms).max(0),
-            &wanted,
-        ));
-    }
-    if !shard.has_retentions(&view.retentions) {
-        entries.push(encode_retentions_entry(stamp()?, &view.retentions));
-    }
-    Ok(entries)
-}
-
-/// What shards have to know of the limits.
-fn storage_limits(view: &View) -> Limits {
-    let limits = &view.limits;
-    Limits {
-        ooo_window_ms: limits.ooo_window_ms,
-        retention_ms: limits.retention_ms,
-        max_ahead_ms: limits.max_ahead_ms,
-        max_series_per_shard: limits.max_series_per_shard,
-        max_exemplars_per_shard: limits.max_exemplars_per_shard,
-        max_metadata_per_shard: limits.max_metadata_per_shard,
-        quota_epoch: view.quota_epoch(),
-        active_series: view.level >= crate::level::ACTIVE_SERIES,
-    }
-}
-
 async fn transfer(group: &Group, to: ReplicaId) -> bool {
-    // A group whose disk hangs may not even take the wish.
+    // A group whose disk hangs may not even accept the request.
     let transfer = tokio::time::timeout(2 * TRANSFER_TIMEOUT, group.transfer_leader(to, TRANSFER_TIMEOUT));
     let Ok(transferred) = transfer.await else {
         return false;

@@ -32,13 +32,13 @@ pub struct View {
     pub nodes: BTreeMap<u64, NodeInfo>,
     /// What is stored and refused.
     pub limits: ClusterLimits,
-    /// What tenants have of their own.
+    /// The limits and quotas of single tenants.
     pub tenants: Tenants,
-    /// Of tenants that keep samples for a shorter time than all.
+    /// The retentions of tenants that keep samples for a shorter time than all.
     pub retentions: TenantRetentions,
     /// The formats that this node may write, see [`level`](crate::level).
     pub level: u32,
-    /// Who may do what.
+    /// Tokens, users and the audit log.
     pub access: Arc<Access>,
     /// What is scraped.
     pub scraping: Arc<ScrapeTexts>,
@@ -105,7 +105,7 @@ impl CurrentView {
         self.view.load_full()
     }
 
-    /// The view, or what clients are told until there is one.
+    /// The view, or the error for clients until there is one.
     pub fn known(&self) -> Result<Arc<View>, ApiError> {
         let forming = || ApiError::new(ErrorCode::Starting, "the cluster is still forming; retry");
         self.get().ok_or_else(forming)

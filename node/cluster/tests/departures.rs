@@ -11,11 +11,14 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt as _, StreamExt as _};
-use quorate_api::Readiness;
+use quorate_api::{Readiness, SystemClock};
+use quorate_cluster::groups::{GroupHost, Replicas};
 use quorate_cluster::meta::{
     self, Cluster, ClusterLimits, GroupInfo, META_GROUP, MetaState, NodeInfo, ReplicaInfo, Tenants,
 };
-use quorate_cluster::{CurrentView, Db, Peers, Supervisor, SupervisorParts, open_meta};
+use quorate_cluster::{
+    CurrentView, Db, Gate, MetaKind, Peers, ShardKind, Supervisor, SupervisorParts, open_meta,
+};
 use quorate_raft_log::{
     GroupConfig, GroupId, Hooks, LogKey, LogOptions, Network, NetworkError, ReplicaId, RocksDevice, Target,
 };
@@ -152,6 +155,7 @@ struct Node {
     log: RaftLog,
     store: Arc<Store>,
     shards: Arc<Shards>,
+    replicas: Arc<Replicas>,
     view: Arc<CurrentView>,
     states: watch::Sender<Arc<MetaState>>,
     supervisor: JoinHandle<()>,
@@ -178,10 +182,6 @@ impl Node {
             quorate_raft_log::RaftLog::open(device, network.clone(), LogOptions::default(), Hooks::default());
         let log = Arc::new(opened.unwrap());
         network.0.set(Arc::downgrade(&log)).unwrap();
-        let config = GroupConfig::default();
-        let unseen = watch::channel(Arc::default()).0;
-        let founders = [(1, meta)];
-        let meta_replica = open_meta(&log, db.clone(), meta, &founders, 1, unseen, config.clone());
         let own = NodeInfo {
             id: 1,
             grpc: "127.0.0.1:1".into(),
@@ -190,16 +190,30 @@ impl Node {
             weight: 1.0,
         };
         let (shards, view) = (Arc::<Shards>::default(), Arc::<CurrentView>::default());
-        let supervisor = Supervisor::new(SupervisorParts {
+        let meta_kind = MetaKind {
+            db: db.clone(),
             log: log.clone(),
+            states: watch::Sender::default(),
+        };
+        let shard_kind = ShardKind {
             store: store.clone(),
+            log: log.clone(),
             shards: shards.clone(),
-            others: Arc::default(),
-            peers: Peers::new(1, [own.clone()]),
             view: view.clone(),
+            gate: Arc::new(Gate::new(Arc::new(SystemClock))),
+        };
+        let replicas = Arc::new(Replicas::new(vec![Arc::new(meta_kind), Arc::new(shard_kind)]));
+        let host = GroupHost {
+            log: log.clone(),
+            replicas: replicas.clone(),
+            view: view.clone(),
+            config: GroupConfig::default(),
+        };
+        let supervisor = Supervisor::new(SupervisorParts {
+            meta: open_meta(&host, meta, &[(1, meta)], 1).await.unwrap(),
+            host,
+            peers: Peers::new(1, [own.clone()]),
             readiness: Arc::new(Readiness::default()),
-            meta: meta_replica.await.unwrap(),
-            group_config: config,
         });
         let cluster = Some(cluster(&own, meta, founder));
         let (states, seen) = watch::channel(Arc::new(MetaState { cluster }));
@@ -209,6 +223,7 @@ impl Node {
             log,
             store,
             shards,
+            replicas,
             view,
             states,
             supervisor: tokio::spawn(supervisor.run(seen, CancellationToken::new())),
@@ -273,7 +288,7 @@ impl Node {
         let _ = self.supervisor.await;
         self.log.shutdown().await;
         let db = self.db;
-        drop((self.log, self.store, self.shards));
+        drop((self.log, self.store, self.shards, self.replicas));
         until("the database to be let go", || Arc::strong_count(&db) == 1).await;
     }
 }
@@ -316,7 +331,7 @@ async fn a_replica_is_erased_when_its_group_goes_on_without_it() {
     );
 
     drop(reader);
-    node.look_until("erased", || node.shards.erased() == 1).await;
+    node.look_until("erased", || node.replicas.erased() == 1).await;
     assert_eq!(node.stored().await, [key(1_001)]);
     node.close().await;
 }
@@ -334,7 +349,7 @@ async fn a_restart_goes_on_where_a_replica_was_leaving() {
     node.close().await;
 
     let node = Node::open(dir.path(), 1_001).await;
-    node.look_until("erased", || node.shards.erased() == 1).await;
+    node.look_until("erased", || node.replicas.erased() == 1).await;
     assert_eq!(node.stored().await, [key(1_001)]);
     drop(node.leader(1_001).await);
     node.close().await;
@@ -349,7 +364,8 @@ async fn what_a_node_had_before_it_came_back_empty_is_erased() {
     node.close().await;
 
     let node = Node::open_as(dir.path(), 900, 1_000, 1_000).await;
-    node.look_until("both erased", || node.shards.erased() == 2).await;
+    node.look_until("both erased", || node.replicas.erased() == 2)
+        .await;
     assert_eq!(node.stored().await, [key(1_000)]);
     let replicas = node.log.stored_replicas().await.unwrap();
     assert_eq!(

@@ -11,12 +11,11 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use parking_lot::RwLock;
 use quorate_api::next_round;
+use quorate_cluster::groups::ReadIndexes;
 use quorate_replica::Shards;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
-
-use super::index::ReadIndexes;
 
 /// How often the leaders are asked.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

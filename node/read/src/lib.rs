@@ -7,7 +7,6 @@ mod cache;
 mod columns;
 mod extras;
 mod freshness;
-mod index;
 mod local;
 mod memory;
 mod parts;
@@ -24,7 +23,6 @@ mod source;
 
 pub use by_message::{evaluate_part, read_by_message};
 pub use freshness::Freshness;
-pub use index::ReadIndexes;
 pub use local::LocalCursor;
 pub use memory::QueryMemory;
 pub use queries::{Queries, QueryLimits};

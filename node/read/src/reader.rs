@@ -7,6 +7,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use quorate_api::{ApiError, ShardRead};
+use quorate_cluster::groups::ReadIndexes;
 use quorate_cluster::{CurrentView, Peers, View};
 use quorate_proto::ErrorCode;
 use quorate_query::part::PartAnswer;
@@ -19,7 +20,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::extras::{ExtrasQuery, FoundExtras};
 use super::freshness::Freshness;
-use super::index::ReadIndexes;
 use super::local::{self, LocalCursor, Selection};
 use super::memory::{Purpose, QueryMemory};
 use super::parts::{self, Part, ReplicaSource};

@@ -8,10 +8,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use quorate_api::{ApiError, ReadLevel, ReadReport, ShardRead};
+use quorate_cluster::groups::ReadIndexes;
 use quorate_proto::ErrorCode;
 use quorate_series::{Matcher, Needs};
-
-use super::index::ReadIndexes;
 
 /// How long leaders may take for read indexes when it is known that not all of them can answer.
 const READ_INDEX_AGAIN: Duration = Duration::from_secs(1);

@@ -22,7 +22,7 @@ struct Progress {
     error: Option<CleaningError>,
 }
 
-/// Between those who ask and the task that merges.
+/// Connects the callers with the compaction task.
 #[derive(Debug, Default)]
 pub(crate) struct Cleanings {
     progress: watch::Sender<Progress>,

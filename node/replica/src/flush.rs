@@ -1,6 +1,7 @@
 //! The steps of a flush and of a merge: rows that nothing refers to, one synced row that switches to them, and
 //! then the log that they made superfluous is purged.
 
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -68,24 +69,34 @@ async fn make_durable<R: AsyncRuntime>(
     Ok(Some(index))
 }
 
-/// Flushes a replica and purges its log. A failure at the disk ends the process: the log alone would grow
-/// without bound.
-pub async fn flush_and_purge(replica: &ShardReplica, log: &RaftLog) {
+/// Flushes a replica and purges its log.
+pub(crate) async fn flush_and_purge(replica: &ShardReplica, log: &RaftLog) {
+    purge_after_flush(replica.group(), flush_replica(replica, log).await).await;
+}
+
+/// Does [`flush`] for a replica on this node, and takes what was flushed off its count of unflushed bytes.
+pub async fn flush_replica(replica: &ShardReplica, log: &RaftLog) -> Result<Option<u64>, StorageError> {
     // What is applied from here on may be in the flush already; counting it again only makes the next
     // flush come a little early.
     let flushing = replica.unflushed_bytes();
-    match flush(replica.storage(), log, |_| {}).await {
-        Ok(Some(index)) => {
-            replica.flushed(flushing);
-            crash_point!("purge_before");
-            purge(replica.group(), index.saturating_sub(KEEP_ENTRIES)).await;
-        }
-        Ok(None) => {}
-        Err(e) => {
-            // Not a panic with a backtrace: the cause is the disk, and it is named.
-            tracing::error!(shard = replica.id(), error = %e, "a flush failed; stopping so that nothing is lost");
-            std::process::abort();
-        }
+    let index = flush(replica.storage(), log, |_| {}).await?;
+    if index.is_some() {
+        replica.flushed(flushing);
+        crash_point!("purge_before");
+    }
+    Ok(index)
+}
+
+/// Ends the flush of a group of any kind: purges its log up to [`KEEP_ENTRIES`] before the index that became durable.
+/// A flush that failed ends the process, because the log alone would grow without bound.
+pub async fn purge_after_flush(group: &Group, flushed: Result<Option<u64>, impl Display>) {
+    let index = flushed.unwrap_or_else(|error| {
+        // Not a panic with a backtrace: the cause is the disk, and it is named.
+        tracing::error!(group = group.group(), %error, "a flush failed; stopping so that nothing is lost");
+        std::process::abort()
+    });
+    if let Some(index) = index {
+        purge(group, index.saturating_sub(KEEP_ENTRIES)).await;
     }
 }
 
@@ -109,7 +120,7 @@ pub(crate) async fn purge_flushed(replica: &ShardReplica) {
 /// The index up to which the group is going to purge.
 async fn purge(group: &Group, upto: u64) -> Option<u64> {
     group.purge(upto).await.unwrap_or_else(|e| {
-        tracing::warn!(shard = group.group(), error = %e, "the log was not purged; the next flush tries again");
+        tracing::warn!(group = group.group(), error = %e, "the log was not purged; the next flush tries again");
         None
     })
 }

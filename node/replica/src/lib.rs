@@ -1,9 +1,9 @@
 //! One replica of a shard: storage as the state machine of a Raft group, and what keeps both small: flushes,
-//! merges and purges; and its end. The simulation runs the same code.
+//! merges and purges. The simulation runs the same code.
 
 mod cleanings;
-mod erase;
 mod flush;
+mod log;
 mod machine;
 mod merge;
 mod outcome;
@@ -12,19 +12,12 @@ mod rounds;
 mod schedule;
 mod shards;
 
-use std::sync::Arc;
-
 pub use cleanings::CleaningError;
-pub use erase::erase;
-pub use flush::{KEEP_ENTRIES, flush, flush_and_purge, swap};
+pub use flush::{KEEP_ENTRIES, flush, flush_replica, purge_after_flush, swap};
+pub use log::{Group, RaftLog};
 pub use machine::{Observer, ShardMachine, Unflushed};
 pub use merge::{CompactionStats, LogSpace};
 pub use outcome::{decode_outcome, encode_outcome};
 pub use rounds::MAX_TOMBSTONE_BYTES;
 pub use schedule::{FlushPolicy, run_flushes};
 pub use shards::{ShardReplica, Shards};
-
-/// The log of all groups of a node.
-pub type RaftLog = Arc<quorate_raft_log::RaftLog>;
-/// One replica of one group.
-pub type Group = quorate_raft_log::Group;

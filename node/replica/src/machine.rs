@@ -12,12 +12,12 @@ use quorate_storage::{ApplyOutcome, Shard, ShardSnapshot, SnapshotInstall, Stora
 
 use super::encode_outcome;
 
-/// Is told what a state machine does. A node counts bytes by it, the simulation compares replicas.
+/// Is notified of what a state machine does. A node uses it to count bytes, and the simulation to compare replicas.
 pub trait Observer: Send + Sync + 'static {
     /// An entry was applied.
     fn applied(&self, position: LogPosition, entry: &Payload<'_>, outcome: &ApplyOutcome) -> io::Result<()>;
 
-    /// A snapshot begins to come in.
+    /// The transfer of a snapshot has begun.
     fn install_begins(&self) {}
 
     /// The shard switched to a snapshot's state, which is durable.
@@ -25,7 +25,7 @@ pub trait Observer: Send + Sync + 'static {
         Ok(())
     }
 
-    /// The snapshot is in, or given up.
+    /// The snapshot is installed or abandoned.
     fn install_ends(&self) {}
 }
 
@@ -142,7 +142,7 @@ impl SnapshotReader for Chunks {
 }
 
 struct Install<O: Observer> {
-    /// Taken by the end.
+    /// `None` once the installation is finished.
     inner: Option<SnapshotInstall>,
     observer: Arc<O>,
 }

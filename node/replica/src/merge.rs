@@ -1,4 +1,4 @@
-//! Merging of flushed generations, and rewriting them without deleted samples: one shard at a time, at a bounded rate,
+//! Compaction: merging of flushed generations, and rewriting them without deleted samples: one shard at a time, at a bounded rate,
 //! beside everything else.
 
 use std::io;
@@ -16,7 +16,7 @@ use super::pace::Throttle;
 use super::rounds::{Backlog, Rounds, Step, is_pressing};
 use super::{RaftLog, ShardReplica, Shards};
 
-/// A flush takes the deleted ones of a quarter of a million series out of the index. A round has at most this many for a
+/// A flush removes up to a quarter of a million deleted series from the index. A round has at most this many flushes for a
 /// replica, so that it ends while deletions keep coming.
 const INDEX_FLUSHES_MAX: u32 = 1_000;
 
@@ -72,7 +72,7 @@ type Outcome = Result<Option<(Arc<ShardReplica>, MergedGeneration)>, String>;
 /// Work on a thread that may block.
 struct Job {
     handle: JoinHandle<Outcome>,
-    /// There once it has ended.
+    /// Set once the job has ended.
     outcome: Option<Outcome>,
     /// `None` for an ordinary merge.
     step: Option<Step>,
@@ -136,7 +136,7 @@ impl Merges {
         }
     }
 
-    /// Takes up the result of a job that is done, and begins the next. The caller does not flush
+    /// Applies the result of a job that is done, and begins the next. The caller does not flush
     /// meanwhile: a shard takes one change at a time.
     pub(crate) async fn step(&mut self, all: &[Arc<ShardReplica>]) {
         let request = self.shards.cleanings.waiting();
@@ -165,7 +165,7 @@ impl Merges {
 
     fn begin_round(&mut self, all: &[Arc<ShardReplica>]) {
         let request = self.shards.cleanings.waiting();
-        if request.is_some() && !self.rounds.is_asked_for() {
+        if request.is_some() && !self.rounds.is_requested() {
             let replicas = all.iter().map(|replica| replica.replica());
             self.rounds.begin(replicas, request, Instant::now());
         } else if self.rounds.current.is_none() {
@@ -183,7 +183,7 @@ impl Merges {
         }
     }
 
-    /// Whether one was due.
+    /// Returns whether one was due.
     fn begin_ordinary(&mut self, all: &[Arc<ShardReplica>]) -> bool {
         let (behind, ahead): (Vec<_>, Vec<_>) = all.iter().partition(|replica| replica.id() > self.last);
         let mut turns = behind.into_iter().chain(ahead);
@@ -298,7 +298,7 @@ impl Merges {
         });
     }
 
-    /// Whether the job went well.
+    /// Returns whether the job succeeded.
     async fn take_up(&mut self, job: Job) -> bool {
         match job.outcome {
             Some(Ok(Some((replica, merged)))) => {
@@ -321,7 +321,7 @@ impl Merges {
         }
     }
 
-    /// Whether it took effect.
+    /// Returns whether it took effect.
     async fn put_in_place(&self, replica: &ShardReplica, merged: MergedGeneration) -> bool {
         if merged.needs_flush() {
             flush_and_purge(replica, &self.log).await;
@@ -341,7 +341,7 @@ impl Merges {
         took_effect
     }
 
-    /// Waits until nothing is merged any more. What was merged last and not taken up is given up.
+    /// Waits until nothing is merged any more. A result that is not applied yet is discarded.
     pub(crate) async fn finish(&mut self) {
         self.shards
             .cleanings

@@ -12,7 +12,7 @@ const AHEAD: Duration = Duration::from_millis(20);
 /// While it waits, it looks this often whether it still has to.
 const WAIT_STEP: Duration = Duration::from_millis(100);
 
-/// What all merges of a node obey.
+/// The rate limit for all merges of a node.
 #[derive(Clone)]
 pub(crate) struct Throttle {
     /// Encoded bytes read in a second at most.
@@ -30,7 +30,7 @@ impl Throttle {
         }
     }
 
-    /// Lets merges run at full speed, or no longer. This holds for one that is running too.
+    /// Sets whether merges run at full speed. This holds for one that is running too.
     pub(crate) fn lift(&self, is_lifted: bool) {
         self.is_lifted.store(is_lifted, Ordering::Relaxed);
     }
@@ -39,7 +39,7 @@ impl Throttle {
         self.stop.is_cancelled()
     }
 
-    /// For a merge that begins now.
+    /// The pace of a merge that begins now.
     pub(crate) fn pace(&self) -> Pace {
         Pace {
             started: Instant::now(),

@@ -14,7 +14,7 @@ pub const MAX_TOMBSTONE_BYTES: u64 = 32 << 20;
 /// From here on rounds are not throttled, so that deletions seldom have to wait.
 const UNTHROTTLED_BYTES: u64 = MAX_TOMBSTONE_BYTES / 2;
 /// From here on one round follows the other.
-const RESTLESS_BYTES: u64 = MAX_TOMBSTONE_BYTES / 16;
+const CONTINUOUS_BYTES: u64 = MAX_TOMBSTONE_BYTES / 16;
 /// A round waits this long for further deletions.
 const GATHER: Duration = Duration::from_secs(5);
 /// The pause after a round is this many times as long as the round, at least [`LEAST_PAUSE`], and at most the
@@ -88,8 +88,8 @@ impl Rounds {
         }
     }
 
-    /// Whether the current round is one that somebody asked for.
-    pub(crate) fn is_asked_for(&self) -> bool {
+    /// Whether the current round was requested by an operator.
+    pub(crate) fn is_requested(&self) -> bool {
         self.current.as_ref().is_some_and(|round| round.request.is_some())
     }
 
@@ -124,9 +124,9 @@ impl Rounds {
             .ended
             .is_none_or(|(at, pause)| now.duration_since(at) >= pause);
         // What has failed would fail again at once.
-        let is_restless =
-            !self.has_failed && waiting().any(|backlog| backlog.tombstone_bytes >= RESTLESS_BYTES);
-        if is_restless || (has_gathered && has_paused) {
+        let is_continuous =
+            !self.has_failed && waiting().any(|backlog| backlog.tombstone_bytes >= CONTINUOUS_BYTES);
+        if is_continuous || (has_gathered && has_paused) {
             self.begin(waiting().map(|backlog| backlog.replica), None, now);
         }
     }
@@ -150,7 +150,7 @@ impl Rounds {
     /// has gone. It costs a rewrite of all its labels, and a snapshot for a replica that is away.
     pub(crate) fn compacts(&mut self, replica: ReplicaId, bytes: u64) -> bool {
         let fullest = self.fullest.get(&replica).copied().unwrap_or_default();
-        let compacts = self.is_asked_for() || bytes < fullest - fullest / 4;
+        let compacts = self.is_requested() || bytes < fullest - fullest / 4;
         if compacts {
             self.fullest.remove(&replica);
         }
@@ -165,7 +165,7 @@ mod tests {
     const INTERVAL: Duration = Duration::from_secs(900);
 
     /// The seconds of an hour at which rounds begin, if tombstones wait all the time and each round takes so long.
-    fn beginnings(tombstone_bytes: u64, round_s: u64, fails: bool) -> Vec<u64> {
+    fn start_times(tombstone_bytes: u64, round_s: u64, fails: bool) -> Vec<u64> {
         let (mut rounds, start) = (Rounds::new(INTERVAL), Instant::now());
         let at = |second| start + Duration::from_secs(second);
         let backlog = Backlog {
@@ -189,15 +189,15 @@ mod tests {
 
     #[test]
     fn a_stream_of_deletions_leaves_pauses_between_rounds() {
-        assert_eq!(beginnings(200, 1, false)[..3], [5, 36, 67]);
-        assert_eq!(beginnings(200, 20, false)[..3], [5, 225, 445]);
-        assert_eq!(beginnings(200, 600, false), [5, 1505, 3005]);
+        assert_eq!(start_times(200, 1, false)[..3], [5, 36, 67]);
+        assert_eq!(start_times(200, 20, false)[..3], [5, 225, 445]);
+        assert_eq!(start_times(200, 600, false), [5, 1505, 3005]);
     }
 
     #[test]
     fn many_tombstones_leave_none_unless_the_round_has_failed() {
-        assert_eq!(beginnings(RESTLESS_BYTES, 20, false)[..3], [0, 21, 42]);
-        assert_eq!(beginnings(RESTLESS_BYTES, 20, true)[..3], [0, 220, 440]);
+        assert_eq!(start_times(CONTINUOUS_BYTES, 20, false)[..3], [0, 21, 42]);
+        assert_eq!(start_times(CONTINUOUS_BYTES, 20, true)[..3], [0, 220, 440]);
     }
 
     #[test]

@@ -8,7 +8,6 @@ use parking_lot::RwLock;
 use quorate_raft_log::{GroupStatus, ReplicaId};
 use quorate_storage::Shard;
 use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 
 use super::cleanings::{CleaningError, Cleanings};
 use super::{Group, Unflushed};
@@ -22,7 +21,6 @@ pub struct ShardReplica {
     group: Group,
     unflushed: Arc<Unflushed>,
     reads: AtomicU64,
-    closed: CancellationToken,
 }
 
 impl ShardReplica {
@@ -42,7 +40,6 @@ impl ShardReplica {
             group,
             unflushed,
             reads: AtomicU64::new(0),
-            closed: CancellationToken::new(),
         })
     }
 
@@ -55,17 +52,12 @@ impl ShardReplica {
         self.unflushed.flushed(bytes);
     }
 
-    /// Waits until this replica is taken out of its table.
-    pub async fn closed(&self) {
-        self.closed.cancelled().await;
-    }
-
     /// Selections that this replica answered.
     pub fn reads(&self) -> u64 {
         self.reads.load(Ordering::Relaxed)
     }
 
-    /// Notes one of them.
+    /// Counts a selection.
     pub fn count_read(&self) {
         self.reads.fetch_add(1, Ordering::Relaxed);
     }
@@ -90,25 +82,9 @@ impl ShardReplica {
         &self.group
     }
 
-    /// The replica that leads, as far as this one knows. Asked for every part of every write, so it reads
-    /// the watched status, which is a few milliseconds old, instead of making a new one.
-    pub fn leader(&self) -> Option<ReplicaId> {
-        self.status.borrow().leader
-    }
-
     /// Whether this replica leads, as far as it knows.
     pub fn leads(&self) -> bool {
-        self.leader() == Some(self.replica)
-    }
-
-    /// Waits until another replica than `than` leads, as far as this one knows. Never returns when the
-    /// group is closed first.
-    pub async fn led_by_another(&self, than: ReplicaId) {
-        let mut status = self.status.clone();
-        let moved = |s: &GroupStatus| s.leader.is_some_and(|leader| leader != than);
-        if status.wait_for(moved).await.is_err() {
-            std::future::pending().await
-        }
+        self.status.borrow().leader == Some(self.replica)
     }
 }
 
@@ -119,7 +95,6 @@ impl ShardReplica {
 #[derive(Default)]
 pub struct Shards {
     open: RwLock<BTreeMap<(u32, ReplicaId), Arc<ShardReplica>>>,
-    erased: AtomicU64,
     pub(crate) cleanings: Cleanings,
 }
 
@@ -131,9 +106,8 @@ impl Shards {
     }
 
     /// Takes a replica out.
-    pub fn remove(&self, shard: u32, replica: ReplicaId) -> Option<Arc<ShardReplica>> {
-        let removed = self.open.write().remove(&(shard, replica));
-        removed.inspect(|replica| replica.closed.cancel())
+    pub fn remove(&self, shard: u32, replica: ReplicaId) {
+        self.open.write().remove(&(shard, replica));
     }
 
     /// The local replica of a shard.
@@ -159,15 +133,5 @@ impl Shards {
     /// The work goes on if the caller gives up.
     pub async fn clean(&self) -> Result<(), CleaningError> {
         self.cleanings.ask().await
-    }
-
-    /// Replicas that left this node and were erased since it started.
-    pub fn erased(&self) -> u64 {
-        self.erased.load(Ordering::Relaxed)
-    }
-
-    /// Notes one of them.
-    pub fn count_erased(&self) {
-        self.erased.fetch_add(1, Ordering::Relaxed);
     }
 }

@@ -22,7 +22,7 @@ use quorate_query::value::{Value, VectorSample};
 use quorate_series::Labels;
 use tokio::runtime::Handle;
 
-use crate::ground::{Recorder, Sample};
+use crate::backend::{Recorder, Sample};
 use crate::plan::{Planned, plan};
 use crate::record::{AlertSeries, Problem, is_lack_of_room, write_each};
 use crate::room::{Reservation, Room};

@@ -8,11 +8,11 @@ use quorate_alerting::notify::{Alert, Notifications, NotifyConfig, Verdict};
 use quorate_api::{
     ApiError, LoadedGroup, LoadedRule, RulerRequest, RulerResponse, Tested, ToldAlert, off_worker,
 };
+use quorate_cluster::table::Table;
 use quorate_proto::ErrorCode;
 use quorate_series::Labels;
 
 use crate::rows::{self, Kind};
-use crate::table::Table;
 use crate::tenant::Tenant;
 use crate::{Ruler, send};
 

@@ -27,7 +27,7 @@ pub(crate) async fn once(
         timeout,
         now_ms: watch.clock.now_ms(),
     };
-    let outcome = watch.post.attempt(attempt).await;
+    let outcome = watch.notifier.attempt(attempt).await;
     watch
         .metrics
         .attempt(integration.kind(), outcome.verdict == Verdict::Delivered);

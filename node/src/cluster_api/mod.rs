@@ -16,8 +16,8 @@ use quorate_api::{
     ApiError, Cardinality, Change, ClusterApi, ClusterStatus, GroupChecksum, GroupStatus, HeadStats,
     LimitChanges, LimitsInForce, NodeStatus, Overview, ReplicaStatus,
 };
-use quorate_cluster::meta::RULES_GROUP;
-use quorate_cluster::{CurrentView, Leaders, LevelKeeper, Peers, Reconciler, View, level};
+use quorate_cluster::groups::Replicas;
+use quorate_cluster::{CurrentView, Leaders, LevelKeeper, Peers, View, level};
 use quorate_proto::ErrorCode;
 use quorate_replica::{Group, Shards};
 use quorate_storage::{Shard, StorageError};
@@ -38,7 +38,7 @@ pub(crate) struct Administration {
     pub view: Arc<CurrentView>,
     pub shards: Arc<Shards>,
     pub leaders: Arc<Leaders>,
-    pub reconciler: Arc<Reconciler>,
+    pub replicas: Arc<Replicas>,
     pub commands: Arc<ShardCommands>,
     pub level: Arc<LevelKeeper>,
     pub reports: Arc<Reports>,
@@ -49,7 +49,7 @@ pub(crate) struct Administration {
 impl Administration {
     /// This node's replica of a group.
     fn local_group(&self, group: u32) -> Option<Group> {
-        self.reconciler.groups().into_iter().find(|g| g.group() == group)
+        self.replicas.get(group).map(|replica| replica.group().clone())
     }
 
     fn group_status(&self, view: &View, id: u32) -> GroupStatus {
@@ -145,8 +145,10 @@ impl ClusterApi for Administration {
             zone: info.zone,
             weight: info.weight,
         });
-        // Programs take every group but the first for a shard.
-        let groups = view.groups.keys().filter(|group| **group != RULES_GROUP);
+        let groups = view
+            .groups
+            .keys()
+            .filter(|group| self.replicas.is_in_status(**group));
         let groups = groups.map(|group| self.group_status(&view, *group));
         Ok(ClusterStatus {
             cluster_id: view.cluster_id.clone(),

@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use quorate_api::{NodeReport, ReplicaReport};
+use quorate_cluster::groups::Replicas;
 use quorate_cluster::memory::MemoryBudget;
-use quorate_cluster::meta::RULES_GROUP;
-use quorate_cluster::{CurrentView, Gate, Peers, Purpose, Reconciler};
+use quorate_cluster::{CurrentView, Gate, Peers, Purpose};
 use quorate_proto::internal::{self, ReportRequest, ReportResponse};
 use quorate_replica::{Group, Shards};
 use rustix::time::{ClockId, clock_gettime};
@@ -29,7 +29,7 @@ pub(crate) struct Reports {
     pub peers: Arc<Peers>,
     pub view: Arc<CurrentView>,
     pub shards: Arc<Shards>,
-    pub reconciler: Arc<Reconciler>,
+    pub replicas: Arc<Replicas>,
     pub gate: Arc<Gate>,
     pub memory: Arc<MemoryBudget>,
     pub data_dir: PathBuf,
@@ -48,12 +48,12 @@ impl Reports {
                 stat.f_bavail.saturating_mul(stat.f_frsize),
                 stat.f_blocks.saturating_mul(stat.f_frsize),
             ),
-            // The disk watch logs why.
+            // The disk monitor logs why.
             Err(_) => (0, 0),
         };
         let cpu = clock_gettime(ClockId::ProcessCPUTime);
-        let replicas = self.reconciler.groups();
-        let replicas = replicas.iter().filter(|group| group.group() != RULES_GROUP);
+        let replicas = self.replicas.with_successors();
+        let replicas = replicas.iter().filter(|replica| replica.spec().is_in_status);
         NodeReport {
             waits_for: (self.pending)(),
             cpu_seconds: cpu.tv_sec as f64 + cpu.tv_nsec as f64 / 1e9,
@@ -63,7 +63,7 @@ impl Reports {
             disk_bytes,
             disk_reserve_bytes: self.disk_reserve_bytes,
             clock_skew_ms: self.gate.skew_ms(),
-            replicas: replicas.map(|group| self.replica(group)).collect(),
+            replicas: replicas.map(|replica| self.replica(replica.group())).collect(),
         }
     }
 

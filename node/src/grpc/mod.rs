@@ -1,61 +1,24 @@
 //! The gRPC services: the public ones beside those for peers.
 
+mod cells;
 #[cfg(test)]
 mod formation_tests;
 #[cfg(test)]
 mod guard_tests;
 mod peer;
 
-use std::sync::{Arc, OnceLock};
-
 use anyhow::Context as _;
-use quorate_access::{AccessControl, GrpcPort};
-use quorate_api::Clock;
-use quorate_cluster::{Binding, Gate, MAX_MESSAGE_BYTES, Peers};
-use quorate_grpc::Frontend;
+use quorate_access::GrpcPort;
+use quorate_cluster::MAX_MESSAGE_BYTES;
+use quorate_proto::FILE_DESCRIPTOR_SET;
 use quorate_proto::internal::peer_server::PeerServer;
-use quorate_proto::{ErrorCode, FILE_DESCRIPTOR_SET, status};
-use quorate_replica::RaftLog;
 use quorate_transport::RaftService;
 use tokio_util::sync::CancellationToken;
-use tonic::Status;
 use tonic::codec::CompressionEncoding::Gzip;
 use tonic::service::Routes;
 
-pub use peer::ForPeers;
+pub use cells::{Cells, ForPeers};
 pub(crate) use quorate_transport::connect;
-
-/// What the services share; the cells fill while the node starts.
-#[derive(Clone)]
-pub struct Cells {
-    /// Nodes, and who calls.
-    pub peers: Arc<Peers>,
-    /// What this node is bound to.
-    pub binding: Arc<Binding>,
-    /// Wall clock.
-    pub clock: Arc<dyn Clock>,
-    /// Filled when the log is open.
-    pub log: Arc<OnceLock<RaftLog>>,
-    /// Filled when the node is up.
-    pub node: Arc<OnceLock<Arc<ForPeers>>>,
-    /// The public services.
-    pub public: Frontend,
-    /// Whether this node may take writes, and entries of its peers.
-    pub gate: Arc<Gate>,
-    /// Who may call the public services.
-    pub access: Arc<AccessControl>,
-    /// How the node's HTTP port is reached.
-    pub(crate) http_scheme: &'static str,
-}
-
-impl Cells {
-    fn node(&self) -> Result<Arc<ForPeers>, Status> {
-        self.node
-            .get()
-            .cloned()
-            .ok_or_else(|| status(ErrorCode::Starting, "this node is still starting; retry"))
-    }
-}
 
 /// Serves every service on `port` until cancelled.
 pub async fn serve(port: GrpcPort, cells: Cells, stop: CancellationToken) -> anyhow::Result<()> {

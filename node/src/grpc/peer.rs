@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::Stream;
 use quorate_cluster::meta::{META_GROUP, decode_command};
-use quorate_cluster::{CurrentView, Leaders, MetaReplica, propose_error};
+use quorate_cluster::propose_error;
 use quorate_proto::internal::peer_server::Peer;
 use quorate_proto::internal::{
     CleanTombstonesRequest, CleanTombstonesResponse, DeleteExpiredRequest, DeleteExpiredResponse,
@@ -18,33 +18,18 @@ use quorate_proto::internal::{
     WatchCallRequest, WatchCallResponse,
 };
 use quorate_proto::{ErrorCode, status};
-use quorate_read::{Reader, serve_changes, serve_extras, serve_part, serve_shard};
-use quorate_ruler::Ruler;
-use quorate_write::{Batchers, ShardCommands, serve_forwards};
+use quorate_read::{serve_changes, serve_extras, serve_part, serve_shard};
+use quorate_write::serve_forwards;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::Cells;
-use crate::cluster_api::{Reports, own_refusals, sent};
-use crate::scraping::Scraping;
+use super::cells::{Cells, ForPeers};
+use crate::cluster_api::{own_refusals, sent};
 
 /// Messages of a shard read that wait for a slow peer.
 const READ_QUEUE: usize = 4;
-
-/// The parts of a node that answer other nodes.
-pub struct ForPeers {
-    pub(crate) view: Arc<CurrentView>,
-    pub(crate) meta: MetaReplica,
-    pub(crate) leaders: Arc<Leaders>,
-    pub(crate) batchers: Arc<Batchers>,
-    pub(crate) commands: Arc<ShardCommands>,
-    pub(crate) reader: Arc<Reader>,
-    pub(crate) watch: Arc<Ruler>,
-    pub(crate) scraping: Arc<Scraping>,
-    pub(crate) reports: Arc<Reports>,
-}
 
 /// The service.
 pub(super) struct PeerService {
@@ -209,7 +194,7 @@ impl Peer for PeerService {
         request: Request<WatchCallRequest>,
     ) -> Result<Response<WatchCallResponse>, Status> {
         let node = self.node(request.metadata())?;
-        Ok(Response::new(node.watch.serve(request.into_inner()).await))
+        Ok(Response::new(node.groups.serve(request).await))
     }
 
     async fn scraped(&self, request: Request<ScrapedRequest>) -> Result<Response<ScrapedResponse>, Status> {

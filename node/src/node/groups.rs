@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use quorate_cluster as cluster;
+use quorate_cluster::groups::{GroupHost, GroupKind, Replicas};
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::meta::MetaState;
 use quorate_cluster::{
-    Binding, Conflict, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaReplica, Peers, Transport,
+    Binding, Conflict, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaKind, MetaReplica, Peers,
+    ShardKind, Transport,
 };
 use quorate_config::Config;
-use quorate_raft_log::{GroupConfig, Hooks, JournalDevice};
+use quorate_raft_log::{Hooks, JournalDevice};
 use quorate_replica::{RaftLog, Shards};
-use quorate_storage::Store;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -20,17 +21,18 @@ use crate::cluster_api::Audit;
 use crate::server::{Kind, Tasks, until};
 use crate::{database, grpc, settings};
 
-/// The groups of a node, and what they stand on.
+/// The groups of a node, and what they run on.
 pub(super) struct Groups {
     pub memory: Arc<MemoryBudget>,
     pub db: Arc<Db>,
     pub journal: Arc<JournalDevice>,
-    pub store: Arc<Store>,
     pub log: RaftLog,
     pub gate: Arc<Gate>,
     pub peers: Arc<Peers>,
     pub view: Arc<CurrentView>,
     pub meta: MetaReplica,
+    pub host: GroupHost,
+    pub replicas: Arc<Replicas>,
     pub shards: Arc<Shards>,
     pub leaders: Arc<Leaders>,
 }
@@ -70,31 +72,51 @@ impl Groups {
         gate.follow_log(log.stalled());
         gate.follow_memory(memory.clone());
         let shards: Arc<Shards> = Arc::default();
-        let leaders = Leaders::new(
-            shards.clone(),
+        let (states, meta_states) = watch::channel(Arc::new(MetaState::default()));
+        let kinds: Vec<Arc<dyn GroupKind>> = vec![
+            Arc::new(MetaKind {
+                db: db.clone(),
+                log: log.clone(),
+                states,
+            }),
+            Arc::new(ShardKind {
+                store,
+                log: log.clone(),
+                shards: shards.clone(),
+                view: view.clone(),
+                gate: gate.clone(),
+            }),
+            quorate_ruler::group_kind(db.clone()),
+        ];
+        let replicas = Arc::new(Replicas::new(kinds));
+        gate.follow_kinds(&replicas);
+        let leaders = Arc::new(Leaders::new(
+            replicas.clone(),
             view.clone(),
             peers.clone(),
             gate.clone(),
             settings::forward_policy(config),
-        );
-        let leaders = Arc::new(leaders);
-        let (states, meta_states) = watch::channel(Arc::new(MetaState::default()));
-        let group_config = settings::group_config(config);
-        let meta = meta_replica(&log, db.clone(), identity, states, group_config).await?;
-        let reported = cluster::report_leader(meta.group.group(), meta.group.watch(), view.clone());
-        tokio::spawn(reported);
+        ));
+        let host = GroupHost {
+            log: log.clone(),
+            replicas: replicas.clone(),
+            view: view.clone(),
+            config: settings::group_config(config),
+        };
+        let meta = meta_replica(&host, identity).await?;
         let begun = begin_journal(journal.clone(), meta.clone(), meta_states.clone());
         tasks.spawn("journal", Kind::Passing, move |stop| until(stop, begun));
         let groups = Groups {
             memory,
             db,
             journal,
-            store,
             log,
             gate,
             peers,
             view,
             meta,
+            host,
+            replicas,
             shards,
             leaders,
         };
@@ -121,8 +143,8 @@ fn open_log(
 ) -> anyhow::Result<RaftLog> {
     let (hooks, stopped_group) = hooks();
     let cells = cells.clone();
-    tasks.spawn("group watch", Kind::Essential, move |stop| {
-        group_watch(stopped_group, cells, stop)
+    tasks.spawn("group monitor", Kind::Essential, move |stop| {
+        monitor_groups(stopped_group, cells, stop)
     });
     let log =
         quorate_raft_log::RaftLog::open(device, Arc::new(network), settings::log_options(config), hooks)?;
@@ -154,7 +176,7 @@ enum Stopped {
     Contradicted(Conflict),
 }
 
-/// Hooks that abort when the log can't be written, and tell when a replica can't go on.
+/// Hooks that abort when the log can't be written, and report when a replica can't go on.
 fn hooks() -> (Hooks, mpsc::UnboundedReceiver<Stopped>) {
     let (failed, stopped) = mpsc::unbounded_channel();
     let contradicted = failed.clone();
@@ -180,7 +202,7 @@ fn hooks() -> (Hooks, mpsc::UnboundedReceiver<Stopped>) {
 }
 
 /// Fails when a replica can't go on. After an error its memory can't be trusted; a restart reads what is on disk.
-async fn group_watch(
+async fn monitor_groups(
     mut stopped: mpsc::UnboundedReceiver<Stopped>,
     cells: grpc::Cells,
     stop: CancellationToken,
@@ -194,24 +216,9 @@ async fn group_watch(
     }
 }
 
-async fn meta_replica(
-    log: &RaftLog,
-    db: Arc<Db>,
-    identity: &Identity,
-    states: watch::Sender<Arc<MetaState>>,
-    config: GroupConfig,
-) -> anyhow::Result<MetaReplica> {
+async fn meta_replica(host: &GroupHost, identity: &Identity) -> anyhow::Result<MetaReplica> {
     let replica = identity
         .meta_replica
         .with_context(|| format!("the node is bound but has no meta replica. {}", cluster::REJOIN))?;
-    cluster::open_meta(
-        log,
-        db,
-        replica,
-        &identity.meta_replicas,
-        identity.node_id,
-        states,
-        config,
-    )
-    .await
+    Ok(cluster::open_meta(host, replica, &identity.meta_replicas, identity.node_id).await?)
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, Weak};
 
+use quorate_cluster::meta::SHARD_GROUPS;
 use quorate_metrics::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons, TenantMetrics};
 use quorate_raft_log::WriterStats;
 use quorate_replica::Group;
@@ -59,7 +60,9 @@ impl MetricSource for NodeMetrics {
             extras.add(&stats);
             groups.push(metrics);
         }
-        groups.extend(node.watch.group().map(|group| group_metrics(&node, group)));
+        let mut others = node.groups.replicas.all();
+        others.retain(|replica| replica.id() > *SHARD_GROUPS.end());
+        groups.extend(others.iter().map(|replica| group_metrics(&node, replica.group())));
         let log = node.groups.log.stats();
         let buckets = log.sync.buckets.iter().map(|&(bound_us, count)| {
             let bound = if bound_us == u64::MAX {
@@ -92,7 +95,7 @@ impl MetricSource for NodeMetrics {
                     (
                         "quorate_erased_replicas",
                         "Replicas that left this node and were erased from its disk",
-                        node.groups.shards.erased(),
+                        node.groups.replicas.erased(),
                     ),
                     (
                         "quorate_retired_series",

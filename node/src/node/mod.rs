@@ -12,19 +12,18 @@ use futures_util::future::BoxFuture;
 use quorate_api::{Apis, Clock, Readiness, SystemClock};
 use quorate_clean::Cleaner;
 use quorate_cluster as cluster;
-use quorate_cluster::memory::watch_memory;
-use quorate_cluster::meta::RULES_GROUP;
+use quorate_cluster::groups::{FLUSH_INTERVAL, GroupServer, ReadIndexes};
+use quorate_cluster::memory::monitor_memory;
 use quorate_cluster::{
-    Binding, CurrentView, DataDir, Gate, GroupKind, Identity, Leaders, LevelKeeper, MetaReplica, OtherGroups,
-    Peers, Reconciler, Supervisor, SupervisorParts,
+    Binding, CurrentView, DataDir, Gate, Identity, Leaders, LevelKeeper, MetaReplica, Peers, Reconciler,
+    Supervisor, SupervisorParts,
 };
 use quorate_config::Config;
 use quorate_grpc::{Frontend, PublicGate};
 use quorate_metrics::Metrics;
 use quorate_pushgateway::Pushgateway;
-use quorate_raft_log::GroupConfig;
-use quorate_read::{Freshness, Queries, ReadIndexes, Reader};
-use quorate_replica::{CompactionStats, FlushPolicy, Shards, flush_and_purge, run_flushes};
+use quorate_read::{Freshness, Queries, Reader};
+use quorate_replica::{CompactionStats, FlushPolicy, Shards, run_flushes};
 use quorate_ruler::Ruler;
 use quorate_write::{Admin, Batchers, Forwarder, Quotas, ShardCommands, WriteFrontend, WritePath};
 
@@ -51,7 +50,6 @@ struct Node {
     commands: Arc<ShardCommands>,
     admin: Arc<Admin>,
     reconciler: Arc<Reconciler>,
-    others: Arc<OtherGroups>,
     watch: Arc<Ruler>,
     scraping: Arc<Scraping>,
     level: Arc<LevelKeeper>,
@@ -129,7 +127,7 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
             identity.cluster_id
         );
     }
-    watch_peers(&cells, &identity, &tasks);
+    probe_peers(&cells, &identity, &tasks);
     if identity.founding.is_some() {
         let (binding, peers, readiness) = (binding.clone(), peers.clone(), readiness.clone());
         tasks.spawn("founding", Kind::Passing, move |stop| {
@@ -160,19 +158,19 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
 }
 
 /// Begins to compare this node with its peers. Until a peer agrees, nothing else is exchanged with it.
-fn watch_peers(cells: &grpc::Cells, identity: &Identity, tasks: &Tasks) {
+fn probe_peers(cells: &grpc::Cells, identity: &Identity, tasks: &Tasks) {
     let (peers, starts) = (cells.peers.clone(), cells.binding.starts().clone());
     peers.admit_none();
     essential(tasks, "start counts", starts.clone().run(peers.clone()));
-    let watching = cluster::watch_peers(
+    let probing = cluster::probe_peers(
         cells.gate.clone(),
         peers,
         identity.clone(),
         starts,
         cells.log.clone(),
     );
-    tasks.spawn("peer watch", Kind::Essential, async move |stop| {
-        let refused = stop.run_until_cancelled(watching).await;
+    tasks.spawn("peer monitor", Kind::Essential, async move |stop| {
+        let refused = stop.run_until_cancelled(probing).await;
         refused.map_or(Ok(()), |error| Err(error.into()))
     });
 }
@@ -204,7 +202,7 @@ impl Node {
                 node.groups.meta.clone(),
             ),
         );
-        let supervisor = node.supervisor(settings::group_config(config));
+        let supervisor = node.supervisor();
         essential(tasks, "supervisor", supervisor.run(meta_states, stop.clone()));
         let (shards, indexes) = (node.groups.shards.clone(), node.reader.indexes().clone());
         essential(
@@ -270,14 +268,11 @@ impl Node {
             rand::random(),
         );
         let watch = watch(config, &groups, cells);
-        let others = OtherGroups::new([(RULES_GROUP, watch.clone() as Arc<dyn GroupKind>)]);
-        let others = Arc::new(others);
         let reconciler = Arc::new(Reconciler::new(
             view.clone(),
             peers.clone(),
             gate.clone(),
-            shards.clone(),
-            others.clone(),
+            groups.replicas.clone(),
             meta.clone(),
         ));
         let level = Arc::new(LevelKeeper::new(view.clone(), peers.clone(), meta.clone()));
@@ -295,7 +290,7 @@ impl Node {
             peers: peers.clone(),
             view: view.clone(),
             shards: shards.clone(),
-            reconciler: reconciler.clone(),
+            replicas: groups.replicas.clone(),
             gate: gate.clone(),
             memory: memory.clone(),
             data_dir: config.data_dir.clone(),
@@ -320,7 +315,6 @@ impl Node {
             batchers,
             reader,
             reconciler,
-            others,
             watch,
             level,
             compaction: Arc::default(),
@@ -335,17 +329,12 @@ impl Node {
     }
 
     /// Opens the replicas that the placement gives to this node.
-    fn supervisor(&self, group_config: GroupConfig) -> Supervisor {
+    fn supervisor(&self) -> Supervisor {
         Supervisor::new(SupervisorParts {
-            log: self.groups.log.clone(),
-            store: self.groups.store.clone(),
-            shards: self.groups.shards.clone(),
-            others: self.others.clone(),
+            host: self.groups.host.clone(),
             peers: self.groups.peers.clone(),
-            view: self.groups.view.clone(),
             readiness: self.readiness.clone(),
             meta: self.groups.meta.clone(),
-            group_config,
         })
     }
 
@@ -381,8 +370,8 @@ impl Node {
             "announcements",
             cluster::announce(view, meta.clone(), peers.clone(), own, stop.clone()),
         );
-        let (log, readiness) = (self.groups.log.clone(), self.readiness.clone());
-        let caught_up = cluster::await_replicas(log, meta.clone(), peers.own(), readiness);
+        let (host, readiness) = (self.groups.host.clone(), self.readiness.clone());
+        let caught_up = cluster::await_replicas(host.clone(), meta.clone(), peers.own(), readiness);
         tasks.spawn("catching up", Kind::Passing, move |stop| until(stop, caught_up));
         let policy = FlushPolicy {
             interval: config.flush.interval,
@@ -399,37 +388,33 @@ impl Node {
             move || memory.is_tight()
         };
         let space = self.groups.leftovers();
-        let flushes = run_flushes(
-            shards,
-            log.clone(),
-            space,
-            policy,
-            compaction,
-            is_tight,
-            stop.clone(),
-        );
+        let flushes = run_flushes(shards, log, space, policy, compaction, is_tight, stop.clone());
         essential(tasks, "flushes", flushes);
         let level = self.level.clone().run(config.finalize_after, stop.clone());
         essential(tasks, "format level", level);
-        let watch = self.watch.clone();
-        tasks.spawn("watch founding", Kind::Passing, {
-            let (watch, meta) = (watch.clone(), meta.clone());
-            move |stop| until(stop, watch.found(meta))
-        });
-        let rules = watch.clone().run(
+        let founding = cluster::groups::found_groups(host.clone(), meta, peers);
+        essential(tasks, "group founding", founding);
+        let rules = self.watch.clone().run(
             Arc::new(self.queries.clone()),
             self.write.clone(),
             self.scraping.clone(),
         );
         essential(tasks, "rules", rules);
         essential(tasks, "aggregation", self.cleaner.clone().run());
-        essential(tasks, "rule flushes", watch.run_flushes());
         essential(tasks, "scraping", self.scraping.clone().run());
         essential(tasks, "pushed groups", self.pushgateway.clone().run());
-        essential(tasks, "meta flushes", cluster::run_meta_flushes(meta, log));
-        essential(tasks, "memory watch", watch_memory(memory, stop.clone()));
+        essential(
+            tasks,
+            "group flushes",
+            cluster::groups::run_flushes(host, FLUSH_INTERVAL),
+        );
+        essential(tasks, "memory monitor", monitor_memory(memory, stop.clone()));
         let (dir, reserve) = (config.data_dir.clone(), config.disk_reserve_bytes.0);
-        essential(tasks, "disk watch", cluster::watch_disk(gate, dir, reserve, stop));
+        essential(
+            tasks,
+            "disk monitor",
+            cluster::monitor_disk(gate, dir, reserve, stop),
+        );
         Ok(())
     }
 
@@ -460,16 +445,17 @@ impl Node {
             batchers: self.batchers.clone(),
             commands: self.commands.clone(),
             reader: self.reader.clone(),
-            watch: self.watch.clone(),
+            groups: GroupServer::new(vec![self.watch.clone()]),
             scraping: self.scraping.clone(),
             reports: self.reports.clone(),
         }
     }
 
     fn led(&self) -> Vec<String> {
-        let groups = self.reconciler.groups();
-        let led = groups.iter().filter(|g| g.status().leader == Some(g.replica()));
-        led.map(|g| format!("group {} is led here", g.group())).collect()
+        let replicas = self.groups.replicas.with_successors();
+        let led = replicas.iter().filter(|replica| replica.leads());
+        led.map(|replica| format!("group {} is led here", replica.id()))
+            .collect()
     }
 }
 
@@ -489,7 +475,7 @@ impl Core for Node {
                 view: self.groups.view.clone(),
                 shards: self.groups.shards.clone(),
                 leaders: self.groups.leaders.clone(),
-                reconciler: self.reconciler.clone(),
+                replicas: self.groups.replicas.clone(),
                 commands: self.commands.clone(),
                 level: self.level.clone(),
                 reports: self.reports.clone(),
@@ -509,9 +495,14 @@ impl Core for Node {
     }
 
     fn stop_taking(&self) -> BoxFuture<'_, ()> {
-        async { tokio::join!(self.public.close(), cluster::say_goodbye(&self.groups.peers)) }
-            .map(drop)
-            .boxed()
+        async {
+            tokio::join!(
+                self.public.close(),
+                cluster::announce_shutdown(&self.groups.peers)
+            )
+        }
+        .map(drop)
+        .boxed()
     }
 
     fn hand_over(&self) -> BoxFuture<'_, ()> {
@@ -522,11 +513,7 @@ impl Core for Node {
         async move {
             self.scraping.scraper.stop();
             self.groups.gate.stop();
-            for replica in self.groups.shards.all() {
-                flush_and_purge(&replica, &self.groups.log).await;
-            }
-            self.watch.flush().await;
-            cluster::flush_meta(&self.groups.meta).await;
+            self.groups.replicas.flush_all().await;
             Ok(())
         }
         .boxed()
@@ -553,7 +540,7 @@ impl Core for Node {
 fn reader(config: &Config, groups: &Groups) -> Arc<Reader> {
     let (shards, peers) = (groups.shards.clone(), groups.peers.clone());
     let indexes = Arc::new(ReadIndexes::new(
-        shards.clone(),
+        groups.replicas.clone(),
         groups.leaders.clone(),
         peers.clone(),
     ));
@@ -575,9 +562,9 @@ fn shard_commands(groups: &Groups) -> Arc<ShardCommands> {
 }
 
 fn watch(config: &Config, groups: &Groups, cells: &grpc::Cells) -> Arc<Ruler> {
-    let (db, peers, view) = (groups.db.clone(), groups.peers.clone(), groups.view.clone());
+    let (replicas, peers, view) = (groups.replicas.clone(), groups.peers.clone(), groups.view.clone());
     Arc::new(Ruler::new(
-        db,
+        replicas,
         peers,
         view,
         cells.clock.clone(),

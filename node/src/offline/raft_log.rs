@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use quorate_cli::print::printed;
 use quorate_cluster::meta::{META_GROUP, RULES_GROUP};
+use quorate_cluster::table::Table;
 use quorate_raft_log::{EntryKind, LogKey, LogPosition, LogReport, describe_membership, inspect_logs};
-use quorate_ruler::Table;
 use quorate_series::show_time_ms;
 use quorate_storage::inspect::describe_entry;
 

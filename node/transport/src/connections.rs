@@ -1,4 +1,4 @@
-//! Connections of the gRPC port as tonic takes them, and their place among the others.
+//! The connections of the gRPC port as tonic takes them, and the limit on their number.
 
 use std::io;
 use std::pin::Pin;
@@ -34,7 +34,7 @@ pub(super) fn incoming(port: GrpcPort) -> impl Stream<Item = io::Result<Io>> {
                 accepted = port.accept() => accepted,
             };
             let (tls, ready) = (port.tls().clone(), ready.clone());
-            // Each by itself: none waits for another's handshake.
+            // Each has its own task, so that none waits for another's handshake.
             tokio::spawn(async move {
                 let closing = place.closing().clone();
                 let secured = tokio::time::timeout(HANDSHAKE_TIMEOUT, tls.accept(stream, Protocol::Grpc));
@@ -138,9 +138,9 @@ impl AsyncWrite for Io {
 
 /// Tells connections that are busy from idle ones, and turns clients away while all are busy.
 #[derive(Clone, Copy)]
-pub(super) struct Crowd;
+pub(super) struct ConnectionLimit;
 
-impl<S> Layer<S> for Crowd {
+impl<S> Layer<S> for ConnectionLimit {
     type Service = Counted<S>;
 
     fn layer(&self, inner: S) -> Counted<S> {
@@ -148,7 +148,7 @@ impl<S> Layer<S> for Crowd {
     }
 }
 
-/// The services behind [`Crowd`].
+/// The services behind [`ConnectionLimit`].
 #[derive(Clone)]
 pub(super) struct Counted<S> {
     inner: S,

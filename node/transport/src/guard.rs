@@ -1,4 +1,4 @@
-//! Lets nobody but nodes of the cluster call what nodes have for each other.
+//! Lets only nodes of the cluster call the internal services.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -12,12 +12,12 @@ use tonic::Status;
 use tonic::body::Body;
 use tower::{Layer, Service};
 
-/// The services of nodes for each other. What is added to them is guarded too.
+/// The internal services. Methods that are added to them are guarded too.
 const INTERNAL: &str = "/quorate.internal.";
 /// Answers with nothing but yes or no, and has to be asked before the caller is known.
 const VOUCH: &str = "/quorate.internal.v1.Peer/Vouch";
 
-/// Knows the nodes of the cluster, by certificate or by their word.
+/// Authenticates the nodes of the cluster, by certificate or by their pass.
 #[derive(Clone)]
 pub(super) struct Guard {
     pub tls: Arc<Tls>,
@@ -89,7 +89,7 @@ where
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let path = request.uri().path();
-        // Where every node has a certificate, nobody asks back.
+        // With certificates, no pass has to be checked.
         let is_free = path == VOUCH && self.guard.tls.is_node(None, None).is_none();
         if !path.starts_with(INTERNAL) || is_free {
             return Box::pin(self.inner.call(request));

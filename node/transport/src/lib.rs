@@ -43,7 +43,7 @@ pub fn serve(
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_MESSAGE_BYTES);
         let server = Server::builder()
-            .layer(connections::Crowd)
+            .layer(connections::ConnectionLimit)
             .layer(guard)
             .layer(Admission(access))
             .initial_stream_window_size(STREAM_WINDOW_BYTES)

@@ -13,7 +13,6 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{BoxStream, FuturesUnordered};
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
-use quorate_cluster::meta::RULES_GROUP;
 use quorate_cluster::{Gate, Gather, Peers};
 use quorate_proto::internal::raft_server::Raft;
 use quorate_proto::internal::{
@@ -33,7 +32,7 @@ const CONTROLS: usize = 1_024;
 
 /// The service, once the log is open.
 pub struct RaftService {
-    /// Knows callers.
+    /// Identifies callers.
     pub peers: Arc<Peers>,
     /// Empty until the node is bound to a cluster.
     pub log: Arc<std::sync::OnceLock<RaftLog>>,
@@ -151,15 +150,14 @@ impl Appends {
             None if frame.group == 0 && frame.target_replica == 0 => return,
             None => self.open(frame.stream, frame.group, frame.target_replica),
         };
-        // A stream that has ended on this side told so.
+        // If the stream has ended on this side, its last frame has reported that.
         let _ = requests.send(frame.payload);
     }
 
     fn open(&mut self, stream: u64, group: u32, replica: u64) -> mpsc::UnboundedSender<Bytes> {
         let (requests, taken) = mpsc::unbounded_channel();
         let gate = self.gate.clone();
-        // Alerts go on below the reserve, the one about the disk above all. Their log is purged every minute.
-        let room = Arc::new(move |bytes| group == RULES_GROUP || gate.room_for(bytes));
+        let room = Arc::new(move |bytes| gate.room_in(group, bytes));
         let taken = UnboundedReceiverStream::new(taken).boxed();
         let opened = self.log.handle_append(group, replica, taken, room);
         let answers = opened.unwrap_or_else(|error| futures_util::stream::iter([Err(error)]).boxed());

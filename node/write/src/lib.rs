@@ -14,12 +14,13 @@ mod series_cache;
 mod serve;
 
 pub use admin::Admin;
-pub use batcher::{BatchLimits, Batchers, Committed, Origin};
+pub use batcher::{Batchers, Committed, Origin};
 pub use command::ShardCommands;
 pub use described::DescribedFamilies;
 pub use forward::Forwarder;
 pub use frontend::WriteFrontend;
 pub use place::{InvalidExtras, Name, Placed, PlacedRequest, Placer, ShardPart};
+pub use quorate_cluster::groups::BatchLimits;
 pub use quota::Quotas;
 pub use rate::RateLimits;
 pub use receive::{WriteOptions, WritePath};

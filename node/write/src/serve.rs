@@ -6,10 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use quorate_api::ApiError;
+use quorate_cluster::groups::Replica;
 use quorate_cluster::{CurrentView, Leaders};
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{ForwardRequest, ForwardResponse};
-use quorate_replica::ShardReplica;
 use quorate_storage::check_part;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
@@ -114,12 +114,12 @@ async fn commit(
 /// Commits a part at this node's replica, which leads.
 pub(super) async fn commit_here(
     batchers: &Batchers,
-    replica: &Arc<ShardReplica>,
+    replica: &Arc<Replica>,
     part: Bytes,
     origin: Origin,
     wait: Duration,
 ) -> Result<Committed, ApiError> {
-    let committed = tokio::time::timeout(wait, batchers.of(replica).submit(part, origin)).await;
+    let committed = tokio::time::timeout(wait, batchers.submit(replica, part, origin)).await;
     committed.unwrap_or_else(|_| {
         let what = format!("shard {} did not commit in time", replica.id());
         Err(ApiError::new(ErrorCode::NoQuorum, what))

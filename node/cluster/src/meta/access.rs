@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-/// Each command copies the state, so it stays small.
+/// The most tokens. Each command copies the state, so it has to stay small.
 const MAX_TOKENS: usize = 4_096;
 
-/// Users, for the same reason.
+/// The most users.
 const MAX_USERS: usize = 4_096;
 
-/// Changes that are remembered, for the same reason.
+/// The most changes that are remembered.
 const MAX_CHANGES: usize = 4_096;
 
 /// Tokens by id, who changed what, and users.
@@ -37,11 +37,11 @@ pub struct StoredUser {
 pub struct StoredChange {
     /// When, by the clock of the node that was asked, in milliseconds since 1970.
     pub time_ms: i64,
-    /// Who.
+    /// Who asked for it.
     pub who: String,
     /// The address that it came from.
     pub from: String,
-    /// What, in words.
+    /// A description of the change.
     pub what: String,
 }
 
@@ -56,7 +56,7 @@ pub struct StoredToken {
     pub scopes: Vec<String>,
     /// When it was made, in milliseconds since 1970.
     pub created_ms: i64,
-    /// When it ends. Judged where it is used: replicas have no clock in common.
+    /// When it expires. The node that is shown the token checks that, because replicas share no clock.
     pub expires_ms: i64,
 }
 

@@ -13,11 +13,11 @@ use tokio::sync::watch;
 
 use super::row::{Row, RowError};
 use super::state::{Command, MetaState, Reply};
-use crate::Db;
-use crate::{REJOIN, framed, level};
+use crate::db::{Db, META_CF, meta_family, replicas_under};
+use crate::identity::REJOIN;
+use crate::{framed, level};
 
-/// The column family of the meta group's durable row.
-pub const META_CF: &str = "cluster";
+const KEY_PREFIX: &[u8] = b"meta/";
 const COMMAND_MAGIC: &[u8; 4] = b"QCMD";
 const REPLY_MAGIC: &[u8; 4] = b"QREP";
 const VERSION: u8 = 2;
@@ -76,7 +76,7 @@ impl MetaMachine {
         changed: watch::Sender<Arc<MetaState>>,
     ) -> io::Result<MetaMachine> {
         let stored = db
-            .get_cf(&cf(&db)?, key(replica))
+            .get_cf(&meta_family(&db)?, key(replica))
             .map_err(|error| match error.kind() {
                 rocksdb::ErrorKind::Corruption => {
                     io::Error::other(format!("the database is damaged: {error}. {REJOIN}"))
@@ -127,6 +127,11 @@ impl MetaMachine {
         wanted(&self.0.inner.lock().state)
     }
 
+    /// Whether another clone exists, or a snapshot is being installed.
+    pub(crate) fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
+
     /// Writes the current state durably. Returns the index up to which the log may be purged.
     pub fn flush(&self) -> io::Result<Option<u64>> {
         let _turn = self.0.storing.lock();
@@ -153,7 +158,7 @@ impl Core {
     fn store(&self, row: &Row) -> io::Result<()> {
         let bytes = row.encode().map_err(io::Error::other)?;
         let mut batch = WriteBatch::default();
-        batch.put_cf(&cf(&self.db)?, key(self.replica), bytes);
+        batch.put_cf(&meta_family(&self.db)?, key(self.replica), bytes);
         let mut sync = WriteOptions::default();
         sync.set_sync(true);
         self.db.write_opt(batch, &sync).map_err(io::Error::other)
@@ -269,12 +274,12 @@ impl SnapshotWriter for Install {
 
 /// The key of a replica's row.
 pub(crate) fn key(replica: ReplicaId) -> Vec<u8> {
-    [b"meta/".as_slice(), &replica.to_be_bytes()].concat()
+    [KEY_PREFIX, &replica.to_be_bytes()].concat()
 }
 
-fn cf(db: &Db) -> io::Result<Arc<rocksdb::BoundColumnFamily<'_>>> {
-    db.cf_handle(META_CF)
-        .ok_or_else(|| io::Error::other(format!("column family {META_CF} is missing")))
+/// The replicas that have a row.
+pub(crate) fn stored_replicas(db: &Db) -> io::Result<Vec<ReplicaId>> {
+    replicas_under(db, KEY_PREFIX)
 }
 
 #[cfg(test)]

@@ -13,13 +13,15 @@ pub use documents::{
     Document, DocumentBody, DocumentChange, DocumentKind, DocumentOutcome, Documents, DocumentsByName,
 };
 pub use limits::{LeaseRequest, QuotaReturn, TenantLimits, Tenants};
-pub(crate) use machine::key as row_key;
-pub use machine::{META_CF, MetaMachine, column_family, decode_command, decode_reply, encode_command};
+pub use machine::{MetaMachine, column_family, decode_command, decode_reply, encode_command};
+pub(crate) use machine::{key as row_key, stored_replicas};
 pub use scraping::{ScrapeText, ScrapeTexts};
 pub(crate) use state::UNFINISHED;
 #[cfg(test)]
 pub(crate) use state::tests::cluster as test_cluster;
 pub use state::{
     Cluster, ClusterLimits, Command, FIRST_ALLOTTED_REPLICA, GroupInfo, META_GROUP, MetaState, NodeInfo,
-    RULES_GROUP, ReplicaInfo, Reply, is_shard,
+    RULES_GROUP, ReplicaInfo, Reply, SHARD_GROUPS, is_shard,
 };
+
+pub use crate::db::META_CF;

@@ -1,4 +1,4 @@
-//! What tenants have scraped, as texts. Applying them never parses them, so all versions decide alike.
+//! The scrape configurations of tenants, as texts. Applying them never parses them, so all versions decide alike.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-/// Of all tenants together: the meta state is one row, and one message as a snapshot.
+/// The limit for all tenants together, because the meta state is one row, and one message as a snapshot.
 const MAX_BYTES: usize = 8 << 20;
 
 /// A tenant's `scrape_configs`. It holds passwords, so `Debug` doesn't show it.

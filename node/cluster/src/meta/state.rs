@@ -1,6 +1,7 @@
 //! What the meta group replicates: nodes, ring, placement, limits. Changed by commands alone.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use quorate_raft_log::{GroupId, ReplicaId};
@@ -15,15 +16,15 @@ use crate::level;
 
 /// The meta group's id.
 pub const META_GROUP: GroupId = 0;
-/// Shards are the groups from 1 up to here. What comes later and isn't a shard of series gets a range of its own.
 const LAST_SHARD: GroupId = 0xffff;
-
+/// The ids of shards. Every later kind of group gets a range of its own above them.
+pub const SHARD_GROUPS: RangeInclusive<GroupId> = META_GROUP + 1..=LAST_SHARD;
 /// The group that holds rules, alerts and notifications.
 pub const RULES_GROUP: GroupId = 0x1_0000;
 
 /// Whether a group is a shard of series.
 pub fn is_shard(group: GroupId) -> bool {
-    (META_GROUP + 1..=LAST_SHARD).contains(&group)
+    SHARD_GROUPS.contains(&group)
 }
 
 /// Replica ids below this are given out at founding, by the position of the node.
@@ -125,12 +126,12 @@ pub struct Cluster {
     pub next_replica: ReplicaId,
     /// The last join of each node, so that a repeated request gets the same answer.
     pub joins: BTreeMap<u64, u64>,
-    /// What tenants have of their own.
+    /// The limits and quotas of single tenants.
     pub tenants: Tenants,
     /// The formats that nodes may write, see [`level`]. Stored behind the rest, as the first release lacks it.
     #[serde(skip, default = "first_level")]
     pub level: u32,
-    /// Who may do what. Stored behind the rest, like the level.
+    /// Tokens, users and the audit log. Stored behind the rest, like the level.
     #[serde(skip)]
     pub access: Arc<Access>,
     /// What is scraped. Stored behind the rest too.
@@ -181,14 +182,14 @@ pub enum Command {
     AddGroup {
         /// Its id, which also says what kind of group it is.
         group: GroupId,
-        /// Who holds it. The first one should lead.
+        /// The nodes that hold it. The first one should lead.
         nodes: Vec<u64>,
     },
     /// Adds a token, or replaces it.
     AddToken {
         /// Its id.
         id: String,
-        /// All else.
+        /// Its other properties.
         token: StoredToken,
     },
     /// Ends a token.
@@ -199,7 +200,7 @@ pub enum Command {
     AddUser {
         /// The name.
         name: String,
-        /// All else.
+        /// Its other properties.
         user: StoredUser,
     },
     /// Ends a user's login.

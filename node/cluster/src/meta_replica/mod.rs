@@ -1,23 +1,9 @@
-//! This node's part in the meta group: its commands and its flushes.
+//! This node's part in the meta group.
 
-mod flush;
+mod kind;
 mod remote;
+mod replica;
 
-use quorate_raft_log::ReplicaId;
-use quorate_replica::Group;
-
-use crate::meta::MetaMachine;
-
-pub use flush::{flush_meta, run_meta_flushes};
+pub use kind::MetaKind;
 pub(crate) use remote::propose_remote;
-
-/// This node's replica of the meta group.
-#[derive(Clone)]
-pub struct MetaReplica {
-    /// Its id.
-    pub replica: ReplicaId,
-    /// Its Raft group.
-    pub group: Group,
-    /// Its state.
-    pub machine: MetaMachine,
-}
+pub use replica::{MetaReplica, flush_meta};

@@ -21,7 +21,7 @@ const KEPT_REPLACED: usize = 16;
 pub(super) struct Stored {
     pub(super) own: History,
     pub(super) peers: Known,
-    /// It is kept because the node that knew better may be away at the next start.
+    /// It is kept because the node that revealed the conflict may be down at the next start.
     pub(super) conflict: Option<Conflict>,
 }
 
@@ -54,7 +54,7 @@ impl Known {
             .chain(replaced)
     }
 
-    /// Takes note of what a peer reports of itself, and of the replaced directories that it knows.
+    /// Records what a peer reports of itself, and of the replaced directories that it knows.
     pub(super) fn learn(&mut self, node: u64, own: History, replaced: BTreeMap<(ReplicaId, u64), History>) {
         let directory = own.directory;
         let before = self

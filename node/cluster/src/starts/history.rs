@@ -32,7 +32,7 @@ pub(super) struct History {
     pub(super) accepts_rollback: bool,
 }
 
-/// How a directory stands to what was known of it.
+/// How a directory compares with what was known of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Standing {
     /// It has all that was known.
@@ -65,7 +65,7 @@ impl History {
         self.accepts_rollback = false;
     }
 
-    /// Forgets old starts. Only when every peer has stored the last one.
+    /// Forgets old starts. Call it only when every peer has stored the last one.
     pub(super) fn trim(&mut self) {
         self.starts.drain(..self.starts.len().saturating_sub(KEPT_STARTS));
     }
@@ -89,7 +89,7 @@ impl History {
         self.standing(other) == Standing::Forked && last(self) < last(other)
     }
 
-    /// How this history stands to one that the same node has reported before.
+    /// How this history compares with one that the same node has reported before.
     pub(super) fn standing(&self, known: &History) -> Standing {
         if self.reaches(known) {
             Standing::Current

@@ -45,7 +45,7 @@ pub struct Starts {
     state: Mutex<State>,
     /// Held while the file is written.
     writing: Mutex<()>,
-    /// Told when something should be stored.
+    /// Notified when something should be stored.
     changed: Notify,
     /// Set by the first round in which a peer agrees or none is refused.
     unopposed: watch::Sender<bool>,
@@ -123,7 +123,7 @@ impl Starts {
         })
     }
 
-    /// Takes note of the replica that the directory is bound to. What an earlier one has left is forgotten.
+    /// Records the replica that the directory is bound to. What an earlier one has left is forgotten.
     pub(crate) fn bound_to(&self, identity: &Identity) {
         let directory = identity.meta_replica.unwrap_or_default();
         let mut state = self.state.lock();
@@ -133,7 +133,7 @@ impl Starts {
         }
     }
 
-    /// What a caller is told. The starts of third nodes are only sent for an admission: they grow with the cluster.
+    /// The report for a caller. The starts of third nodes are only sent for an admission: they grow with the cluster.
     pub(crate) fn report(&self, request: &HelloRequest) -> Bytes {
         let state = self.state.lock();
         let (own, known) = (state.stored.own.clone(), &state.stored.peers);
@@ -271,7 +271,7 @@ impl State {
         answers: &BTreeMap<u64, HelloResponse>,
         batches: u64,
     ) -> Result<bool, Conflict> {
-        // All are heard before one is admitted: a peer that knows nothing must not beat one that knows better.
+        // All answers are checked before any peer is admitted, because a later one may reveal a conflict.
         let mut outcomes = Vec::new();
         for (node, answer) in answers {
             outcomes.push((*node, self.outcome(identity, *node, answer)?));

@@ -67,7 +67,7 @@ impl Disks {
 
 impl Node {
     /// One round of `Hello` after the log has grown, and what is stored then.
-    async fn greet(&self, others: &[&Node]) -> Result<(), StartError> {
+    async fn probe(&self, others: &[&Node]) -> Result<(), StartError> {
         let answer = |other: &&Node| {
             let request = HelloRequest {
                 node_id: self.identity.node_id,
@@ -100,7 +100,7 @@ async fn run(nodes: &[&Node]) {
     for _ in 0..3 {
         for node in nodes {
             let others = nodes.iter().filter(|other| other.identity != node.identity);
-            node.greet(&others.copied().collect::<Vec<_>>()).await.unwrap();
+            node.probe(&others.copied().collect::<Vec<_>>()).await.unwrap();
         }
     }
 }
@@ -146,8 +146,8 @@ async fn peers_hear_nothing_of_a_write_that_failed() {
     run(&[&one, &two]).await;
     let (image, aside) = (disks.image(2), disks.file(2).with_extension("new"));
     std::fs::create_dir(&aside).unwrap();
-    two.greet(&[&one]).await.unwrap_err();
-    one.greet(&[&two]).await.unwrap();
+    two.probe(&[&one]).await.unwrap_err();
+    one.probe(&[&two]).await.unwrap();
     assert!(two.admits(1) && disks.image(2) == image);
     std::fs::remove_dir(aside).unwrap();
     drop(two);
@@ -158,10 +158,10 @@ async fn peers_hear_nothing_of_a_write_that_failed() {
 async fn a_restored_node_stops_for_good_if_one_peer_knows_better() {
     let disks = restored_while_only_one_knows().await;
     let (one, two, three) = (disks.start(1), disks.start(2), disks.start(3));
-    one.greet(&[&two, &three]).await.unwrap();
+    one.probe(&[&two, &three]).await.unwrap();
     assert!(one.admits(3) && !one.admits(2));
     let behind = Conflict::Behind { seen_by: 1 };
-    assert_eq!(conflict(two.greet(&[&three, &one]).await), behind);
+    assert_eq!(conflict(two.probe(&[&three, &one]).await), behind);
     assert!(!two.admits(3));
     drop(two);
     assert_eq!(conflict(disks.try_start(2)), behind);
@@ -173,9 +173,9 @@ async fn a_restored_node_that_ran_alone_is_still_the_one_to_stop() {
     let two = disks.start(2);
     run(&[&two]).await;
     let one = disks.start(1);
-    one.greet(&[&two]).await.unwrap();
+    one.probe(&[&two]).await.unwrap();
     assert_eq!(
-        conflict(two.greet(&[&one]).await),
+        conflict(two.probe(&[&one]).await),
         Conflict::Behind { seen_by: 1 }
     );
 }
@@ -186,10 +186,10 @@ async fn the_node_with_the_lost_history_stops_if_the_others_went_on() {
     let (two, three) = (disks.start(2), disks.start(3));
     run(&[&two, &three]).await;
     let one = disks.start(1);
-    two.greet(&[&one, &three]).await.unwrap();
+    two.probe(&[&one, &three]).await.unwrap();
     assert!(two.admits(3) && !two.admits(1));
     let forked = Conflict::PeerForked { node: 2 };
-    assert_eq!(conflict(one.greet(&[&two, &three]).await), forked);
+    assert_eq!(conflict(one.probe(&[&two, &three]).await), forked);
     assert!(!one.admits(3));
     drop(one);
     assert_eq!(conflict(disks.try_start(1)), forked);
@@ -200,10 +200,10 @@ async fn the_lost_history_is_noticed_while_the_restored_node_is_down() {
     let disks = restored_while_only_one_knows().await;
     run(&[&disks.start(2), &disks.start(3)]).await;
     let (one, three) = (disks.start(1), disks.start(3));
-    three.greet(&[&one]).await.unwrap();
+    three.probe(&[&one]).await.unwrap();
     assert!(!three.admits(1));
     assert_eq!(
-        conflict(one.greet(&[&three]).await),
+        conflict(one.probe(&[&three]).await),
         Conflict::PeerForked { node: 2 }
     );
 }
@@ -216,7 +216,7 @@ async fn the_lost_history_is_noticed_after_many_restarts() {
     }
     let (one, two) = (disks.start(1), disks.start(2));
     assert_eq!(
-        conflict(one.greet(&[&two]).await),
+        conflict(one.probe(&[&two]).await),
         Conflict::PeerForked { node: 2 }
     );
 }
@@ -242,7 +242,7 @@ async fn the_lost_history_is_noticed_after_the_restored_disk_was_replaced() {
     two.starts.bound_to(&two.identity);
     run(&[&two, &three]).await;
     assert_eq!(
-        conflict(disks.start(1).greet(&[&two, &three]).await),
+        conflict(disks.start(1).probe(&[&two, &three]).await),
         Conflict::PeerForked { node: 2 }
     );
 }
@@ -253,10 +253,10 @@ async fn a_rollback_is_accepted_once_and_only_after_a_refusal() {
     let accept = || accept_rollback(&DataDir::open(&disks.path(2)).unwrap());
     assert!(matches!(accept(), Err(StartError::NothingToAccept { .. })));
     let (one, three) = (disks.start(1), disks.start(3));
-    conflict(disks.start(2).greet(&[&one]).await);
+    conflict(disks.start(2).probe(&[&one]).await);
     accept().unwrap();
     let two = disks.start(2);
-    two.greet(&[&one, &three]).await.unwrap();
+    two.probe(&[&one, &three]).await.unwrap();
     assert!(!two.admits(3), "node 1 would take its start for a second history");
     run(&[&one, &two, &three]).await;
     assert!(two.admits(1) && one.admits(2));
@@ -264,7 +264,7 @@ async fn a_rollback_is_accepted_once_and_only_after_a_refusal() {
     run(&[&one, &two]).await;
     drop(two);
     disks.restore(2, &image);
-    conflict(disks.start(2).greet(&[&one]).await);
+    conflict(disks.start(2).probe(&[&one]).await);
 }
 
 #[tokio::test]
@@ -272,11 +272,11 @@ async fn a_node_of_another_founding_is_refused_and_stops_before_a_majority() {
     let disks = Disks::new();
     let (one, two, mut old) = (disks.start(1), disks.start(2), disks.start(3));
     old.identity.origin = "earlier".into();
-    one.greet(&[&two, &old]).await.unwrap();
+    one.probe(&[&two, &old]).await.unwrap();
     assert!(one.admits(2) && !one.admits(3));
-    old.greet(&[&one]).await.unwrap();
+    old.probe(&[&one]).await.unwrap();
     assert!(!old.admits(1));
     assert!(*one.starts.unopposed.borrow() && !*old.starts.unopposed.borrow());
-    let stopped = old.greet(&[&one, &two]).await;
+    let stopped = old.probe(&[&one, &two]).await;
     assert!(matches!(stopped, Err(StartError::OtherFounding { nodes, .. }) if nodes == [1, 2]));
 }

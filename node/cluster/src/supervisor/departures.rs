@@ -1,4 +1,4 @@
-//! Replicas that leave this node: when they are closed, and that nothing of them stays.
+//! Replicas that leave this node: when they are closed, and how they are erased.
 //!
 //! The meta state says which replicas a group should have, and the group follows later. Until it has committed a
 //! membership without a replica, it may need that replica's vote, or an entry that it alone has. So a replica that the
@@ -11,41 +11,37 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::ops::ControlFlow;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_raft_log::{LogKey, ReplicaId, RiderRow};
-use quorate_replica::{RaftLog, erase};
-use quorate_storage::{Shard, Store};
+use quorate_raft_log::{LogKey, ReplicaId};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::meta::{META_CF, META_GROUP, row_key};
-use crate::meta_replica::flush_meta;
-use crate::{SupervisorParts, View};
+use crate::groups::host::GroupHost;
+use crate::groups::kind::InUse;
+use crate::meta::META_GROUP;
+use crate::meta_replica::{MetaReplica, flush_meta};
+use crate::view::View;
 
 /// How long a group's members have to say whether a replica has left.
 const ASK_TIMEOUT: Duration = Duration::from_secs(1);
-/// Between the files of two generations: others use the file system as well.
-const FILES_PAUSE: Duration = Duration::from_millis(100);
 
-/// What the meta state says of a replica that is on this node.
+/// What to do with a replica that is on this node.
 #[derive(Debug, PartialEq, Eq)]
-enum Fate {
+enum Action {
     /// The group should have it, or the state is too old to know it.
-    Stays,
+    Keep,
     /// The group should go on without it.
-    Leaves {
-        /// Those that the group should have instead.
+    Remove {
+        /// The replicas that the group should have instead.
         members: Vec<ReplicaId>,
         /// Whether it is to take part in its group until it has left.
         takes_part: bool,
     },
 }
 
-/// What decides on the fate of replicas.
+/// The placement, and what else decides which replicas this node keeps.
 struct Wanted<'a> {
     view: &'a View,
     /// Replica ids from this one on were given out after this meta state.
@@ -56,23 +52,24 @@ struct Wanted<'a> {
 }
 
 impl Wanted<'_> {
-    fn fate(&self, replica: LogKey, has_log: bool) -> Fate {
+    fn action(&self, replica: LogKey, has_log: bool) -> Action {
         let LogKey { group, replica } = replica;
         let info = self.view.groups.get(&group);
         let is_named = info.is_some_and(|info| info.replicas.iter().any(|r| r.replica == replica));
         if is_named || replica >= self.next_replica {
-            return Fate::Stays;
+            return Action::Keep;
         }
-        // Its votes may be lost, and with them the right to give others.
+        // It may have forgotten how it voted, so it must not vote again.
         let is_forgotten = replica < self.meta_replica || !has_log;
         match info {
-            Some(_) if !is_forgotten && !self.view.shards().any(|shard| shard == group) => Fate::Stays,
-            Some(info) => Fate::Leaves {
+            // A node needs its meta replica to follow the placement at all.
+            Some(_) if !is_forgotten && group == META_GROUP => Action::Keep,
+            Some(info) => Action::Remove {
                 members: info.replicas.iter().map(|r| r.replica).collect(),
                 takes_part: !is_forgotten,
             },
             // The whole group is gone.
-            None => Fate::Leaves {
+            None => Action::Remove {
                 members: Vec::new(),
                 takes_part: false,
             },
@@ -80,27 +77,37 @@ impl Wanted<'_> {
     }
 }
 
-/// How far a replica on this node is.
+/// Where a replica on this node is in its life cycle.
 enum Stage {
     /// On the disk only.
     Stored { has_log: bool },
     /// It takes part in its group.
     Open,
-    /// It has left its group. Readers may still use its shard.
-    Closed(Option<Arc<Shard>>),
+    /// It has left its group. If it was open, readers may still use its data.
+    Closed(Option<InUse>),
     /// It is being deleted.
     Erasing(JoinHandle<io::Result<bool>>),
 }
 
-/// All replicas of this node, and how far those are that leave it.
-#[derive(Default)]
+/// The stages of all replicas of this node.
 pub(crate) struct Departures {
+    host: GroupHost,
+    meta: MetaReplica,
     replicas: BTreeMap<LogKey, Stage>,
     /// Whether the disk was searched for replicas.
     searched: bool,
 }
 
 impl Departures {
+    pub(crate) fn new(host: GroupHost, meta: MetaReplica) -> Departures {
+        Departures {
+            host,
+            meta,
+            replicas: BTreeMap::new(),
+            searched: false,
+        }
+    }
+
     /// Notes that a replica is open.
     pub(crate) fn opened(&mut self, replica: LogKey) {
         self.replicas.insert(replica, Stage::Open);
@@ -110,49 +117,39 @@ impl Departures {
         matches!(self.replicas.get(&replica), Some(Stage::Open))
     }
 
-    /// Takes the next step with each replica that leaves. `true`: none does.
+    /// Takes the next step with each replica that leaves. Returns `true` if none does.
     pub(crate) async fn follow(
         &mut self,
-        parts: &SupervisorParts,
         view: &View,
         next_replica: ReplicaId,
         stop: &CancellationToken,
     ) -> bool {
-        if let Err(error) = self.search(parts).await {
+        if let Err(error) = self.search().await {
             tracing::error!(%error, "can't list the replicas on this disk; those that left this node stay on it");
             return false;
         }
         let wanted = Wanted {
             view,
             next_replica,
-            meta_replica: parts.meta.replica,
+            meta_replica: self.meta.replica,
         };
-        self.close_left(parts, &wanted).await;
-        self.take_up_erased(parts).await;
-        self.erase_next(parts, stop).await;
+        self.close_left(&wanted).await;
+        self.collect_erased().await;
+        self.erase_next(stop).await;
         let leaves = |(replica, stage): (&LogKey, &Stage)| match stage {
-            Stage::Open => wanted.fate(*replica, true) != Fate::Stays,
-            Stage::Stored { has_log } => wanted.fate(*replica, *has_log) != Fate::Stays,
+            Stage::Open => wanted.action(*replica, true) != Action::Keep,
+            Stage::Stored { has_log } => wanted.action(*replica, *has_log) != Action::Keep,
             Stage::Closed(_) | Stage::Erasing(_) => true,
         };
         !self.replicas.iter().any(leaves)
     }
 
     /// Finds what earlier runs left on the disk.
-    async fn search(&mut self, parts: &SupervisorParts) -> anyhow::Result<()> {
+    async fn search(&mut self) -> io::Result<()> {
         if self.searched {
             return Ok(());
         }
-        let store = parts.store.clone();
-        let with_rows = tokio::task::spawn_blocking(move || store.stored_replicas()).await??;
-        let with_log = parts.log.stored_replicas().await?;
-        let with_rows = with_rows
-            .into_iter()
-            .map(|(group, replica)| (LogKey { group, replica }, false));
-        let found: BTreeMap<LogKey, bool> = with_rows
-            .chain(with_log.into_iter().map(|replica| (replica, true)))
-            .collect();
-        for (replica, has_log) in found {
+        for (replica, has_log) in self.host.stored().await? {
             self.replicas.entry(replica).or_insert(Stage::Stored { has_log });
         }
         self.searched = true;
@@ -160,29 +157,30 @@ impl Departures {
     }
 
     /// Closes the replicas that have left, and lets the others that leave take part until they have.
-    async fn close_left(&mut self, parts: &SupervisorParts, wanted: &Wanted<'_>) {
+    async fn close_left(&mut self, wanted: &Wanted<'_>) {
         let leaving = self.replicas.iter().filter_map(|(replica, stage)| {
             let (is_open, has_log) = match stage {
                 Stage::Open => (true, true),
                 Stage::Stored { has_log } => (false, *has_log),
                 Stage::Closed(_) | Stage::Erasing(_) => return None,
             };
-            match wanted.fate(*replica, has_log) {
-                Fate::Stays => None,
-                Fate::Leaves { members, takes_part } => Some((*replica, members, takes_part && !is_open)),
+            match wanted.action(*replica, has_log) {
+                Action::Keep => None,
+                Action::Remove { members, takes_part } => Some((*replica, members, takes_part && !is_open)),
             }
         });
+        let log = &self.host.log;
         let asked = join_all(leaving.map(|(replica, members, opens)| async move {
             let LogKey { group, replica: id } = replica;
-            let has_left = members.is_empty() || parts.log.has_left(group, id, &members, ASK_TIMEOUT).await;
+            let has_left = members.is_empty() || log.has_left(group, id, &members, ASK_TIMEOUT).await;
             (replica, has_left, opens)
         }));
         for (replica, has_left, opens) in asked.await {
             if has_left {
-                let closed = close(parts, replica).await;
+                let closed = self.host.close(replica).await;
                 self.replicas.insert(replica, Stage::Closed(closed));
             } else if opens {
-                match parts.open(replica).await {
+                match self.host.open(replica).await {
                     Ok(_) => self.opened(replica),
                     // A crash may have left its log without its rows. Then it had left its group, whose leader will say so.
                     Err(error) => {
@@ -193,8 +191,8 @@ impl Departures {
         }
     }
 
-    /// Forgets what was erased.
-    async fn take_up_erased(&mut self, parts: &SupervisorParts) {
+    /// Forgets the replicas that are erased, and has those erased again whose erasure failed.
+    async fn collect_erased(&mut self) {
         let is_done = |stage: &Stage| matches!(stage, Stage::Erasing(erasing) if erasing.is_finished());
         let done: Vec<LogKey> = self
             .replicas
@@ -207,7 +205,7 @@ impl Departures {
             };
             match erasing.await.map_err(io::Error::other).flatten() {
                 Ok(true) => {
-                    parts.shards.count_erased();
+                    self.host.replicas.count_erased();
                     tracing::info!(%replica, "erased a replica that left this node");
                 }
                 again => {
@@ -221,7 +219,7 @@ impl Departures {
     }
 
     /// Begins to erase a replica that nobody reads any more, if none is being erased.
-    async fn erase_next(&mut self, parts: &SupervisorParts, stop: &CancellationToken) {
+    async fn erase_next(&mut self, stop: &CancellationToken) {
         if self
             .replicas
             .values()
@@ -230,7 +228,7 @@ impl Departures {
             return;
         }
         let is_unused = |stage: &Stage| match stage {
-            Stage::Closed(shard) => !shard.as_ref().is_some_and(Shard::is_used),
+            Stage::Closed(in_use) => !in_use.as_ref().is_some_and(InUse::is_used),
             _ => false,
         };
         let mut replicas = self.replicas.iter_mut();
@@ -239,45 +237,12 @@ impl Departures {
         };
         // A restart follows the meta state as this node last stored it. If that still named the replica, it would be opened
         // again, empty, and could vote twice.
-        flush_meta(&parts.meta).await;
-        // The shard must be let go before its rows are deleted.
+        flush_meta(&self.meta).await;
+        // The last reference to its state must be dropped before its rows are deleted.
         *stage = Stage::Closed(None);
-        let erasing = erase_all(parts.store.clone(), parts.log.clone(), *replica, stop.clone());
-        *stage = Stage::Erasing(tokio::spawn(erasing));
+        let (host, replica, stop) = (self.host.clone(), *replica, stop.clone());
+        *stage = Stage::Erasing(tokio::spawn(async move { host.erase(replica, stop).await }));
     }
-}
-
-/// Takes a replica out of service. Its shard, if it was open, for the sake of those who still read it.
-async fn close(parts: &SupervisorParts, replica: LogKey) -> Option<Arc<Shard>> {
-    let LogKey { group, replica: id } = replica;
-    let open = parts.shards.remove(group, id);
-    parts.log.close_group(group, id).await;
-    tracing::info!(%replica, "closed a replica that left its group");
-    open.map(|open| open.storage().clone())
-}
-
-async fn erase_all(
-    store: Arc<Store>,
-    log: RaftLog,
-    replica: LogKey,
-    stop: CancellationToken,
-) -> io::Result<bool> {
-    if replica.group == META_GROUP {
-        let row = RiderRow {
-            cf: META_CF,
-            key: row_key(replica.replica),
-            value: None,
-        };
-        log.write_rider(vec![row]).await?;
-    }
-    let pause = move || {
-        std::thread::sleep(FILES_PAUSE);
-        match stop.is_cancelled() {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
-        }
-    };
-    erase(&store, &log, replica, pause).await
 }
 
 #[cfg(test)]
@@ -313,30 +278,30 @@ mod tests {
             next_replica: cluster.next_replica,
             meta_replica: 1_000,
         };
-        let leaves = |members: &[ReplicaId], takes_part| Fate::Leaves {
+        let leaves = |members: &[ReplicaId], takes_part| Action::Remove {
             members: members.to_vec(),
             takes_part,
         };
         let gone = 9;
-        for (replica, has_log, fate, why) in [
+        for (replica, has_log, action, why) in [
             (
                 key(META_GROUP, 1_000),
                 true,
-                Fate::Stays,
+                Action::Keep,
                 "the meta group names it",
             ),
-            (key(SHARD, 1_002), true, Fate::Stays, "the shard names it"),
+            (key(SHARD, 1_002), true, Action::Keep, "the shard names it"),
             (
                 key(SHARD, 1_002),
                 false,
-                Fate::Stays,
+                Action::Keep,
                 "the shard names it, and it is new",
             ),
-            (key(SHARD, 1_003), true, Fate::Stays, "a later state may name it"),
+            (key(SHARD, 1_003), true, Action::Keep, "a later state may name it"),
             (
                 key(gone, 1_003),
                 true,
-                Fate::Stays,
+                Action::Keep,
                 "a later state may have its group",
             ),
             (
@@ -365,7 +330,7 @@ mod tests {
             ),
             (key(gone, 1_001), true, leaves(&[], false), "its group is gone"),
         ] {
-            assert_eq!(wanted.fate(replica, has_log), fate, "{replica}: {why}");
+            assert_eq!(wanted.action(replica, has_log), action, "{replica}: {why}");
         }
     }
 }

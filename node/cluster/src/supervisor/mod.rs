@@ -1,27 +1,24 @@
-//! Opens the replicas that the meta state gives to this node, founds new groups, and gives up replicas that leave.
+//! Opens the replicas that the meta state gives to this node, initializes new groups, and removes replicas that leave.
 
 mod departures;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context as _;
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use quorate_api::Readiness;
-use quorate_raft_log::{GroupConfig, GroupId, GroupStatus, LogKey, ReplicaId, StateMachine};
-use quorate_replica::{Group, RaftLog, ShardMachine, ShardReplica, Shards, Unflushed};
-use quorate_storage::{StorageError, Store};
+use quorate_raft_log::{LogKey, ReplicaId};
+use quorate_replica::Group;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use self::departures::Departures;
-use super::identity::REJOIN;
-use super::meta::{Cluster, META_GROUP, MetaMachine, MetaState, is_shard};
-use super::meta_replica::MetaReplica;
-use super::others::OtherGroups;
-use super::peers::Peers;
-use super::view::{CurrentView, View};
+use crate::groups::host::{GroupHost, OpenReplicaError};
+use crate::meta::{Cluster, FIRST_ALLOTTED_REPLICA, META_GROUP, MetaMachine, MetaState};
+use crate::meta_replica::MetaReplica;
+use crate::peers::Peers;
+use crate::view::View;
 
 /// When a replica that could not be opened is tried again.
 const RETRY: Duration = Duration::from_secs(5);
@@ -30,24 +27,14 @@ const FOUNDING_PATIENCE: Duration = Duration::from_secs(3);
 
 /// What the supervisor works with.
 pub struct SupervisorParts {
-    /// The one log.
-    pub log: RaftLog,
-    /// The one store.
-    pub store: Arc<Store>,
-    /// Open shard replicas.
-    pub shards: Arc<Shards>,
-    /// Groups that are no shards.
-    pub others: Arc<OtherGroups>,
-    /// Nodes.
+    /// Opens, closes and erases replicas. The supervisor keeps its view up to date.
+    pub host: GroupHost,
+    /// The nodes.
     pub peers: Arc<Peers>,
-    /// Where the parsed meta state goes.
-    pub view: Arc<CurrentView>,
     /// What the node waits for.
     pub readiness: Arc<Readiness>,
     /// This node's replica of the meta group.
     pub meta: MetaReplica,
-    /// Raft's times and bounds.
-    pub group_config: GroupConfig,
 }
 
 /// Keeps the open replicas as the meta state wants them.
@@ -60,8 +47,8 @@ impl Supervisor {
     /// Nothing is open yet.
     pub fn new(parts: SupervisorParts) -> Supervisor {
         Supervisor {
+            departures: Departures::new(parts.host.clone(), parts.meta.clone()),
             parts,
-            departures: Departures::default(),
         }
     }
 
@@ -84,7 +71,7 @@ impl Supervisor {
         })
     }
 
-    /// Opens what the state wants, and gives up what it wants no more. `false`: some of it is still to be done.
+    /// Opens the replicas that the state names, and removes the others. Returns `false` if work is left.
     async fn follow(&mut self, state: &MetaState, stop: &CancellationToken) -> bool {
         let parts = &self.parts;
         let Some(cluster) = &state.cluster else {
@@ -111,31 +98,23 @@ impl Supervisor {
         };
         parts.peers.update(cluster.nodes.values().cloned());
         parts.peers.set_level(cluster.level);
-        parts.view.set(view.clone());
+        parts.host.view.set(view.clone());
         parts.readiness.done("meta");
         let all_open = self.open_missing(&view).await;
-        let left = self
-            .departures
-            .follow(&self.parts, &view, cluster.next_replica, stop);
+        let left = self.departures.follow(&view, cluster.next_replica, stop);
         left.await && all_open
     }
 
-    /// Opens the replicas that the view gives to this node. `false`: one could not be opened.
+    /// Opens the replicas that the view gives to this node. Returns `false` if one could not be opened.
     async fn open_missing(&mut self, view: &Arc<View>) -> bool {
         let parts = &self.parts;
-        let held = |shard| {
-            let replica = view.groups.get(&shard)?.on(parts.peers.own())?;
-            Some(LogKey {
-                group: shard,
-                replica,
-            })
-        };
-        let others = view.groups.keys().copied();
-        let others = others.filter(|group| parts.others.kind(*group).is_some());
-        let missing: Vec<LogKey> = view
-            .shards()
-            .chain(others)
-            .filter_map(held)
+        let held = view.groups.iter().filter_map(|(&group, info)| {
+            let replica = info.on(parts.peers.own())?;
+            Some(LogKey { group, replica })
+        });
+        let missing: Vec<LogKey> = held
+            // The meta replica was opened first: it has provided the view.
+            .filter(|key| key.group != META_GROUP && parts.host.replicas.kind(key.group).is_some())
             .filter(|replica| !self.departures.is_open(*replica))
             .collect();
         if missing.is_empty() {
@@ -148,12 +127,12 @@ impl Supervisor {
         // Each replica applies its log again, which takes one core.
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let opening =
-            stream::iter(missing).map(|replica| async move { (replica, parts.open(replica).await) });
+            stream::iter(missing).map(|replica| async move { (replica, parts.host.open(replica).await) });
         let mut opening = opening.buffer_unordered(cores);
         while let Some((replica, opened)) = opening.next().await {
             match opened {
-                Ok(group) => {
-                    parts.found(view, group);
+                Ok(open) => {
+                    parts.found(view, open.group().clone());
                     self.departures.opened(replica);
                 }
                 Err(e) => {
@@ -163,73 +142,16 @@ impl Supervisor {
                 }
             }
         }
-        match failures.is_empty() {
-            true => parts.readiness.done("shards"),
-            false => parts.readiness.wait_for("shards", failures.join("; ")),
+        if failures.is_empty() {
+            parts.readiness.done("shards");
+        } else {
+            parts.readiness.wait_for("shards", failures.join("; "));
         }
         failures.is_empty()
     }
 }
 
 impl SupervisorParts {
-    /// Opens a replica, which takes part in its group from then on.
-    pub(super) async fn open(&self, replica: LogKey) -> anyhow::Result<Group> {
-        match is_shard(replica.group) {
-            true => self.open_shard(replica).await,
-            false => self.open_other(replica).await,
-        }
-    }
-
-    async fn open_other(&self, LogKey { group, replica }: LogKey) -> anyhow::Result<Group> {
-        let kind = self.others.kind(group).cloned();
-        let kind = kind.with_context(|| format!("this version doesn't know what group {group} is"))?;
-        let machine = tokio::task::spawn_blocking(move || kind.machine(replica)).await??;
-        let group = self.open_group(LogKey { group, replica }, machine).await?;
-        self.others.opened(group.clone());
-        Ok(group)
-    }
-
-    async fn open_group(&self, replica: LogKey, machine: Arc<dyn StateMachine>) -> anyhow::Result<Group> {
-        let config = config_of(replica.group, self.group_config.clone());
-        let opened = self
-            .log
-            .open_group(replica.group, replica.replica, machine, config);
-        let group = opened.await.map_err(|error| match error.is_damage() {
-            true => anyhow::anyhow!("the log is damaged: {error}. {REJOIN}"),
-            false => error.into(),
-        })?;
-        tokio::spawn(report_leader(group.group(), group.watch(), self.view.clone()));
-        Ok(group)
-    }
-
-    async fn open_shard(&self, replica: LogKey) -> anyhow::Result<Group> {
-        let LogKey {
-            group: shard,
-            replica,
-        } = replica;
-        let store = self.store.clone();
-        let opened = tokio::task::spawn_blocking(move || store.open_shard(shard, replica)).await?;
-        let opened = opened.map_err(|error| match error {
-            StorageError::Corrupt { .. } => anyhow::anyhow!("{error}. {REJOIN}"),
-            _ => error.into(),
-        })?;
-        let unflushed = Arc::new(Unflushed::default());
-        let machine = Arc::new(ShardMachine::new(opened.clone(), unflushed.clone()));
-        let place = LogKey {
-            group: shard,
-            replica,
-        };
-        let group = self.open_group(place, machine).await?;
-        self.shards.insert(ShardReplica::new(
-            shard,
-            replica,
-            opened,
-            group.clone(),
-            unflushed,
-        ));
-        Ok(group)
-    }
-
     /// Founds a group if this replica is one of its founders.
     fn found(&self, view: &View, group: Group) {
         let Some(info) = view.groups.get(&group.group()) else {
@@ -253,70 +175,33 @@ fn is_current(cluster: &Cluster, own: u64, meta_replica: ReplicaId) -> bool {
 
 /// Founds a group whose log is empty. Every founding replica may do so with the same voters; the
 /// preferred leader goes first so that it wins the first election.
-pub(super) async fn found(group: Group, voters: Vec<ReplicaId>, first: bool) {
+async fn found(group: Group, voters: Vec<ReplicaId>, first: bool) {
     let mut status = group.watch();
     if !first {
         let led = status.wait_for(|s| s.leader.is_some());
-        // Either way: when the time is up, or when the group is led, the call below settles it.
+        // The call below does nothing if the group has a log by then.
         let _ = tokio::time::timeout(FOUNDING_PATIENCE, led).await;
     }
     if let Err(e) = group.initialize(&voters).await {
-        tracing::warn!(group = group.group(), error = %e, "founding a group did not work; another founder may have been faster");
+        tracing::warn!(group = group.group(), error = %e, "initializing a group failed; another founder may have been faster");
     }
 }
 
-/// Logs each new leader of a group until the group is closed.
-pub async fn report_leader(group: GroupId, mut status: watch::Receiver<GroupStatus>, view: Arc<CurrentView>) {
-    let mut known = None;
-    while status.changed().await.is_ok() {
-        let (leader, term) = {
-            let status = status.borrow_and_update();
-            (status.leader, status.term)
-        };
-        if leader == known {
-            continue;
-        }
-        known = leader;
-        match leader {
-            Some(replica) => {
-                let node = view.get().and_then(|view| view.node_of(group, replica));
-                tracing::info!(group, term, replica, node, "a leader was elected");
-            }
-            None => tracing::info!(group, term, "no leader is known"),
-        }
-    }
-}
-
-/// Only shards have spares. Other groups have few entries, and all nodes act on them.
-fn config_of(group: u32, mut config: GroupConfig) -> GroupConfig {
-    if !is_shard(group) {
-        config.spare_lag_ms = 0;
-    }
-    config
-}
-
-/// Opens this node's replica of the meta group and, as a founder, founds it.
+/// Opens this node's replica of the meta group and, as a founder, founds it. `founders` are nodes with their replicas.
 pub fn open_meta<'a>(
-    log: &'a RaftLog,
-    db: Arc<crate::Db>,
+    host: &'a GroupHost,
     replica: ReplicaId,
     founders: &'a [(u64, ReplicaId)],
     own: u64,
-    changed: watch::Sender<Arc<MetaState>>,
-    config: GroupConfig,
-) -> BoxFuture<'a, anyhow::Result<MetaReplica>> {
+) -> BoxFuture<'a, Result<MetaReplica, OpenReplicaError>> {
     Box::pin(async move {
-        let machine = MetaMachine::open(db, replica, changed)?;
-        let group = log
-            .open_group(
-                META_GROUP,
-                replica,
-                Arc::new(machine.clone()),
-                config_of(META_GROUP, config),
-            )
-            .await?;
+        let group = META_GROUP;
+        let open = host.open(LogKey { group, replica }).await?;
+        let machine = open.state::<MetaMachine>().cloned();
+        let machine = machine.ok_or(OpenReplicaError::UnknownKind(group))?;
+        let group = open.group().clone();
         let voters: Vec<ReplicaId> = founders.iter().map(|(_, replica)| *replica).collect();
-        let founded = voters.iter().all(|r| *r < super::meta::FIRST_ALLOTTED_REPLICA);
+        let founded = voters.iter().all(|r| *r < FIRST_ALLOTTED_REPLICA);
         if founded && voters.contains(&replica) {
             let first = founders.iter().all(|(node, _)| own <= *node);
             tokio::spawn(found(group.clone(), voters, first));

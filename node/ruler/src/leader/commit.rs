@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use quorate_api::{ApiError, off_worker};
+use quorate_cluster::table::{Change, Row, decode_reply, stage};
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::ground::Log;
+use crate::backend::Log;
 use crate::rows::Formats;
-use crate::table::{Change, Row, decode_reply, stage};
 
 /// An entry at its limit holds so many parts.
 const PARTS_OF_ENTRY: usize = 8;

@@ -21,6 +21,7 @@ use std::time::Duration;
 use attempt::LEASE;
 use commit::Committer;
 use quorate_api::{ApiError, off_worker};
+use quorate_cluster::table::{Row, Table};
 use quorate_fault::mutant;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -28,9 +29,8 @@ use tokio::task::JoinSet;
 use worker::Worker;
 
 use crate::ask::Call;
+use crate::backend::Log;
 use crate::evaluate::Evaluator;
-use crate::ground::Log;
-use crate::table::{Row, Table};
 use crate::{Ruler, rows};
 
 /// How long an election may take to be confirmed.

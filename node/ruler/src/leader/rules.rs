@@ -12,8 +12,8 @@ use tokio::task::JoinSet;
 use super::Lead;
 use super::worker::Worker;
 use crate::ask::Ask;
+use crate::backend::Sample;
 use crate::evaluate::{Job, News, Scope, Transition, bytes_of, end_of, news};
-use crate::ground::Sample;
 use crate::record::{AlertSeries, Problem};
 use crate::room::Room;
 use crate::rows::Formats;
@@ -196,7 +196,7 @@ impl Worker {
     fn alone(&mut self, job: Job) -> Option<Bundle> {
         let (watch, name) = (self.lead.watch.clone(), &job.version.name);
         let why = if !watch.options.evaluates_rules {
-            let node = watch.neighbours.own();
+            let node = watch.client.network().own();
             format!("not evaluated: node {node} leads, and was started with alerting.evaluate_rules: false")
         } else if self.unfinished(name) >= MAX_UNFINISHED {
             tracing::error!(

@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use super::{is_lack_of_room, write_each};
-use crate::ground::{Recorder, Sample};
+use crate::backend::{Recorder, Sample};
 
 /// Most samples of a tenant that wait. Two rules at `alerting.max_alerts` have so many.
 const MAX_WAITING: usize = 400_000;

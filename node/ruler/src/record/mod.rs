@@ -11,7 +11,7 @@ use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 pub(crate) use shards::Shards;
 
-use crate::ground::{Recorder, Refusal, Sample};
+use crate::backend::{Recorder, Refusal, Sample};
 
 /// How many rules write at a time when each has to write alone.
 const AT_A_TIME: usize = 32;

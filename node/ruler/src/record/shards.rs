@@ -9,7 +9,7 @@ use quorate_api::{ApiError, Caller, WriteApi, WriteReport, off_worker};
 use quorate_ingest::{BucketSpan, DecodeLimits, HistogramRef, MAX_REQUEST_BYTES, WireCount};
 use quorate_series::histogram::{Histogram, Span};
 
-use crate::ground::{Recorder, Refusal, Sample};
+use crate::backend::{Recorder, Refusal, Sample};
 
 /// Name of the way by which rules write, in metrics.
 const PROTOCOL: &str = "rules";

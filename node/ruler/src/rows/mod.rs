@@ -7,12 +7,12 @@ use bytes::Bytes;
 use quorate_alerting::notify::{Alert, Fate, Group, GroupId, Intent, Notifications, Reason, Silences};
 use quorate_alerting::rules::ActiveAlert;
 use quorate_alerting::{Annotations, Rows};
+use quorate_cluster::table::{self, Blob, Row, STAGED, Table};
 use quorate_fault::mutant;
 use quorate_series::Labels;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::table::{self, Blob, Row, STAGED, Table};
 use crate::tenant::{GroupName, Tenant, read_config};
 
 /// The version of a value.

@@ -3,6 +3,7 @@
 //! (ALR-1, ALR-2, ALR-3).
 
 mod limits;
+mod moves;
 mod schedule;
 mod world;
 

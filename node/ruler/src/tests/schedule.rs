@@ -9,12 +9,7 @@ use crate::tenant::{GroupName, Progress, Tenant};
 
 #[tokio::test(start_paused = true)]
 async fn slow_and_failing_groups_hold_up_no_others() {
-    let folder = tempfile::tempdir().unwrap();
-    let watch = new_ruler(
-        crate::table::database(folder.path()),
-        1,
-        VirtualClock(Instant::now()),
-    );
+    let watch = new_ruler(1, VirtualClock(Instant::now()));
     let (mut tenant, mut schedule) = (Tenant::default(), Schedule::default());
     let begin_ms = watch.clock.now_ms();
     let group = super::group("{name: g, interval: 1s, rules: [{record: a, expr: up}]}");

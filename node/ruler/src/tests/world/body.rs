@@ -128,7 +128,7 @@ impl Log for Body {
     }
 }
 
-impl Neighbours for Body {
+impl GroupNetwork for Body {
     fn own(&self) -> u64 {
         self.node as u64
     }
@@ -162,7 +162,9 @@ impl Neighbours for Body {
             let Some((watch, _)) = called.filter(|_| !self.is_cut_off()) else {
                 return Err(error(ErrorCode::NoLeader));
             };
-            let answer = tokio::time::timeout(timeout, watch.serve(WatchCallRequest { call })).await;
+            let server = GroupServer::new(vec![watch]);
+            let request = tonic::Request::new(WatchCallRequest { call });
+            let answer = tokio::time::timeout(timeout, server.serve(request)).await;
             self.step().await;
             answer.map_err(|_| error(ErrorCode::NoLeader))
         }
@@ -245,7 +247,7 @@ impl Recorder for Body {
     }
 }
 
-impl Post for Body {
+impl Notifier for Body {
     fn attempt<'a>(&'a self, attempt: Attempt<'a>) -> BoxFuture<'a, Outcome> {
         let notification = attempt.notification;
         async move {

@@ -8,14 +8,16 @@ use std::time::Duration;
 
 use body::Body;
 use bytes::Bytes;
-use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use parking_lot::Mutex;
 use quorate_alerting::notify::{Verdict, show_time};
 use quorate_api::{
     ApiError, Clock, NoExternalAlerting, NotifySource, RuleAnswer, RuleQueries, RuleQuery, RulerRequest,
     RulerResponse,
 };
+use quorate_cluster::groups::{GroupNetwork, GroupServer};
+use quorate_cluster::table::Table;
 use quorate_cluster::{Db, Peers};
 use quorate_notifier::{Attempt, Outcome};
 use quorate_proto::ErrorCode;
@@ -29,9 +31,9 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use crate::ask::Ask;
-use crate::ground::{Log, Neighbours, Post, Recorder, Refusal, Sample};
+use crate::backend::{Log, Notifier, Recorder, Refusal, Sample};
 use crate::rows::Formats;
-use crate::{Ruler, RulerOptions, Table};
+use crate::{RULES_TABLE, Ruler, RulerOptions};
 
 const NODES: usize = 3;
 /// Divisible by every interval.
@@ -155,29 +157,41 @@ impl Clock for VirtualClock {
     }
 }
 
-pub(super) fn new_ruler(db: Arc<Db>, node: usize, clock: VirtualClock) -> Ruler {
+/// An empty database.
+fn database(path: &std::path::Path) -> Arc<Db> {
+    let mut options = rocksdb::Options::default();
+    options.create_if_missing(true);
+    options.create_missing_column_families(true);
+    Arc::new(Db::open_cf_descriptors(&options, path, [quorate_cluster::meta::column_family()]).unwrap())
+}
+
+pub(super) fn new_ruler(node: usize, clock: VirtualClock) -> Ruler {
     Ruler::new(
-        db,
+        Arc::default(),
         Peers::new(node as u64, []),
         Arc::default(),
         Arc::new(clock),
-        RulerOptions {
-            external_url: "http://quorate.test".into(),
-            evaluation_interval_ms: INTERVAL_MS,
-            query_offset_ms: 0,
-            max_rules: 10,
-            max_alerts: 200,
-            max_alerts_bytes: 300_000,
-            max_routed: 1_000,
-            evaluates_rules: true,
-            max_silences: 10,
-            max_events: 10,
-            max_concurrent: 4,
-            no_majority_after: None,
-            folder: "/".into(),
-            seed: Vec::new(),
-        },
+        options(),
     )
+}
+
+pub(super) fn options() -> RulerOptions {
+    RulerOptions {
+        external_url: "http://quorate.test".into(),
+        evaluation_interval_ms: INTERVAL_MS,
+        query_offset_ms: 0,
+        max_rules: 10,
+        max_alerts: 200,
+        max_alerts_bytes: 300_000,
+        max_routed: 1_000,
+        evaluates_rules: true,
+        max_silences: 10,
+        max_events: 10,
+        max_concurrent: 4,
+        no_majority_after: None,
+        folder: "/".into(),
+        seed: Vec::new(),
+    }
 }
 
 fn error(code: ErrorCode) -> ApiError {
@@ -217,7 +231,7 @@ impl World {
         let folders: Vec<_> = (0..NODES).map(|_| tempfile::tempdir().unwrap()).collect();
         runtime.block_on(async {
             let node = |folder: &tempfile::TempDir| Node {
-                db: crate::table::database(folder.path()),
+                db: database(folder.path()),
                 life: 0,
                 health: watch::channel(Health::Well).0,
                 lead_term: watch::channel(None).0,
@@ -348,7 +362,7 @@ impl World {
             life: state.nodes[node].life,
         };
         let own = &state.nodes[node];
-        let table = Table::open(own.db.clone(), 7).unwrap();
+        let table = Table::open(own.db.clone(), &RULES_TABLE, 7).unwrap();
         let applied = table
             .durable()
             .unwrap()
@@ -359,16 +373,16 @@ impl World {
                 .apply(LogPosition::new(1, index), Payload::Command(entry), false)
                 .unwrap();
         }
-        let mut watch = new_ruler(own.db.clone(), node, self.clock);
+        let mut watch = new_ruler(node, self.clock);
         watch.options.evaluates_rules = self.setting.evaluates_rules;
-        watch.post = Arc::new(body.clone());
-        watch.neighbours = Arc::new(body.clone());
+        watch.notifier = Arc::new(body.clone());
+        watch.client = watch.client.with_network(Arc::new(body.clone()));
         let watch = Arc::new(watch);
-        watch
-            .replica
-            .send_replace(Some((table.clone(), Arc::new(body.clone()))));
+        let replica = (table.clone(), Arc::new(body.clone()) as Arc<dyn Log>);
+        *watch.replica.lock() = Some(replica.clone());
         state.nodes[node].running = Some((watch.clone(), table));
         tokio::spawn(watch.run_over(
+            stream::iter([replica]).boxed(),
             Arc::new(body.clone()),
             Arc::new(body),
             Arc::new(NoExternalAlerting),

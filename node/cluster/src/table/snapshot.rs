@@ -5,9 +5,9 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_raft_log::{LogPosition, SnapshotReader, SnapshotWriter};
+use quorate_raft_log::SnapshotReader;
 
-use super::{Change, Core, Head, Row, Rows};
+use super::change::{Change, Row, Rows};
 
 /// Size from which a piece is sent.
 pub(super) const PIECE_BYTES: usize = 1 << 20;
@@ -69,31 +69,16 @@ impl SnapshotReader for Pieces {
     }
 }
 
-pub(super) struct Install {
-    core: Arc<Core>,
+/// The pieces of a snapshot that have arrived.
+#[derive(Default)]
+pub(super) struct Received {
     number: Option<u64>,
     rows: BTreeMap<Bytes, Vec<u8>>,
 }
 
-impl Install {
-    pub(super) fn new(core: Arc<Core>) -> Install {
-        Install {
-            core,
-            number: None,
-            rows: BTreeMap::new(),
-        }
-    }
-}
-
-impl SnapshotWriter for Install {
-    fn write(&mut self, chunk: Bytes) -> io::Result<()> {
-        let invalid = |what| {
-            io::Error::new(
-                io::ErrorKind::InvalidData,
-                format!("snapshot of the rules group: {what}"),
-            )
-        };
-        let piece = Change::decode(&chunk).map_err(invalid)?;
+impl Received {
+    pub(super) fn add(&mut self, chunk: &[u8]) -> Result<(), String> {
+        let piece = Change::decode(chunk)?;
         self.number.get_or_insert(piece.from);
         for Row { key, value } in piece.rows {
             if let Some(value) = value {
@@ -103,14 +88,9 @@ impl SnapshotWriter for Install {
         Ok(())
     }
 
-    fn finish(self: Box<Self>, position: LogPosition, membership: Bytes) -> io::Result<()> {
-        let head = Head {
-            term: position.term,
-            index: position.index,
-            membership: membership.to_vec(),
-            number: self.number.unwrap_or_default(),
-        };
+    /// The number of the state, and its rows.
+    pub(super) fn into_state(self) -> (u64, Rows) {
         let rows = self.rows.into_iter().map(|(key, value)| (key, value.into()));
-        self.core.install(head, rows.collect())
+        (self.number.unwrap_or_default(), rows.collect())
     }
 }

@@ -1,7 +1,28 @@
-use proptest::prelude::*;
+use std::sync::Arc;
 
+use proptest::prelude::*;
+use quorate_raft_log::{LogPosition, Payload, StateMachine as _};
+
+use super::disk::Disk;
 use super::snapshot::{MAX_VALUE_BYTES, PIECE_BYTES};
 use super::*;
+use crate::db::Db;
+
+static SPEC: TableSpec = TableSpec {
+    name: "the test's group",
+    group: 0x1_0000,
+    prefix: b"watch/",
+    level: crate::level::FIRST,
+    uses_disk_reserve: false,
+};
+
+/// An empty database.
+fn database(path: &std::path::Path) -> Arc<Db> {
+    let mut options = rocksdb::Options::default();
+    options.create_if_missing(true);
+    options.create_missing_column_families(true);
+    Arc::new(Db::open_cf_descriptors(&options, path, [crate::meta::column_family()]).unwrap())
+}
 
 fn apply(table: &Table, index: u64, from: u64, key: &str, value: Option<&str>) -> Result<u64, u64> {
     let rows = vec![Row::new(
@@ -21,7 +42,7 @@ fn apply_change(table: &Table, index: u64, from: u64, rows: Vec<Row>, unpack: Ve
 #[test]
 fn only_changes_of_the_newest_state_count() {
     let tmp = tempfile::tempdir().unwrap();
-    let table = Table::open(database(tmp.path()), 7).unwrap();
+    let table = Table::open(database(tmp.path()), &SPEC, 7).unwrap();
     assert_eq!(apply(&table, 1, 0, "a", Some("1")), Ok(1));
     assert_eq!(
         apply(&table, 2, 0, "a", Some("2")),
@@ -38,7 +59,7 @@ fn only_changes_of_the_newest_state_count() {
 fn rows_survive_a_restart_and_a_snapshot() {
     let (tmp, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let db = database(tmp.path());
-    let table = Table::open(db.clone(), 7).unwrap();
+    let table = Table::open(db.clone(), &SPEC, 7).unwrap();
     let long = "x".repeat(PIECE_BYTES);
     for (index, key) in (0..3).zip(["a", "b", "c"]) {
         apply(&table, index + 1, index, key, Some(&long)).unwrap();
@@ -53,12 +74,12 @@ fn rows_survive_a_restart_and_a_snapshot() {
     assert_eq!(table.flush().unwrap(), Some(5));
     let state = table.state();
 
-    let opened = Table::open(db.clone(), 7).unwrap();
+    let opened = Table::open(db.clone(), &SPEC, 7).unwrap();
     assert_eq!(
         (opened.state().number, opened.state().rows),
         (5, state.rows.clone())
     );
-    let copy = Table::open(database(other.path()), 9).unwrap();
+    let copy = Table::open(database(other.path()), &SPEC, 9).unwrap();
     let mut snapshot = table.snapshot().unwrap();
     let mut install = copy.begin_install().unwrap();
     while let Some(chunk) = snapshot.chunks.next_chunk().unwrap() {
@@ -69,12 +90,39 @@ fn rows_survive_a_restart_and_a_snapshot() {
     assert_eq!((copy.state().number, copy.state().rows), (5, state.rows));
     assert_eq!(copy.durable().unwrap().position, Some(LogPosition::new(1, 5)));
 
-    let next = Table::open(db.clone(), 8).unwrap();
+    let next = Table::open(db.clone(), &SPEC, 8).unwrap();
     assert!(next.state().rows.is_empty());
+    apply(&next, 1, 0, "a", Some("1")).unwrap();
+    next.flush().unwrap();
+    assert_eq!(Disk::replicas(&db, &SPEC).unwrap(), [7, 8]);
+    Disk::new(db.clone(), &SPEC, 7).erase().unwrap();
+    assert_eq!(Disk::replicas(&db, &SPEC).unwrap(), [8]);
     assert!(
-        Table::open(db, 7).unwrap().state().rows.is_empty(),
+        Table::open(db, &SPEC, 7).unwrap().state().rows.is_empty(),
         "a replica's rows go with it"
     );
+}
+
+#[test]
+fn subscribers_hear_of_changes_and_snapshots_but_not_of_refusals() {
+    let tmp = tempfile::tempdir().unwrap();
+    let db = database(tmp.path());
+    let [table, copy] = [7, 8].map(|replica| Table::open(db.clone(), &SPEC, replica).unwrap());
+    let (mut changes, mut installs) = (table.subscribe(), copy.subscribe());
+    apply(&table, 1, 0, "a", Some("1")).unwrap();
+    assert!(changes.has_changed().unwrap());
+    assert_eq!(*changes.borrow_and_update(), 1);
+    apply(&table, 2, 0, "a", Some("2")).unwrap_err();
+    assert!(!changes.has_changed().unwrap());
+
+    table.flush().unwrap();
+    let (mut snapshot, mut install) = (table.snapshot().unwrap(), copy.begin_install().unwrap());
+    while let Some(chunk) = snapshot.chunks.next_chunk().unwrap() {
+        install.write(chunk).unwrap();
+    }
+    install.finish(snapshot.position, snapshot.membership).unwrap();
+    assert!(installs.has_changed().unwrap());
+    assert_eq!(*installs.borrow_and_update(), 1);
 }
 
 #[test]
@@ -118,7 +166,7 @@ fn a_staged_change_is_read_for_ever() {
 fn a_staged_change_counts_with_its_last_part_also_after_a_restart() {
     let tmp = tempfile::tempdir().unwrap();
     let db = database(tmp.path());
-    let mut table = Table::open(db.clone(), 7).unwrap();
+    let mut table = Table::open(db.clone(), &SPEC, 7).unwrap();
     let rows: Vec<Row> = (0..50)
         .map(|at| Row::new(format!("k{at}"), Some(format!("{at}").into())))
         .collect();
@@ -127,7 +175,7 @@ fn a_staged_change_counts_with_its_last_part_also_after_a_restart() {
     for (from, part) in (0..).zip(parts) {
         apply_change(&table, from + 1, from, vec![part], Vec::new()).unwrap();
         table.flush().unwrap();
-        table = Table::open(db.clone(), 7).unwrap();
+        table = Table::open(db.clone(), &SPEC, 7).unwrap();
         assert!(table.rows_with(&[b"k".to_vec()]).is_empty());
     }
     assert!(count > 3);

@@ -1,5 +1,5 @@
 //! Read indexes: the log index that a replica must have applied so that a read sees every write acknowledged, and all
-//! that any answer had shown, before it began. Asked of the leaders, one call for all shards of a node.
+//! that any answer had shown, before it began. The leaders are asked with one call for all groups of a node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,25 +9,28 @@ use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use quorate_api::ApiError;
-use quorate_cluster::{Exchanges, Leaders, Peers, Purpose, answer_within};
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{GroupAllegiance, GroupReadIndex, ReadIndexRequest, ReadIndexResponse};
 use quorate_raft_log::{Allegiance, ReadError};
-use quorate_replica::Shards;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Status, Streaming};
 
+use super::leaders::Leaders;
+use super::replicas::Replicas;
+use crate::exchange::Exchanges;
+use crate::peers::{Peers, Purpose, answer_within};
+
 const RETRY: Duration = Duration::from_millis(20);
-/// Rounds for a shard that has lost its quorum, as far as this node knows: the others may be better off.
+/// Rounds for a group that has lost its quorum, as far as this node knows: the others may be better off.
 const LOST_ROUNDS: u32 = 2;
 /// How long to look for a leader if no local replica says that there is none.
 const LEADER_WITHIN: Duration = Duration::from_secs(3);
 /// Longest a single call to a leader may take before it is asked again, as leadership may have moved.
 const CALL_TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// How long a node is waited for that is asked only whom it follows.
+/// How long a node is waited for that is asked only which leaders it follows.
 const WITNESS_WITHIN: Duration = Duration::from_millis(20);
 
 /// Questions on the stream to a peer that wait to be sent, and that are worked on at a time there.
@@ -39,25 +42,25 @@ fn millis(timeout: Duration) -> u32 {
 
 /// Asks leaders for read indexes.
 pub struct ReadIndexes {
-    shards: Arc<Shards>,
+    replicas: Arc<Replicas>,
     leaders: Arc<Leaders>,
     peers: Arc<Peers>,
     streams: Exchanges<ReadIndexRequest, ReadIndexResponse>,
 }
 
 impl ReadIndexes {
-    /// Over the known leaders.
-    pub fn new(shards: Arc<Shards>, leaders: Arc<Leaders>, peers: Arc<Peers>) -> ReadIndexes {
+    /// Asks the nodes that `leaders` names.
+    pub fn new(replicas: Arc<Replicas>, leaders: Arc<Leaders>, peers: Arc<Peers>) -> ReadIndexes {
         ReadIndexes {
-            shards,
+            replicas,
             leaders,
             streams: Exchanges::new(peers.clone(), Purpose::Read),
             peers,
         }
     }
 
-    /// The read index of every shard in `wanted`, through changes of leadership, until the deadline or
-    /// until a shard turns out to have no majority.
+    /// The read index of every group in `wanted`, through changes of leadership, until the deadline or
+    /// until a group turns out to have no majority.
     pub async fn get(&self, wanted: &[u32], deadline: Instant) -> Result<BTreeMap<u32, u64>, ApiError> {
         let started = Instant::now();
         let mut found = BTreeMap::new();
@@ -78,24 +81,24 @@ impl ReadIndexes {
                 return Err(failure);
             }
             rounds += 1;
-            let unanswered = || missing.iter().copied().filter(|shard| !found.contains_key(shard));
-            let lost = unanswered().find_map(|shard| Some((shard, self.leaders.lost(shard)?)));
-            if let Some((shard, lost)) = lost
+            let unanswered = || missing.iter().copied().filter(|group| !found.contains_key(group));
+            let lost = unanswered().find_map(|group| Some((group, self.leaders.lost(group)?)));
+            if let Some((group, lost)) = lost
                 && rounds >= LOST_ROUNDS
             {
-                return Err(Leaders::no_quorum(shard, lost));
+                return Err(self.leaders.no_quorum(group, lost));
             }
-            if started.elapsed() >= LEADER_WITHIN && unanswered().any(|s| self.shards.get(s).is_none()) {
+            if started.elapsed() >= LEADER_WITHIN && unanswered().any(|s| self.replicas.get(s).is_none()) {
                 return Err(failure);
             }
             tokio::time::sleep(RETRY).await;
         }
     }
 
-    /// A query waits for its shards one after another. So all replicas here that are behind ask for their entries now.
+    /// A query waits for its groups one after another. So all replicas here that are behind ask for their entries now.
     fn hurry(&self, found: &BTreeMap<u32, u64>) {
-        for (&shard, &index) in found {
-            if let Some(replica) = self.shards.get(shard)
+        for (&group, &index) in found {
+            if let Some(replica) = self.replicas.get(group)
                 && replica.group().applied().is_none_or(|at| at.index < index)
             {
                 tokio::spawn(async move { replica.group().wait_applied(index, RETRY).await });
@@ -103,7 +106,7 @@ impl ReadIndexes {
         }
     }
 
-    /// One try for each shard: what was found, and the first failure.
+    /// One try for each group: what was found, and the first failure.
     pub async fn try_once(
         &self,
         wanted: &[u32],
@@ -111,11 +114,11 @@ impl ReadIndexes {
     ) -> (BTreeMap<u32, u64>, Option<ApiError>) {
         let mut by_node: BTreeMap<u64, Vec<u32>> = BTreeMap::new();
         let mut failure = None;
-        for &shard in wanted {
-            match self.leaders.node_or_guess(shard) {
-                Some(node) => by_node.entry(node).or_default().push(shard),
+        for &group in wanted {
+            match self.leaders.node_or_guess(group) {
+                Some(node) => by_node.entry(node).or_default().push(group),
                 None => {
-                    let what = format!("shard {shard} has no leader at the moment");
+                    let what = format!("{} has no leader at the moment", self.replicas.describe(group));
                     failure.get_or_insert(ApiError::new(ErrorCode::NoLeader, what));
                 }
             }
@@ -132,9 +135,10 @@ impl ReadIndexes {
             calls.entry(witness).or_default();
         }
         let calls = calls.into_iter().map(|(node, groups)| {
-            let followed = match witness == Some(node) {
-                true => led_here.clone(),
-                false => Vec::new(),
+            let followed = if witness == Some(node) {
+                led_here.clone()
+            } else {
+                Vec::new()
             };
             // Don't wait long for nodes that are asked for nothing else: leaders can ask all their voters.
             let timeout = if groups.is_empty() {
@@ -155,8 +159,8 @@ impl ReadIndexes {
                 }
                 Err((asked, _)) if asked.is_empty() => {}
                 Err((asked, e)) => {
-                    // It may be dead, and another one lead. Without a replica here, nothing else would tell.
-                    asked.iter().for_each(|shard| self.leaders.hint(*shard, None));
+                    // The node may be dead and replaced as leader. Without a replica here, nothing else would reveal that.
+                    asked.iter().for_each(|group| self.leaders.hint(*group, None));
                     failure.get_or_insert(e);
                 }
             }
@@ -175,7 +179,7 @@ impl ReadIndexes {
                 found.insert(group.group, group.index);
                 continue;
             }
-            // None takes back a hint that turned out wrong.
+            // `None` removes a hint that turned out to be wrong.
             self.leaders.hint(group.group, group.leader_node);
             let code = ErrorCode::from_name(&group.code).unwrap_or(ErrorCode::Internal);
             failure.get_or_insert(ApiError::new(code, group.message));
@@ -244,10 +248,10 @@ impl ReadIndexes {
         Box::pin(answers.try_buffer_unordered(QUESTIONS))
     }
 
-    /// Whom the replicas here follow at this moment.
+    /// Which leaders the replicas here follow at this moment.
     fn allegiances(&self, groups: &[u32]) -> Vec<GroupAllegiance> {
         let of = |group: &u32| {
-            let allegiance = self.shards.get(*group)?.group().allegiance()?;
+            let allegiance = self.replicas.get(*group)?.group().allegiance()?;
             Some(GroupAllegiance {
                 group: *group,
                 replica: allegiance.replica,
@@ -258,7 +262,7 @@ impl ReadIndexes {
         groups.iter().filter_map(of).collect()
     }
 
-    /// The leader's side, and the follower's.
+    /// Answers with the read indexes of the groups that this node leads, and with the leaders that it follows in others.
     pub fn answer(&self, request: ReadIndexRequest) -> BoxFuture<'_, ReadIndexResponse> {
         Box::pin(async move {
             let timeout = Duration::from_millis(request.timeout_ms.into());
@@ -280,9 +284,9 @@ impl ReadIndexes {
             group,
             ..GroupReadIndex::default()
         };
-        let Some(replica) = self.shards.get(group) else {
+        let Some(replica) = self.replicas.get(group) else {
             answer.code = ErrorCode::NotLeader.name().into();
-            answer.message = format!("this node holds no replica of shard {group}");
+            answer.message = format!("this node holds no replica of {}", self.replicas.describe(group));
             return answer;
         };
         let others = others.iter().filter(|other| other.group == group);
@@ -302,12 +306,12 @@ impl ReadIndexes {
                 let code = match error {
                     ReadError::NotLeader { .. } | ReadError::Stalled => ErrorCode::NotLeader,
                     ReadError::QuorumLost(_) => ErrorCode::NoQuorum,
-                    // Not in the time of one call; the next one may.
+                    // No majority answered in the time of one call; the next call may succeed.
                     ReadError::NoQuorum(_) => ErrorCode::Timeout,
                     ReadError::Unreachable(_) | ReadError::Stopped(_) => ErrorCode::NoLeader,
                 };
                 answer.code = code.name().into();
-                answer.message = format!("shard {group}: {error}");
+                answer.message = format!("{}: {error}", replica.describe());
                 answer.leader_node = self.leaders.node(group).filter(|node| *node != self.peers.own());
             }
         }

@@ -4,39 +4,45 @@
 //! so that flushes and snapshots carry it, and the entry with the last one has them all unpacked: the change counts as
 //! a whole or not at all.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use bytes::Bytes;
-use quorate_cluster::framed;
 use serde::de::Visitor;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::Rows;
+use crate::framed;
+
+/// Values by key.
+pub type Rows = BTreeMap<Bytes, Bytes>;
 
 const MAGIC: &[u8; 4] = b"QWCH";
 const PLAIN: u8 = 1;
 /// From format level 6 on.
 const UNPACKING: u8 = 2;
-/// The keys of parts begin with it. Those of tenants begin with the length of a name, which is never 0.
-pub(crate) const STAGED: &[u8] = &[0];
+/// The keys of parts begin with it. No other key of a table may.
+pub const STAGED: &[u8] = &[0];
 
 /// A key with its new value; without one it is deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Row {
-    pub(crate) key: Blob,
-    pub(crate) value: Option<Blob>,
+pub struct Row {
+    /// The key.
+    pub key: Blob,
+    /// The new value.
+    pub value: Option<Blob>,
 }
 
 impl Row {
-    pub(crate) fn new(key: impl Into<Bytes>, value: Option<Bytes>) -> Row {
+    /// A row that sets `key` to `value`, or deletes it.
+    pub fn new(key: impl Into<Bytes>, value: Option<Bytes>) -> Row {
         Row {
             key: Blob(key.into()),
             value: value.map(Blob),
         }
     }
 
-    /// At least what it takes in an entry.
-    pub(crate) fn bytes(&self) -> usize {
+    /// An upper bound of the bytes that it takes in an entry.
+    pub fn bytes(&self) -> usize {
         const LENGTHS: usize = 11;
         LENGTHS + self.key.0.len() + self.value.as_ref().map_or(0, |value| value.0.len())
     }
@@ -44,16 +50,18 @@ impl Row {
 
 /// The payload of an entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Change {
+pub struct Change {
     /// The number of the state that it was made from.
-    pub(crate) from: u64,
-    pub(crate) rows: Vec<Row>,
+    pub from: u64,
+    /// What it sets and deletes.
+    pub rows: Vec<Row>,
     /// The ids of staged changes that are complete with these rows.
-    pub(crate) unpack: Vec<u64>,
+    pub unpack: Vec<u64>,
 }
 
 impl Change {
-    pub(crate) fn encode(&self) -> Result<Bytes, String> {
+    /// The command for the log.
+    pub fn encode(&self) -> Result<Bytes, String> {
         let bytes = if self.unpack.is_empty() {
             framed::encode(MAGIC, PLAIN, &(self.from, &self.rows))
         } else {
@@ -62,7 +70,7 @@ impl Change {
         bytes.map(Bytes::from)
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Change, String> {
+    pub(super) fn decode(bytes: &[u8]) -> Result<Change, String> {
         let (from, rows, unpack) = if bytes.get(MAGIC.len()) == Some(&PLAIN) {
             let (from, rows) = framed::decode(MAGIC, PLAIN, bytes)?;
             (from, rows, Vec::new())
@@ -101,7 +109,7 @@ fn staged_prefix(id: u64) -> Bytes {
 }
 
 /// The rows that stage a change under `id`, each with at most `part_bytes` of it.
-pub(crate) fn stage(id: u64, rows: Vec<Row>, part_bytes: usize) -> Result<Vec<Row>, String> {
+pub fn stage(id: u64, rows: Vec<Row>, part_bytes: usize) -> Result<Vec<Row>, String> {
     let whole = Change {
         rows,
         ..Change::default()
@@ -127,7 +135,7 @@ fn unpack(packed: &[u8]) -> Result<Vec<Row>, String> {
 
 /// Bytes that are copied as a whole. Postcard writes them as it writes a list of bytes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Blob(pub(crate) Bytes);
+pub struct Blob(pub Bytes);
 
 impl Serialize for Blob {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -1,4 +1,4 @@
-//! What may still be said without a majority: that there is none. Nothing is evaluated, recorded or resolved.
+//! The one notification that a node sends without a majority: that it has none. Nothing is evaluated, recorded or resolved.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,11 +9,13 @@ use quorate_alerting::notify::{Alert, Integration, Notification, Notifications, 
 use quorate_series::{Labels, LabelsBuilder};
 use tokio::time::{Instant, sleep};
 
+use crate::backend::LocalReplica;
+use crate::rows;
+use crate::ruler::Ruler;
 use crate::send::{new_id, once};
 use crate::tenant::Tenant;
-use crate::{Replica, Ruler, rows};
 
-/// How often the majority is asked for, and how long it may take to answer.
+/// How often the majority is probed, and how long it may take to answer.
 const ROUND: Duration = Duration::from_secs(2);
 /// How long an attempt to deliver may take, and the pause before the next one.
 const RETRY: Duration = Duration::from_secs(30);
@@ -27,7 +29,7 @@ struct Notice {
 }
 
 /// Sends `QuorateNoMajority` once whenever this node has reached no majority for `after`.
-pub(crate) async fn tell_of_lost_majorities(watch: &Ruler, (table, log): &Replica, after: Duration) {
+pub(crate) async fn notify_of_lost_majorities(ruler: &Ruler, (table, log): &LocalReplica, after: Duration) {
     loop {
         sleep(ROUND).await;
         let mut due = Instant::now() + after;
@@ -40,11 +42,11 @@ pub(crate) async fn tell_of_lost_majorities(watch: &Ruler, (table, log): &Replic
                         let tenants =
                             tenants.filter_map(|(name, rows)| Some((name, rows::load(rows, i64::MAX).ok()?)));
                         tenants
-                            .flat_map(|(name, tenant)| notices(watch, &name, &tenant))
+                            .flat_map(|(name, tenant)| notices(ruler, &name, &tenant))
                             .collect()
                     })
                 });
-                let left = join_all(unsent.drain(..).map(|notice| attempt(watch, notice))).await;
+                let left = join_all(unsent.drain(..).map(|notice| attempt(ruler, notice))).await;
                 unsent.extend(left.into_iter().flatten());
                 due = Instant::now() + RETRY;
             }
@@ -54,9 +56,9 @@ pub(crate) async fn tell_of_lost_majorities(watch: &Ruler, (table, log): &Replic
 }
 
 /// Gives the notice back if another attempt is worth it.
-async fn attempt(watch: &Ruler, notice: Notice) -> Option<Notice> {
+async fn attempt(ruler: &Ruler, notice: Notice) -> Option<Notice> {
     let verdict = once(
-        watch,
+        ruler,
         &notice.config,
         &notice.integration,
         &notice.notification,
@@ -65,13 +67,13 @@ async fn attempt(watch: &Ruler, notice: Notice) -> Option<Notice> {
     .await
     .verdict;
     let kind = notice.integration.kind();
-    tracing::warn!(kind, ?verdict, "tried to tell people that there is no majority");
+    tracing::warn!(kind, ?verdict, "tried to notify that there is no majority");
     (!matches!(verdict, Verdict::Delivered | Verdict::Never(_))).then_some(notice)
 }
 
-fn notices(watch: &Ruler, name: &str, tenant: &Tenant) -> Vec<Notice> {
-    let url = watch.url_of(name);
-    let (now_ms, node) = (watch.clock.now_ms(), watch.neighbours.own());
+fn notices(ruler: &Ruler, name: &str, tenant: &Tenant) -> Vec<Notice> {
+    let url = ruler.url_of(name);
+    let (now_ms, node) = (ruler.clock.now_ms(), ruler.client.network().own());
     let firing = tenant
         .notifications
         .alerts
@@ -97,7 +99,7 @@ fn notices(watch: &Ruler, name: &str, tenant: &Tenant) -> Vec<Notice> {
         updated_at_ms: now_ms,
         generator_url: url.clone(),
     };
-    let context = watch.context(&tenant.config, &url);
+    let context = ruler.context(&tenant.config, &url);
     let mut notices = Vec::new();
     for (receiver, _) in Notifications::receivers_of(&alert.labels, context) {
         let integrations = tenant.config.receivers.get(&receiver).into_iter().flatten();

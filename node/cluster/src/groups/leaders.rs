@@ -1,4 +1,4 @@
-//! Which node leads a shard, as far as this node knows.
+//! Which node leads a group, as far as this node knows.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -7,17 +7,21 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, RwLock};
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
-use quorate_replica::{ShardReplica, Shards};
+use quorate_raft_log::GroupId;
 use quorate_ring::balance::{BackoffOptions, Balancer, Pick, Policy};
 
-use super::{CurrentView, Gate, Peers};
+use super::client::CallError;
+use super::replica::Replica;
+use super::replicas::Replicas;
+use crate::health::Gate;
+use crate::peers::Peers;
+use crate::view::CurrentView;
 
-/// Tries of a part that wait for the local replica to hear of a leader before other nodes are asked:
-/// about one election. An election that goes on is over sooner than that; a replica that is cut off from
-/// its group, while this node reaches the rest of it, never hears of one.
+/// So many attempts wait for the local replica to hear of a leader before other nodes are asked: about one election.
+/// A replica that is cut off from its group never hears of one, although this node may reach the rest of the group.
 const LOCAL_TRIES: u32 = 10;
 
-/// How long a node that was guessed may take for a part, when the local replica has lost its quorum.
+/// How long a node that was guessed may take for a request, when the local replica has lost its quorum.
 const GUESS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// First and longest wait between two tries at a leader.
@@ -26,30 +30,30 @@ const BACKOFF: (Duration, Duration) = (Duration::from_millis(10), Duration::from
 /// How long a node that may take no writes has for handing leadership over.
 const HANDED_OVER_WITHIN: Duration = Duration::from_secs(3);
 
-/// Where a shard is led, as far as this node knows.
+/// Where a group is led, as far as this node knows.
 pub enum Leader {
     /// By this node's own replica.
-    Here(Arc<ShardReplica>),
-    /// By another node; or that one may know the leader.
+    Here(Arc<Replica>),
+    /// By another node, or that node may know the leader.
     Remote(u64),
 }
 
 /// Finds leaders: from the local replica, else from what other nodes answered, else by asking the
 /// nodes that hold replicas, as `write.balance` says.
 pub struct Leaders {
-    shards: Arc<Shards>,
+    replicas: Arc<Replicas>,
     view: Arc<CurrentView>,
     peers: Arc<Peers>,
     gate: Arc<Gate>,
-    hints: RwLock<HashMap<u32, u64>>,
+    hints: RwLock<HashMap<GroupId, u64>>,
     balancer: Mutex<Balancer<u64>>,
     started: Instant,
 }
 
 impl Leaders {
-    /// Over the local replicas and the current placement; `policy` chooses whom to ask for a leader.
+    /// Tracks the leaders of all groups. `policy` chooses which node is asked if none is known.
     pub fn new(
-        shards: Arc<Shards>,
+        replicas: Arc<Replicas>,
         view: Arc<CurrentView>,
         peers: Arc<Peers>,
         gate: Arc<Gate>,
@@ -58,7 +62,7 @@ impl Leaders {
         let mut balancer = Balancer::new(policy, BackoffOptions::default());
         balancer.set_targets(peers.nodes().iter().map(|n| (n.id, n.weight)));
         Leaders {
-            shards,
+            replicas,
             view,
             peers,
             gate,
@@ -68,11 +72,11 @@ impl Leaders {
         }
     }
 
-    /// Has the leader of a shard do something. Follows changes of leadership until the deadline; then the last error
-    /// stands. If the local replica has lost its quorum, it gives up once `lost_tries` tries were repeated.
+    /// Calls `try_at` with the leader of a group. Follows changes of leadership until the deadline, and then returns the last
+    /// error. If the local replica has lost its quorum, it gives up once `lost_tries` tries were repeated.
     pub async fn at_leader<T, F: Future<Output = Result<T, ApiError>>>(
         &self,
-        shard: u32,
+        group: GroupId,
         deadline: Instant,
         lost_tries: u32,
         try_at: impl Fn(Leader) -> F,
@@ -81,10 +85,10 @@ impl Leaders {
         let mut backoff = BACKOFF.0;
         let mut attempt = 0;
         loop {
-            let (tried, guess) = match self.find(shard, attempt) {
+            let (tried, guess) = match self.find(group, attempt) {
                 Some((leader, guess)) => (try_at(leader).await, guess),
                 None => {
-                    let what = format!("shard {shard} has no leader at the moment");
+                    let what = format!("{} has no leader at the moment", self.replicas.describe(group));
                     (Err(ApiError::new(ErrorCode::NoLeader, what)), None)
                 }
             };
@@ -101,9 +105,9 @@ impl Leaders {
                 return Err(error);
             }
             if attempt >= lost_tries
-                && let Some(lost) = self.lost(shard)
+                && let Some(lost) = self.lost(group)
             {
-                return Err(Leaders::no_quorum(shard, lost));
+                return Err(self.no_quorum(group, lost));
             }
             tokio::time::sleep(backoff).await;
             backoff = (backoff * 2).min(BACKOFF.1);
@@ -111,37 +115,49 @@ impl Leaders {
         }
     }
 
-    /// The local replica, if it leads the shard.
-    pub fn led_here(&self, shard: u32) -> Option<Arc<ShardReplica>> {
-        self.in_touch(shard).filter(|replica| replica.leads())
+    /// The local replica, if it leads the group.
+    pub fn led_here(&self, group: GroupId) -> Option<Arc<Replica>> {
+        self.in_touch(group).filter(|replica| replica.leads())
+    }
+
+    /// The local replica for a [`GroupHandler`](super::GroupHandler) that needs the leader, or the error that sends the
+    /// request on.
+    pub fn require_leader(&self, group: GroupId) -> Result<Arc<Replica>, CallError> {
+        self.led_here(group).ok_or_else(|| {
+            let what = format!("this node does not lead {}", self.replicas.describe(group));
+            CallError {
+                error: ApiError::new(ErrorCode::NotLeader, what),
+                leader: self.node(group).filter(|node| *node != self.peers.own()),
+            }
+        })
     }
 
     /// Where to try something for the `attempt`th time, and the pick if it was guessed. `None` if it is better to wait.
-    fn find(&self, shard: u32, attempt: u32) -> Option<(Leader, Option<Pick<u64>>)> {
-        if let Some(replica) = self.in_touch(shard) {
+    fn find(&self, group: GroupId, attempt: u32) -> Option<(Leader, Option<Pick<u64>>)> {
+        if let Some(replica) = self.in_touch(group) {
             if replica.leads() {
                 return Some((Leader::Here(replica), None));
             }
-            match self.local_knowledge(shard) {
+            match self.local_knowledge(group) {
                 Some(node) if node != self.peers.own() => return Some((Leader::Remote(node), None)),
                 _ if attempt < LOCAL_TRIES => return None,
                 _ => {}
             }
         }
-        if let Some(node) = self.hinted(shard) {
+        if let Some(node) = self.hinted(group) {
             return Some((Leader::Remote(node), None));
         }
-        let pick = self.guess(shard)?;
+        let pick = self.guess(group)?;
         Some((Leader::Remote(pick.target), Some(pick)))
     }
 
-    fn guess(&self, shard: u32) -> Option<Pick<u64>> {
+    fn guess(&self, group: GroupId) -> Option<Pick<u64>> {
         let view = self.view.get()?;
-        let group = view.groups.get(&shard)?;
+        let info = view.groups.get(&group)?;
         let own = self.peers.own();
-        let holds = |node: &u64| *node != own && group.on(*node).is_some();
+        let holds = |node: &u64| *node != own && info.on(*node).is_some();
         let mut balancer = self.balancer.lock();
-        if group
+        if info
             .replicas
             .iter()
             .any(|r| !balancer.targets().any(|known| *known == r.node))
@@ -155,38 +171,40 @@ impl Leaders {
     fn guessed(&self, pick: &Pick<u64>, answered: bool) {
         let now_ms = self.now_ms();
         let mut balancer = self.balancer.lock();
-        match answered {
-            true => balancer.succeeded(pick),
-            false => balancer.failed(pick, now_ms, rand::random()),
+        if answered {
+            balancer.succeeded(pick);
+        } else {
+            balancer.failed(pick, now_ms, rand::random());
         }
     }
 
-    /// The leading node of a shard, when the local replica or an earlier answer tells.
-    pub fn node(&self, shard: u32) -> Option<u64> {
-        self.local_knowledge(shard).or_else(|| self.hinted(shard))
+    /// The leading node of a group, when the local replica or an earlier answer tells.
+    pub fn node(&self, group: GroupId) -> Option<u64> {
+        self.local_knowledge(group).or_else(|| self.hinted(group))
     }
 
     /// Like [`Leaders::node`], or else a node that may know.
-    pub fn node_or_guess(&self, shard: u32) -> Option<u64> {
-        self.node(shard)
-            .or_else(|| self.guess(shard).map(|pick| pick.target))
+    pub fn node_or_guess(&self, group: GroupId) -> Option<u64> {
+        self.node(group)
+            .or_else(|| self.guess(group).map(|pick| pick.target))
     }
 
     /// For how long the local replica heard of no majority of its group, if that is too long.
-    pub fn lost(&self, shard: u32) -> Option<Duration> {
-        self.shards.get(shard)?.group().quorum_lost()
+    pub fn lost(&self, group: GroupId) -> Option<Duration> {
+        self.replicas.get(group)?.group().quorum_lost()
     }
 
-    /// The error of a shard that is [lost](Leaders::lost).
-    pub fn no_quorum(shard: u32, lost: Duration) -> ApiError {
-        let what = format!("shard {shard}: no majority of its replicas was heard of for {lost:.1?}");
+    /// The error of a group that is [lost](Leaders::lost).
+    pub fn no_quorum(&self, group: GroupId, lost: Duration) -> ApiError {
+        let name = self.replicas.describe(group);
+        let what = format!("{name}: no majority of its replicas was heard of for {lost:.1?}");
         ApiError::new(ErrorCode::NoQuorum, what)
     }
 
-    /// Waits until a part that was given to another node is not worth waiting for: the local replica
-    /// lost its quorum meanwhile; or it had before, and the other node was a guess.
-    pub async fn given_up(&self, shard: u32) {
-        match self.shards.get(shard) {
+    /// Waits until a request that was sent to another node is not worth waiting for: the local replica has lost its
+    /// quorum meanwhile, or it had before and the other node was a guess.
+    pub async fn given_up(&self, group: GroupId) {
+        match self.replicas.get(group) {
             Some(replica) if replica.group().quorum_lost().is_none() => {
                 replica.group().until_quorum_lost().await;
             }
@@ -195,51 +213,50 @@ impl Leaders {
         }
     }
 
-    /// Whether a shard has a leader that, as far as this node can tell, does its work.
-    pub fn works(&self, shard: u32) -> bool {
+    /// Whether a group has a leader that, as far as this node can tell, does its work.
+    pub fn works(&self, group: GroupId) -> bool {
         // A replica that is in touch with its group heard of its leader just now.
-        let known = || self.hinted(shard).is_some_and(|node| self.peers.reachable(node));
-        self.local_knowledge(shard).is_some() || known()
+        let known = || self.hinted(group).is_some_and(|node| self.peers.reachable(node));
+        self.local_knowledge(group).is_some() || known()
     }
 
-    /// Takes a peer's word for the leader. `None` forgets what was known.
-    pub fn hint(&self, shard: u32, node: Option<u64>) {
+    /// Notes which node leads according to a peer. `None` forgets what was known.
+    pub fn hint(&self, group: GroupId, node: Option<u64>) {
         match node {
-            Some(node) => self.hints.write().insert(shard, node),
-            None => self.hints.write().remove(&shard),
+            Some(node) => self.hints.write().insert(group, node),
+            None => self.hints.write().remove(&group),
         };
     }
 
-    /// Waits until the local replica, if it is in touch, knows of another leader of `shard` than `node`. A leader that is cut
+    /// Waits until the local replica, if it is in touch, knows of another leader of `group` than `node`. A leader that is cut
     /// off answers nothing; its followers elect another long before a request's time is up.
-    pub async fn moved_from(&self, shard: u32, node: u64) {
-        let led_there = self.view.get().and_then(|v| v.groups.get(&shard)?.on(node));
-        match (self.in_touch(shard), led_there) {
+    pub async fn moved_from(&self, group: GroupId, node: u64) {
+        let led_there = self.view.get().and_then(|v| v.groups.get(&group)?.on(node));
+        match (self.in_touch(group), led_there) {
             (Some(replica), Some(leader)) => replica.led_by_another(leader).await,
             _ => std::future::pending().await,
         }
     }
 
-    /// The local replica, if it belongs to a working quorum and its disk works: else what it knows may
-    /// be long over.
-    fn in_touch(&self, shard: u32) -> Option<Arc<ShardReplica>> {
-        let replica = self.shards.get(shard)?;
+    /// The local replica, if it belongs to a working quorum and its disk works. Otherwise what it knows may be stale.
+    fn in_touch(&self, group: GroupId) -> Option<Arc<Replica>> {
+        let replica = self.replicas.get(group)?;
         (!self.gate.log_stalled() && replica.group().quorum_lost().is_none()).then_some(replica)
     }
 
-    /// What another node said. Not that this node leads: it knows better.
-    fn hinted(&self, shard: u32) -> Option<u64> {
-        let node = self.hints.read().get(&shard).copied();
+    /// The leader according to a peer, unless that is this node, which knows better.
+    fn hinted(&self, group: GroupId) -> Option<u64> {
+        let node = self.hints.read().get(&group).copied();
         node.filter(|node| *node != self.peers.own())
     }
 
-    fn local_knowledge(&self, shard: u32) -> Option<u64> {
-        let replica = self.in_touch(shard)?;
+    fn local_knowledge(&self, group: GroupId) -> Option<u64> {
+        let replica = self.in_touch(group)?;
         let leader = replica.leader()?;
         if leader == replica.replica() {
             return Some(self.peers.own());
         }
-        self.view.get()?.node_of(shard, leader)
+        self.view.get()?.node_of(group, leader)
     }
 
     fn now_ms(&self) -> u64 {
@@ -247,8 +264,8 @@ impl Leaders {
     }
 }
 
-/// Leadership moves within a second or so, also away from nodes that may not lead; overload does not
-/// pass by pressing on.
+/// Leadership moves within a second or so, also away from nodes that may not lead; retries would only make
+/// overload worse.
 fn worth_another_try(code: ErrorCode, so_far: Duration) -> bool {
     use ErrorCode::{ClockSkew, DiskReserve, DiskStalled, NoLeader, NotLeader, ShuttingDown, Starting};
     match code {
@@ -265,8 +282,8 @@ mod tests {
     use quorate_api::SystemClock;
 
     use super::*;
-    use crate::View;
     use crate::meta::test_cluster;
+    use crate::view::View;
 
     const MINUTE: Duration = Duration::from_secs(60);
 

@@ -1,0 +1,267 @@
+//! Collects the parts of many requests at a group's leader into one Raft entry.
+//!
+//! A round costs the same for one part as for a thousand: it wakes some forty tasks on three nodes. So
+//! entries are closed at ticks, a few milliseconds apart, and those of all groups at the same tick: then the
+//! log writers sync them together, and they travel in the same packets. Ticks go by the wall clock, so that
+//! nodes whose clocks agree share them too; nothing depends on that.
+//!
+//! A large entry gains little by waiting, and its sender loses time. It closes at a step between ticks.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use bytes::Bytes;
+use parking_lot::RwLock;
+use quorate_api::{ApiError, until_multiple};
+use quorate_proto::ErrorCode;
+use quorate_raft_log::GroupId;
+use tokio::sync::mpsc::error::TrySendError;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::replica::Replica;
+
+/// An entry of this size, about 200 samples, doesn't wait for the tick.
+const LARGE_ENTRY_BYTES: usize = 1 << 10;
+/// No entry of several parts is larger, whatever is configured. The log takes 4 MiB in one, and 8 MiB in flight.
+const MAX_BATCH_BYTES: usize = 2_000 << 10;
+/// The steps from one tick to the next.
+const STEPS: u32 = 5;
+
+/// When an entry is closed.
+#[derive(Debug, Clone, Copy)]
+pub struct BatchLimits {
+    /// An entry closes when its parts reach this size.
+    pub bytes: usize,
+    /// Between two ticks; at each, all open entries of the node close. Zero: an entry takes what is there.
+    pub linger: Duration,
+    /// Entries in flight per group; when all are, parts gather.
+    pub in_flight: usize,
+    /// Parts waiting per group; further ones are refused as overload.
+    pub queue: usize,
+}
+
+/// Makes the entries of a kind of group.
+pub trait Proposer: Send + Sync + 'static {
+    /// What became of one part.
+    type Outcome: Send + 'static;
+
+    /// Commits one entry that holds all `parts`, and returns an outcome for each, in their order.
+    fn propose(
+        &self,
+        replica: &Replica,
+        parts: Vec<Bytes>,
+    ) -> impl Future<Output = Result<Vec<Self::Outcome>, ApiError>> + Send;
+}
+
+struct Submitted<P: Proposer> {
+    part: Bytes,
+    reply: oneshot::Sender<Result<P::Outcome, ApiError>>,
+}
+
+/// The queue of a batching task, and the replica that the task proposes at.
+struct Queue<P: Proposer> {
+    replica: Weak<Replica>,
+    parts: mpsc::Sender<Submitted<P>>,
+}
+
+/// Batches proposals for the groups of one kind, with a task for each replica on this node.
+pub struct Batchers<P: Proposer> {
+    queues: RwLock<HashMap<GroupId, Queue<P>>>,
+    limits: BatchLimits,
+    proposer: Arc<P>,
+}
+
+impl<P: Proposer> Batchers<P> {
+    /// They close entries by `limits` and commit them with `proposer`.
+    pub fn new(limits: BatchLimits, proposer: P) -> Batchers<P> {
+        Batchers {
+            queues: RwLock::default(),
+            limits: BatchLimits {
+                bytes: limits.bytes.min(MAX_BATCH_BYTES),
+                ..limits
+            },
+            proposer: Arc::new(proposer),
+        }
+    }
+
+    /// Commits a part at a replica that leads. A caller that stops waiting does not take the part back.
+    pub async fn submit(&self, replica: &Arc<Replica>, part: Bytes) -> Result<P::Outcome, ApiError> {
+        let closed = || {
+            let what = format!("this node's replica of {} was closed; retry", replica.describe());
+            ApiError::new(ErrorCode::NotLeader, what)
+        };
+        let (reply, outcome) = oneshot::channel();
+        let queued = self.queue(replica).try_send(Submitted { part, reply });
+        queued.map_err(|error| match error {
+            TrySendError::Full(_) => {
+                let what = format!(
+                    "{} parts wait for {} already; retry",
+                    self.limits.queue,
+                    replica.describe()
+                );
+                ApiError::new(ErrorCode::Overloaded, what)
+            }
+            TrySendError::Closed(_) => closed(),
+        })?;
+        outcome.await.unwrap_or_else(|_| Err(closed()))
+    }
+
+    /// How many parts wait for a group.
+    pub fn depth(&self, group: GroupId) -> usize {
+        let queues = self.queues.read();
+        let queue = queues.get(&group);
+        queue.map_or(0, |queue| self.limits.queue - queue.parts.capacity())
+    }
+
+    /// The queue of a replica. Its task starts at the first use, and ends when the replica is closed or the queue dropped.
+    fn queue(&self, replica: &Arc<Replica>) -> mpsc::Sender<Submitted<P>> {
+        let existing = |queues: &HashMap<GroupId, Queue<P>>| {
+            let queue = queues.get(&replica.id())?;
+            std::ptr::eq(queue.replica.as_ptr(), Arc::as_ptr(replica)).then(|| queue.parts.clone())
+        };
+        if let Some(queue) = existing(&self.queues.read()) {
+            return queue;
+        }
+        let mut queues = self.queues.write();
+        existing(&queues).unwrap_or_else(|| {
+            let (sender, parts) = mpsc::channel(self.limits.queue);
+            let task = Task {
+                replica: replica.clone(),
+                limits: self.limits,
+                proposer: self.proposer.clone(),
+                parts,
+                gathered: VecDeque::new(),
+                bytes: 0,
+            };
+            tokio::spawn(task.run());
+            let queue = Queue {
+                replica: Arc::downgrade(replica),
+                parts: sender.clone(),
+            };
+            queues.insert(replica.id(), queue);
+            sender
+        })
+    }
+}
+
+struct Task<P: Proposer> {
+    replica: Arc<Replica>,
+    limits: BatchLimits,
+    proposer: Arc<P>,
+    parts: mpsc::Receiver<Submitted<P>>,
+    gathered: VecDeque<Submitted<P>>,
+    bytes: usize,
+}
+
+impl<P: Proposer> Task<P> {
+    async fn run(mut self) {
+        let mut in_flight: JoinSet<()> = JoinSet::new();
+        let replica = self.replica.clone();
+        loop {
+            if self.gathered.is_empty() {
+                tokio::select! {
+                    () = replica.closed() => break,
+                    part = self.parts.recv() => match part {
+                        Some(part) => self.push(part),
+                        None => break,
+                    },
+                    Some(_) = in_flight.join_next() => continue,
+                }
+            }
+            self.gather().await;
+            while in_flight.try_join_next().is_some() {}
+            while in_flight.len() >= self.limits.in_flight {
+                tokio::select! {
+                    _ = in_flight.join_next() => {}
+                    Some(part) = self.parts.recv(), if self.bytes < self.limits.bytes => self.push(part),
+                }
+            }
+            let batch = self.take();
+            in_flight.spawn(propose(self.replica.clone(), batch, self.proposer.clone()));
+        }
+        while in_flight.join_next().await.is_some() {}
+    }
+
+    fn push(&mut self, part: Submitted<P>) {
+        self.bytes += part.part.len();
+        self.gathered.push_back(part);
+    }
+
+    /// Takes parts until the entry is full or its time has come.
+    async fn gather(&mut self) {
+        let mut closes = Instant::now() + self.limits.linger;
+        while self.bytes < self.limits.bytes {
+            let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+            closes = closes.min(Instant::now() + wait(self.limits.linger, self.bytes, since_epoch));
+            tokio::select! {
+                biased;
+                part = self.parts.recv() => match part {
+                    Some(part) => self.push(part),
+                    None => return,
+                },
+                () = tokio::time::sleep_until(closes) => return,
+            }
+        }
+    }
+
+    /// The parts of the next entry: as many as fit, at least one.
+    fn take(&mut self) -> Vec<Submitted<P>> {
+        let mut taken = Vec::with_capacity(self.gathered.len());
+        let mut bytes = 0;
+        while let Some(next) = self.gathered.front() {
+            if !taken.is_empty() && bytes + next.part.len() > self.limits.bytes {
+                break;
+            }
+            bytes += next.part.len();
+            taken.extend(self.gathered.pop_front());
+        }
+        self.bytes -= bytes;
+        taken
+    }
+}
+
+/// For how long an entry of this size waits for more parts.
+fn wait(linger: Duration, bytes: usize, since_epoch: Duration) -> Duration {
+    let steps = if bytes < LARGE_ENTRY_BYTES { 1 } else { STEPS };
+    until_multiple(since_epoch, linger / steps)
+}
+
+async fn propose<P: Proposer>(replica: Arc<Replica>, batch: Vec<Submitted<P>>, proposer: Arc<P>) {
+    let (parts, replies): (Vec<Bytes>, Vec<_>) = batch.into_iter().map(|s| (s.part, s.reply)).unzip();
+    let result = if replica.is_initialized() {
+        proposer.propose(&replica, parts).await
+    } else {
+        let what = format!("{} is new and takes no writes yet; retry", replica.describe());
+        Err(ApiError::new(ErrorCode::Starting, what))
+    };
+    match result {
+        Ok(outcomes) => {
+            for (reply, outcome) in replies.into_iter().zip(outcomes) {
+                // The requester may be gone; its part is stored all the same.
+                let _ = reply.send(Ok(outcome));
+            }
+        }
+        Err(error) => {
+            for reply in replies {
+                let _ = reply.send(Err(error.clone()));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_entry_closes_at_a_step_and_a_small_one_at_the_tick() {
+        let ms = Duration::from_millis;
+        let waits = |linger, bytes| [0, 3, 9].map(|at| wait(ms(linger), bytes, ms(1_000 + at)));
+        assert_eq!(waits(10, 1_023), [10, 7, 1].map(ms));
+        assert_eq!(waits(10, 1_024), [2, 1, 1].map(ms));
+        assert_eq!(waits(0, 1_024), [Duration::ZERO; 3]);
+    }
+}

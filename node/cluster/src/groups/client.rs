@@ -1,0 +1,246 @@
+//! Requests to a group from any node. This node answers if it can; otherwise the request follows the leader.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_api::ApiError;
+use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
+use quorate_proto::{ErrorCode, code_of};
+use quorate_raft_log::GroupId;
+use tokio::time::Instant;
+
+use super::replicas::Replicas;
+use crate::peers::{Peers, Purpose};
+use crate::view::CurrentView;
+
+/// The metadata key that names the group of a call. Earlier releases neither send nor read it: they call only the rules group.
+pub(super) const GROUP_HEADER: &str = "quorate-group";
+/// The pause before a request is sent again.
+const RETRY: Duration = Duration::from_millis(100);
+/// The most nodes that one attempt asks, those that were named as leader included.
+const MAX_NODES_ASKED: usize = 8;
+
+/// Why a node has no response, and which node may have one.
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+#[error("{error}")]
+pub struct CallError {
+    /// With [`ErrorCode::NotLeader`], the request goes on to other nodes.
+    pub error: ApiError,
+    /// The leader's node, if it is known and is not the node that answers.
+    pub leader: Option<u64>,
+}
+
+impl From<ApiError> for CallError {
+    fn from(error: ApiError) -> CallError {
+        CallError { error, leader: None }
+    }
+}
+
+/// A request to a group, with its encoding between nodes.
+pub trait GroupRequest: Sync {
+    /// What it is answered with.
+    type Response;
+    /// Why bytes can't be made or read.
+    type Error: std::fmt::Display;
+
+    /// The bytes that the other node's [`GroupHandler`](super::GroupHandler) gets.
+    fn encode(&self) -> Result<Bytes, Self::Error>;
+
+    /// Reads what that handler has answered.
+    fn decode_response(&self, response: Bytes) -> Result<Self::Response, Self::Error>;
+}
+
+/// The nodes of one group, as this node reaches them. A simulation replaces it.
+pub trait GroupNetwork: Send + Sync {
+    /// This node.
+    fn own(&self) -> u64;
+
+    /// The other nodes that hold replicas.
+    fn holders(&self) -> Vec<u64>;
+
+    /// Whether a node's machine says that its process is gone. A node that is silent may still run.
+    fn is_gone(&self, node: u64) -> BoxFuture<'_, bool>;
+
+    /// Sends a request to a node.
+    fn call(
+        &self,
+        node: u64,
+        request: Bytes,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<WatchCallResponse, ApiError>>;
+}
+
+/// Sends requests to one group. They may be carried out more than once, so they have to be idempotent.
+#[derive(Clone)]
+pub struct GroupClient {
+    name: String,
+    network: Arc<dyn GroupNetwork>,
+}
+
+impl GroupClient {
+    /// A client that calls peers over gRPC.
+    pub fn new(
+        group: GroupId,
+        replicas: &Replicas,
+        peers: Arc<Peers>,
+        view: Arc<CurrentView>,
+    ) -> GroupClient {
+        GroupClient {
+            name: replicas.describe(group),
+            network: Arc::new(Grpc { group, peers, view }),
+        }
+    }
+
+    /// The same client over another network.
+    pub fn with_network(self, network: Arc<dyn GroupNetwork>) -> GroupClient {
+        GroupClient { network, ..self }
+    }
+
+    /// The nodes of the group.
+    pub fn network(&self) -> &dyn GroupNetwork {
+        &*self.network
+    }
+
+    /// Has a request answered by `here`, or by another node if that says [`ErrorCode::NotLeader`]. It follows changes of the
+    /// leader until the deadline, and then returns the last error.
+    pub async fn call<R: GroupRequest, F: Future<Output = Result<R::Response, CallError>>>(
+        &self,
+        request: &R,
+        deadline: Instant,
+        here: impl Fn() -> F,
+    ) -> Result<R::Response, ApiError> {
+        loop {
+            let mut answered = here().await;
+            if let Err(CallError { error, leader }) = &answered
+                && error.code == ErrorCode::NotLeader
+            {
+                answered = match leader {
+                    Some(node) => self.call_node(*node, request, deadline).await,
+                    None => self.call_holders(request, deadline).await,
+                };
+            }
+            let error = match answered {
+                Ok(response) => return Ok(response),
+                Err(failure) => failure.error,
+            };
+            let is_transient = matches!(
+                error.code,
+                ErrorCode::NoLeader | ErrorCode::NotLeader | ErrorCode::Starting | ErrorCode::ShuttingDown
+            );
+            if !is_transient || Instant::now() + RETRY >= deadline {
+                return Err(error);
+            }
+            tokio::time::sleep(RETRY).await;
+        }
+    }
+
+    /// Asks the nodes that hold replicas one after another, and those that they name as leader.
+    async fn call_holders<R: GroupRequest>(
+        &self,
+        request: &R,
+        deadline: Instant,
+    ) -> Result<R::Response, CallError> {
+        let starting = format!("no node holds {} yet; retry", self.name);
+        let mut last = ApiError::new(ErrorCode::Starting, starting);
+        let mut nodes = self.network.holders();
+        let mut next = 0;
+        while let Some(&node) = nodes.get(next) {
+            next += 1;
+            match self.call_node(node, request, deadline).await {
+                Ok(response) => return Ok(response),
+                Err(CallError { error, leader }) => {
+                    if !error.code.retryable() {
+                        return Err(error.into());
+                    }
+                    let is_new =
+                        |leader: &u64| !nodes[next..].contains(leader) && nodes.len() < MAX_NODES_ASKED;
+                    let leader = leader.filter(is_new);
+                    nodes.extend(leader);
+                    last = error;
+                }
+            }
+        }
+        Err(last.into())
+    }
+
+    /// Sends a request to one node, once.
+    pub async fn call_node<R: GroupRequest>(
+        &self,
+        node: u64,
+        request: &R,
+        deadline: Instant,
+    ) -> Result<R::Response, CallError> {
+        let internal = |what: String| ApiError::new(ErrorCode::Internal, what);
+        let bytes = request.encode().map_err(|error| internal(error.to_string()))?;
+        let timeout = deadline.saturating_duration_since(Instant::now());
+        let response = self.network.call(node, bytes, timeout).await?;
+        if response.code.is_empty() {
+            let unreadable = |error| internal(format!("the response of node {node} can't be read: {error}"));
+            return Ok(request.decode_response(response.answer).map_err(unreadable)?);
+        }
+        let code = ErrorCode::from_name(&response.code).unwrap_or(ErrorCode::Internal);
+        Err(CallError {
+            error: ApiError::new(code, response.message),
+            leader: response.leader_node,
+        })
+    }
+}
+
+struct Grpc {
+    group: GroupId,
+    peers: Arc<Peers>,
+    view: Arc<CurrentView>,
+}
+
+impl GroupNetwork for Grpc {
+    fn own(&self) -> u64 {
+        self.peers.own()
+    }
+
+    fn holders(&self) -> Vec<u64> {
+        let view = self.view.get();
+        let group = view.as_ref().and_then(|view| view.groups.get(&self.group));
+        let replicas = group.into_iter().flat_map(|group| &group.replicas);
+        let nodes = replicas.map(|replica| replica.node);
+        nodes.filter(|node| *node != self.peers.own()).collect()
+    }
+
+    fn is_gone(&self, node: u64) -> BoxFuture<'_, bool> {
+        async move {
+            let Some(node) = self.peers.info(node) else {
+                return false;
+            };
+            let connected = tokio::net::TcpStream::connect(node.grpc).await;
+            connected.is_err_and(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
+        }
+        .boxed()
+    }
+
+    fn call(
+        &self,
+        node: u64,
+        request: Bytes,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<WatchCallResponse, ApiError>> {
+        async move {
+            let failed = |status: tonic::Status| {
+                ApiError::new(code_of(&status), format!("node {node}: {}", status.message()))
+            };
+            let response = self.peers.call(
+                node,
+                Purpose::Read,
+                WatchCallRequest { call: request },
+                timeout,
+                |mut peer, mut request| async move {
+                    request.metadata_mut().insert(GROUP_HEADER, self.group.into());
+                    peer.watch_call(request).await
+                },
+            );
+            response.await.map_err(failed)
+        }
+        .boxed()
+    }
+}

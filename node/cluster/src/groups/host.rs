@@ -1,0 +1,131 @@
+//! Opens, closes and erases the replicas of a node: the steps of their kind and those of the log, in the order that is safe.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use quorate_fault::crash_point;
+use quorate_raft_log::{GroupConfig, GroupId, GroupStatus, LogKey, OpenError, run_blocking};
+use quorate_replica::RaftLog;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::kind::{InUse, Loaded};
+use super::replica::Replica;
+use super::replicas::Replicas;
+use crate::identity::REJOIN;
+use crate::view::CurrentView;
+
+/// Why a replica can't be opened.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenReplicaError {
+    /// No kind has the group's id.
+    #[error("this version doesn't know what group {0} is; start this node with the version of the others")]
+    UnknownKind(GroupId),
+    /// Its stored state can't be loaded.
+    #[error(transparent)]
+    State(#[from] io::Error),
+    /// Entries or votes are damaged or missing.
+    #[error("the log is damaged: {0}. {REJOIN}")]
+    DamagedLog(OpenError),
+    /// Its log can't be opened for another reason.
+    #[error(transparent)]
+    Log(OpenError),
+}
+
+/// What the replicas of a node run on.
+#[derive(Clone)]
+pub struct GroupHost {
+    /// The logs of all groups.
+    pub log: RaftLog,
+    /// The kinds, and the open replicas.
+    pub replicas: Arc<Replicas>,
+    /// The placement.
+    pub view: Arc<CurrentView>,
+    /// Raft's timeouts and limits.
+    pub config: GroupConfig,
+}
+
+impl GroupHost {
+    /// Opens a replica, which takes part in its group from then on.
+    pub(crate) async fn open(&self, key: LogKey) -> Result<Arc<Replica>, OpenReplicaError> {
+        let kind = self.replicas.kind(key.group).cloned();
+        let kind = kind.ok_or(OpenReplicaError::UnknownKind(key.group))?;
+        let spec = kind.spec().clone();
+        let Loaded { machine, start } = run_blocking(move || kind.open(key)).await??;
+        let mut config = self.config.clone();
+        if !spec.has_spares {
+            config.spare_lag_ms = 0;
+        }
+        let opened = self.log.open_group(key.group, key.replica, machine, config);
+        let group = opened.await.map_err(|error| {
+            if error.is_damage() {
+                OpenReplicaError::DamagedLog(error)
+            } else {
+                OpenReplicaError::Log(error)
+            }
+        })?;
+        tokio::spawn(log_leaders(key.group, group.watch(), self.view.clone()));
+        let state = start(&group);
+        let replica = Arc::new(Replica::new(spec, group, state));
+        self.replicas.insert(replica.clone());
+        Ok(replica)
+    }
+
+    /// Takes a replica that has left its group out of service. `None` if it wasn't open.
+    pub(crate) async fn close(&self, key: LogKey) -> Option<InUse> {
+        let in_use = self.replicas.remove(key).map(|replica| replica.close());
+        self.log.close_group(key.group, key.replica).await;
+        tracing::info!(replica = %key, "closed a replica that left its group");
+        in_use
+    }
+
+    /// Deletes the data of a replica, then its log. It must have left its group for good, and nobody may use it any more.
+    /// Returns whether everything is gone: the next call deletes what a crash or `stop` has left.
+    pub(crate) async fn erase(&self, key: LogKey, stop: CancellationToken) -> io::Result<bool> {
+        crash_point!("erase_before_rows");
+        if let Some(kind) = self.replicas.kind(key.group)
+            && !kind.erase(key, stop).await?
+        {
+            return Ok(false);
+        }
+        crash_point!("erase_before_log");
+        self.log.erase_group(key.group, key.replica).await?;
+        Ok(true)
+    }
+
+    /// The replicas that have data or a log on this node, and whether each has a log.
+    pub(crate) async fn stored(&self) -> io::Result<BTreeMap<LogKey, bool>> {
+        let mut stored = BTreeMap::new();
+        for kind in self.replicas.kinds() {
+            let kind = kind.clone();
+            let with_data = run_blocking(move || kind.stored_replicas()).await??;
+            stored.extend(with_data.into_iter().map(|key| (key, false)));
+        }
+        let with_log = self.log.stored_replicas().await?;
+        stored.extend(with_log.into_iter().map(|key| (key, true)));
+        Ok(stored)
+    }
+}
+
+/// Logs each new leader of a group until the group is closed.
+async fn log_leaders(group: GroupId, mut status: watch::Receiver<GroupStatus>, view: Arc<CurrentView>) {
+    let mut known = None;
+    while status.changed().await.is_ok() {
+        let (leader, term) = {
+            let status = status.borrow_and_update();
+            (status.leader, status.term)
+        };
+        if leader == known {
+            continue;
+        }
+        known = leader;
+        match leader {
+            Some(replica) => {
+                let node = view.get().and_then(|view| view.node_of(group, replica));
+                tracing::info!(group, term, replica, node, "a leader was elected");
+            }
+            None => tracing::info!(group, term, "no leader is known"),
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! What a kind of Raft group has to provide.
+
+use std::any::Any;
+use std::io;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use quorate_raft_log::{GroupId, LogKey, StateMachine};
+use quorate_replica::Group;
+use tokio_util::sync::CancellationToken;
+
+use crate::view::View;
+
+/// The fixed properties of a kind.
+#[derive(Debug, Clone)]
+pub struct KindSpec {
+    /// What messages call a group: `the rules group`, or `shard` for a kind with several ids, to which the id is added.
+    pub name: &'static str,
+    /// The ids of its groups. The ranges of two kinds must not overlap.
+    pub ids: RangeInclusive<GroupId>,
+    /// Whether followers that the majority doesn't need may get entries late. That saves work in groups with many entries.
+    pub has_spares: bool,
+    /// Whether the kind decides when its replicas are flushed, in place of [`run_flushes`](super::run_flushes).
+    pub schedules_flushes: bool,
+    /// Whether followers take entries while free disk space is below the reserve. Only for groups with a small log.
+    pub uses_disk_reserve: bool,
+    /// Whether the cluster's status lists its groups. Released clients take every listed group but 0 for a shard.
+    pub is_in_status: bool,
+}
+
+impl KindSpec {
+    /// A kind without any of the special properties.
+    pub const fn new(name: &'static str, ids: RangeInclusive<GroupId>) -> KindSpec {
+        KindSpec {
+            name,
+            ids,
+            has_spares: false,
+            schedules_flushes: false,
+            uses_disk_reserve: false,
+            is_in_status: false,
+        }
+    }
+
+    /// What messages call one of its groups.
+    pub fn describe(&self, group: GroupId) -> String {
+        if self.ids.start() == self.ids.end() {
+            self.name.to_owned()
+        } else {
+            format!("{} {group}", self.name)
+        }
+    }
+}
+
+/// A kind of Raft group: how its replicas are stored on a node.
+///
+/// A node can hold two replicas of one group for a while, one that leaves and its successor. So everything that a kind
+/// stores must be keyed by the replica id.
+pub trait GroupKind: Send + Sync + 'static {
+    /// Its fixed properties.
+    fn spec(&self) -> &KindSpec;
+
+    /// The groups that the cluster should have; those that are missing are founded. A new kind must want none below the
+    /// [format level](crate::level) that introduces it, because older nodes couldn't open their replicas.
+    fn wanted_groups(&self, _view: &View) -> Vec<GroupId> {
+        Vec::new()
+    }
+
+    /// Loads what a replica has stored; a new replica is empty. It may block.
+    fn open(&self, replica: LogKey) -> io::Result<Loaded>;
+
+    /// The replicas that have data on this node, even if only a part of it. It may block.
+    fn stored_replicas(&self) -> io::Result<Vec<LogKey>>;
+
+    /// Durably deletes the data of a replica that is closed and unused, or that has none. Returns `false` if it ended early
+    /// because of `stop`. After that, an error or a crash, it is called again.
+    fn erase(&self, replica: LogKey, stop: CancellationToken) -> BoxFuture<'_, io::Result<bool>>;
+}
+
+/// Makes the state of a replica once it has joined its group.
+type Start = Box<dyn FnOnce(&Group) -> Arc<dyn ReplicaState> + Send>;
+
+/// A replica that is loaded and has not joined its group yet.
+pub struct Loaded {
+    pub(super) machine: Arc<dyn StateMachine>,
+    pub(super) start: Start,
+}
+
+impl Loaded {
+    /// `machine` applies entries, and makes and installs snapshots. `start` is called when the replica has joined its
+    /// group, and never if that fails.
+    pub fn new<S: ReplicaState>(
+        machine: Arc<dyn StateMachine>,
+        start: impl FnOnce(&Group) -> S + Send + 'static,
+    ) -> Loaded {
+        Loaded {
+            machine,
+            start: Box::new(|group| Arc::new(start(group))),
+        }
+    }
+}
+
+/// What a kind keeps of an open replica.
+pub trait ReplicaState: Any + Send + Sync {
+    /// Makes the applied state durable, so that snapshots have it. Returns the index of the last durable entry, or `None` if
+    /// there was nothing to flush. An error ends the process.
+    fn flush(&self) -> BoxFuture<'_, io::Result<Option<u64>>>;
+
+    /// Takes the replica out of service because it has left its group. It isn't erased while the result says that it is used.
+    fn close(&self) -> InUse;
+
+    /// Proposes what the kind needs in the log apart from requests, such as limits. The leader calls it every second.
+    fn reconcile(&self) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::ready(()))
+    }
+
+    /// `false` while a new group waits for its first [`reconcile`](Self::reconcile). It takes no batches until then.
+    fn is_initialized(&self) -> bool {
+        true
+    }
+}
+
+/// Says whether anything still reads or writes the data of a closed replica: a query, a flush, a snapshot.
+pub struct InUse(Box<dyn Fn() -> bool + Send + Sync>);
+
+impl InUse {
+    /// The data is in use while `is_used` says so. It must not hold the [`Group`], which holds the state machine.
+    pub fn new(is_used: impl Fn() -> bool + Send + Sync + 'static) -> InUse {
+        InUse(Box::new(is_used))
+    }
+
+    /// The data is in use while there is another reference to `shared`.
+    pub fn while_shared<T: Send + Sync + 'static>(shared: &Arc<T>) -> InUse {
+        let shared = shared.clone();
+        InUse::new(move || Arc::strong_count(&shared) > 1)
+    }
+
+    pub(crate) fn is_used(&self) -> bool {
+        (self.0)()
+    }
+}
+
+/// Runs a flush that blocks on a thread of its own, for [`ReplicaState::flush`].
+pub fn flush_blocking(
+    flush: impl FnOnce() -> io::Result<Option<u64>> + Send + 'static,
+) -> BoxFuture<'static, io::Result<Option<u64>>> {
+    // A panic aborts the process through its hook, so the task can only fail by being cancelled at shutdown.
+    Box::pin(async move { tokio::task::spawn_blocking(flush).await.unwrap_or(Ok(None)) })
+}

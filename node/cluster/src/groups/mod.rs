@@ -1,0 +1,37 @@
+//! The life cycle of every Raft group, whatever it stores.
+//!
+//! A [`GroupKind`] says which group ids are its own and how their replicas are stored. The rest is the same for all kinds:
+//!
+//! | step | done by |
+//! |---|---|
+//! | add a group to the placement | [`found_groups`] |
+//! | open, close and erase a replica | [`GroupHost`], as the [`Supervisor`](crate::Supervisor) decides |
+//! | flush a replica and purge its log | [`Replica::flush`], [`run_flushes`] |
+//! | find the leader | [`Leaders`] |
+//! | send a request to the leader | [`GroupClient`], [`GroupServer`] |
+//! | put many proposals into one entry | [`Batchers`] |
+//! | read linearizably | [`Replica::catch_up`], or [`ReadIndexes`] for many groups at once |
+
+pub(crate) mod batcher;
+pub(crate) mod client;
+pub(crate) mod flushes;
+pub(crate) mod founding;
+pub(crate) mod host;
+pub(crate) mod kind;
+pub(crate) mod leaders;
+pub(crate) mod read_index;
+pub(crate) mod replica;
+pub(crate) mod replicas;
+pub(crate) mod server;
+
+pub use batcher::{BatchLimits, Batchers, Proposer};
+pub use client::{CallError, GroupClient, GroupNetwork, GroupRequest};
+pub use flushes::{FLUSH_INTERVAL, run_flushes};
+pub use founding::found_groups;
+pub use host::{GroupHost, OpenReplicaError};
+pub use kind::{GroupKind, InUse, KindSpec, Loaded, ReplicaState, flush_blocking};
+pub use leaders::{Leader, Leaders};
+pub use read_index::ReadIndexes;
+pub use replica::Replica;
+pub use replicas::Replicas;
+pub use server::{GroupHandler, GroupServer};

@@ -1,0 +1,123 @@
+//! An open replica of any kind of group.
+
+use std::any::Any;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_api::ApiError;
+use quorate_proto::ErrorCode;
+use quorate_raft_log::{GroupId, GroupStatus, ReplicaId};
+use quorate_replica::{Group, purge_after_flush};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::kind::{InUse, KindSpec, ReplicaState};
+
+/// A replica on this node that takes part in its group. It can't be erased while somebody holds it.
+pub struct Replica {
+    spec: KindSpec,
+    group: Group,
+    status: watch::Receiver<GroupStatus>,
+    state: Arc<dyn ReplicaState>,
+    closed: CancellationToken,
+}
+
+impl Replica {
+    pub(super) fn new(spec: KindSpec, group: Group, state: Arc<dyn ReplicaState>) -> Replica {
+        Replica {
+            spec,
+            status: group.watch(),
+            group,
+            state,
+            closed: CancellationToken::new(),
+        }
+    }
+
+    /// The id of its group.
+    pub fn id(&self) -> GroupId {
+        self.group.group()
+    }
+
+    /// The replica id.
+    pub fn replica(&self) -> ReplicaId {
+        self.group.replica()
+    }
+
+    /// The properties of its kind.
+    pub fn spec(&self) -> &KindSpec {
+        &self.spec
+    }
+
+    /// What messages call its group.
+    pub fn describe(&self) -> String {
+        self.spec.describe(self.id())
+    }
+
+    /// The Raft group.
+    pub fn group(&self) -> &Group {
+        &self.group
+    }
+
+    /// What its kind keeps of it; `None` if that is no `S`.
+    pub fn state<S: ReplicaState>(&self) -> Option<&S> {
+        let state: &dyn Any = &*self.state;
+        state.downcast_ref()
+    }
+
+    /// The replica that leads, as far as this one knows. Every part of every write asks for it, so it reads the
+    /// published status, which is a few milliseconds old, instead of making a new one.
+    pub fn leader(&self) -> Option<ReplicaId> {
+        self.status.borrow().leader
+    }
+
+    /// Whether this replica leads, as far as it knows.
+    pub fn leads(&self) -> bool {
+        self.leader() == Some(self.replica())
+    }
+
+    /// Waits until another replica than `than` leads, as far as this one knows. Never returns if the group is closed first.
+    pub(super) async fn led_by_another(&self, than: ReplicaId) {
+        let mut status = self.status.clone();
+        let moved = |s: &GroupStatus| s.leader.is_some_and(|leader| leader != than);
+        if status.wait_for(moved).await.is_err() {
+            std::future::pending().await
+        }
+    }
+
+    /// Waits until this replica has applied every entry that was committed before the call, so that a read of its state is
+    /// linearizable. Getting the read index and applying may each take `timeout`.
+    pub async fn catch_up(&self, timeout: Duration) -> Result<(), ApiError> {
+        let index = self.group.read_index(timeout).await;
+        let index = index.map_err(|error| ApiError::new(ErrorCode::NoQuorum, error.to_string()))?;
+        let applied = self.group.wait_applied(index, timeout).await;
+        applied.map_err(|error| ApiError::new(ErrorCode::NoQuorum, error.to_string()))
+    }
+
+    /// Makes the applied state durable and purges the log behind it. A failure of the disk ends the process.
+    pub async fn flush(&self) {
+        purge_after_flush(&self.group, self.state.flush().await).await;
+    }
+
+    /// Whether the replica has left its group.
+    pub fn is_closed(&self) -> bool {
+        self.closed.is_cancelled()
+    }
+
+    /// Waits until the replica has left its group. Whoever holds it has to drop it then.
+    pub async fn closed(&self) {
+        self.closed.cancelled().await;
+    }
+
+    pub(super) fn close(&self) -> InUse {
+        self.closed.cancel();
+        self.state.close()
+    }
+
+    pub(crate) async fn reconcile(&self) {
+        self.state.reconcile().await;
+    }
+
+    pub(crate) fn is_initialized(&self) -> bool {
+        self.state.is_initialized()
+    }
+}

@@ -1,0 +1,131 @@
+//! The kinds of groups that a node knows, and its open replicas.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::RwLock;
+use quorate_raft_log::{GroupId, LogKey, ReplicaId};
+use tokio::sync::watch;
+
+use super::kind::GroupKind;
+use super::replica::Replica;
+use crate::meta::META_GROUP;
+
+/// The open replicas of this node, of all kinds.
+///
+/// A group can have two of them for a while: one that is leaving, and its successor. The older one, with the lower id,
+/// serves until it has left. The other one catches up meanwhile.
+#[derive(Default)]
+pub struct Replicas {
+    kinds: Vec<Arc<dyn GroupKind>>,
+    open: RwLock<BTreeMap<(GroupId, ReplicaId), Arc<Replica>>>,
+    changes: watch::Sender<()>,
+    erased: AtomicU64,
+}
+
+impl Replicas {
+    /// Nothing is open yet.
+    ///
+    /// # Panics
+    /// If the id ranges of two kinds overlap.
+    pub fn new(kinds: Vec<Arc<dyn GroupKind>>) -> Replicas {
+        let mut specs: Vec<_> = kinds.iter().map(|kind| kind.spec()).collect();
+        specs.sort_by_key(|spec| *spec.ids.start());
+        for (lower, higher) in specs.iter().zip(specs.iter().skip(1)) {
+            let are_apart = lower.ids.end() < higher.ids.start();
+            assert!(are_apart, "{} and {} share group ids", lower.name, higher.name);
+        }
+        Replicas {
+            kinds,
+            ..Replicas::default()
+        }
+    }
+
+    /// All kinds.
+    pub fn kinds(&self) -> &[Arc<dyn GroupKind>] {
+        &self.kinds
+    }
+
+    /// The kind of a group, if this version knows it.
+    pub fn kind(&self, group: GroupId) -> Option<&Arc<dyn GroupKind>> {
+        self.kinds.iter().find(|kind| kind.spec().ids.contains(&group))
+    }
+
+    /// What messages call a group.
+    pub fn describe(&self, group: GroupId) -> String {
+        let kind = self.kind(group);
+        kind.map_or_else(|| format!("group {group}"), |kind| kind.spec().describe(group))
+    }
+
+    /// Whether the cluster's status lists a group.
+    pub fn is_in_status(&self, group: GroupId) -> bool {
+        self.kind(group).is_some_and(|kind| kind.spec().is_in_status)
+    }
+
+    /// The replica that serves a group on this node.
+    pub fn get(&self, group: GroupId) -> Option<Arc<Replica>> {
+        let open = self.open.read();
+        let mut replicas = open.range((group, ReplicaId::MIN)..=(group, ReplicaId::MAX));
+        replicas.next().map(|(_, replica)| replica.clone())
+    }
+
+    /// Waits until a replica serves `group` on this node.
+    pub async fn until_open(&self, group: GroupId) -> Arc<Replica> {
+        let mut changes = self.subscribe();
+        loop {
+            if let Some(replica) = self.get(group) {
+                return replica;
+            }
+            // The sender lives as long as `self`.
+            let _ = changes.changed().await;
+        }
+    }
+
+    /// Notifies whenever a replica was opened or closed.
+    pub fn subscribe(&self) -> watch::Receiver<()> {
+        self.changes.subscribe()
+    }
+
+    /// The replica that serves each group, by group id.
+    pub fn all(&self) -> Vec<Arc<Replica>> {
+        let mut all = self.with_successors();
+        all.dedup_by_key(|replica| replica.id());
+        all
+    }
+
+    /// Every open replica, by group and replica id.
+    pub fn with_successors(&self) -> Vec<Arc<Replica>> {
+        self.open.read().values().cloned().collect()
+    }
+
+    /// Flushes all replicas before the node stops. The meta group is last, because its log is the quickest to apply again.
+    pub async fn flush_all(&self) {
+        let mut all = self.with_successors();
+        all.sort_by_key(|replica| replica.id() == META_GROUP);
+        for replica in all {
+            replica.flush().await;
+        }
+    }
+
+    /// How many replicas left this node and were erased since it started.
+    pub fn erased(&self) -> u64 {
+        self.erased.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn count_erased(&self) {
+        self.erased.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn insert(&self, replica: Arc<Replica>) {
+        let key = (replica.id(), replica.replica());
+        self.open.write().insert(key, replica);
+        self.changes.send_replace(());
+    }
+
+    pub(super) fn remove(&self, LogKey { group, replica }: LogKey) -> Option<Arc<Replica>> {
+        let removed = self.open.write().remove(&(group, replica))?;
+        self.changes.send_replace(());
+        Some(removed)
+    }
+}

@@ -1,0 +1,204 @@
+//! Shards as a kind of group, and the limits that their leaders keep in the log.
+
+use std::io;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_raft_log::{LogKey, run_blocking};
+use quorate_replica::{RaftLog, ShardMachine, ShardReplica, Shards, Unflushed, flush_replica};
+use quorate_storage::{
+    Limits, Shard, StorageError, Store, encode_limits_entry, encode_retentions_entry, encode_write_entry,
+};
+use tokio_util::sync::CancellationToken;
+
+use crate::groups::kind::{GroupKind, InUse, KindSpec, Loaded, ReplicaState};
+use crate::health::Gate;
+use crate::identity::REJOIN;
+use crate::meta::SHARD_GROUPS;
+use crate::view::{CurrentView, View};
+
+/// The pause between deleting the files of two generations, because others use the file system as well.
+const FILES_PAUSE: Duration = Duration::from_millis(100);
+/// How far the time of a shard's log may fall behind while nobody writes to it.
+const MAX_IDLE_MS: i64 = 10 * 60_000;
+
+static SPEC: KindSpec = KindSpec {
+    has_spares: true,
+    // A shard takes one change at a time, so its flushes alternate with its compactions.
+    schedules_flushes: true,
+    is_in_status: true,
+    ..KindSpec::new("shard", SHARD_GROUPS)
+};
+
+/// The groups that store series. The cluster's first meta command founds them.
+#[derive(Clone)]
+pub struct ShardKind {
+    /// The storage of all shards.
+    pub store: Arc<Store>,
+    /// A flush commits with the next batch of the log.
+    pub log: RaftLog,
+    /// Where queries and compactions find the open replicas.
+    pub shards: Arc<Shards>,
+    /// Has the limits.
+    pub view: Arc<CurrentView>,
+    /// Has the time for entries.
+    pub gate: Arc<Gate>,
+}
+
+impl GroupKind for ShardKind {
+    fn spec(&self) -> &KindSpec {
+        &SPEC
+    }
+
+    fn open(&self, LogKey { group, replica }: LogKey) -> io::Result<Loaded> {
+        let shard = self
+            .store
+            .open_shard(group, replica)
+            .map_err(|error| match error {
+                StorageError::Corrupt { .. } => io::Error::other(format!("{error}. {REJOIN}")),
+                _ => io::Error::other(error),
+            })?;
+        let unflushed = Arc::new(Unflushed::default());
+        let machine = Arc::new(ShardMachine::new(shard.clone(), unflushed.clone()));
+        let kind = self.clone();
+        Ok(Loaded::new(machine, move |joined| {
+            let replica = ShardReplica::new(group, replica, shard, joined.clone(), unflushed);
+            kind.shards.insert(replica.clone());
+            OpenShard { kind, replica }
+        }))
+    }
+
+    fn stored_replicas(&self) -> io::Result<Vec<LogKey>> {
+        let stored = self.store.stored_replicas().map_err(io::Error::other)?;
+        let key = |(group, replica)| LogKey { group, replica };
+        Ok(stored.into_iter().map(key).collect())
+    }
+
+    fn erase(&self, replica: LogKey, stop: CancellationToken) -> BoxFuture<'_, io::Result<bool>> {
+        let mut pause = move || {
+            std::thread::sleep(FILES_PAUSE);
+            if stop.is_cancelled() {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        };
+        let store = self.store.clone();
+        let dropping = move || store.drop_shard(replica.group, replica.replica, &mut pause);
+        async move { run_blocking(dropping).await?.map_err(io::Error::other) }.boxed()
+    }
+}
+
+struct OpenShard {
+    kind: ShardKind,
+    replica: Arc<ShardReplica>,
+}
+
+impl ReplicaState for OpenShard {
+    fn flush(&self) -> BoxFuture<'_, io::Result<Option<u64>>> {
+        let flushing = flush_replica(&self.replica, &self.kind.log);
+        async move { flushing.await.map_err(io::Error::other) }.boxed()
+    }
+
+    fn close(&self) -> InUse {
+        self.kind.shards.remove(self.replica.id(), self.replica.replica());
+        let shard = self.replica.storage().clone();
+        InUse::new(move || shard.is_used())
+    }
+
+    fn reconcile(&self) -> BoxFuture<'_, ()> {
+        self.propose_limits_and_time().boxed()
+    }
+
+    /// Without limits in its log, a shard would take samples that it must refuse.
+    fn is_initialized(&self) -> bool {
+        self.replica.storage().limits().is_some()
+    }
+}
+
+impl OpenShard {
+    /// Writes the cluster's limits into the shard's log when they differ, and the time when it is behind. Apply knows only
+    /// what is in the log.
+    async fn propose_limits_and_time(&self) {
+        let (replica, gate, shard) = (&self.replica, &self.kind.gate, self.replica.id());
+        // The reconciler's view may be older than limits that a command has put into the log since.
+        let Some(view) = self.kind.view.get() else { return };
+        let Ok(missing) = missing_limits(replica.storage(), &view, || gate.stamp()) else {
+            return;
+        };
+        if missing.is_empty()
+            && let Ok(now_ms) = gate.stamp()
+            && is_behind(replica.storage(), now_ms)
+            && let Err(e) = replica.group().propose(encode_write_entry(now_ms, &[])).await
+        {
+            tracing::debug!(shard, error = %e, "the time of the shard's log stays behind for now");
+        }
+        for entry in missing {
+            if let Err(e) = replica.group().propose(entry).await {
+                tracing::warn!(shard, error = %e, "the limits are not in the shard's log yet");
+            }
+        }
+    }
+}
+
+/// Whether a shard needs an entry only to learn the time, by which its samples expire and its series become inactive.
+fn is_behind(shard: &Shard, now_ms: i64) -> bool {
+    if now_ms.saturating_sub(shard.now_ms()) < MAX_IDLE_MS {
+        return false;
+    }
+    let stats = shard.stats();
+    stats.series > 0 || stats.generations > 0 || stats.head_samples > 0
+}
+
+/// The entries that bring a shard's log to the limits and retentions of the cluster; none when it has them.
+/// `stamp` is the time of the log, asked for when one is needed.
+pub fn missing_limits<E>(
+    shard: &Shard,
+    view: &View,
+    stamp: impl Fn() -> Result<i64, E>,
+) -> Result<Vec<Bytes>, E> {
+    let mut entries = Vec::new();
+    let wanted = storage_limits(view);
+    let is_newer = |limits: Limits| {
+        view.tenants.is_before(limits.quota_epoch) || (limits.active_series && !wanted.active_series)
+    };
+    // An earlier leader knew more than this node does.
+    if shard.limits().is_some_and(is_newer) {
+        return Ok(entries);
+    }
+    if shard.limits() != Some(wanted) {
+        // Apply takes an entry's time before its limits, and below `level::ACTIVE_SERIES` the retention cut never goes
+        // back. So the first limits are dated back: else the default retention would rule out older samples for ever.
+        let back_ms = match shard.limits() {
+            None => wanted.retention_ms.saturating_sub(Limits::default().retention_ms),
+            Some(_) => 0,
+        };
+        entries.push(encode_limits_entry(
+            stamp()?.saturating_sub_unsigned(back_ms).max(0),
+            &wanted,
+        ));
+    }
+    if !shard.has_retentions(&view.retentions) {
+        entries.push(encode_retentions_entry(stamp()?, &view.retentions));
+    }
+    Ok(entries)
+}
+
+/// What shards have to know of the limits.
+fn storage_limits(view: &View) -> Limits {
+    let limits = &view.limits;
+    Limits {
+        ooo_window_ms: limits.ooo_window_ms,
+        retention_ms: limits.retention_ms,
+        max_ahead_ms: limits.max_ahead_ms,
+        max_series_per_shard: limits.max_series_per_shard,
+        max_exemplars_per_shard: limits.max_exemplars_per_shard,
+        max_metadata_per_shard: limits.max_metadata_per_shard,
+        quota_epoch: view.quota_epoch(),
+        active_series: view.level >= crate::level::ACTIVE_SERIES,
+    }
+}

@@ -1,0 +1,21 @@
+//! A replicated table: values by key, in a Raft group of their own. It is for state that is too large for the meta group.
+//!
+//! The leader alone decides what rows mean, before it proposes a [`Change`]. A replica only checks that the change was made
+//! from the newest state, so replicas of different versions can't come to different states. A leader that was replaced
+//! without noticing can't commit anything: the new leader has changed the state, or will read it as it is.
+//!
+//! All rows are in memory. A feature describes its table with a [`TableSpec`] and gives the node a [`TableKind`] of it.
+
+mod change;
+mod disk;
+mod kind;
+mod machine;
+mod snapshot;
+mod spec;
+#[cfg(test)]
+mod tests;
+
+pub use change::{Blob, Change, Row, Rows, STAGED, stage};
+pub use kind::TableKind;
+pub use machine::{State, Table, decode_reply};
+pub use spec::TableSpec;

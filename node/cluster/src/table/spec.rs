@@ -1,0 +1,19 @@
+//! What tells one table from another.
+
+use quorate_raft_log::GroupId;
+
+/// The fixed properties of a table.
+#[derive(Debug)]
+pub struct TableSpec {
+    /// What messages call its group, such as `the rules group`.
+    pub name: &'static str,
+    /// The id of its group.
+    pub group: GroupId,
+    /// Its keys on the disk begin with it, in the column family of the meta group. It must not be the beginning of another
+    /// prefix there, so it ends with a slash.
+    pub prefix: &'static [u8],
+    /// The [format level](crate::level) from which a cluster has the group.
+    pub level: u32,
+    /// See [`KindSpec::uses_disk_reserve`](crate::groups::KindSpec::uses_disk_reserve).
+    pub uses_disk_reserve: bool,
+}

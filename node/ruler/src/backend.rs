@@ -1,0 +1,140 @@
+//! What the ruler runs on: the group's log, the storage of samples, and the notifier. The simulation replaces them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_alerting::rules::RuleResult;
+use quorate_api::ApiError;
+use quorate_cluster::groups::Replica;
+use quorate_cluster::table::Table;
+use quorate_cluster::{CurrentView, level, propose_error};
+use quorate_notifier::{Attempt, Outcome};
+use quorate_raft_log::{GroupConfig, GroupStatus, Role};
+
+use crate::rows::Formats;
+
+/// The rows and the log of this node's replica.
+pub(crate) type LocalReplica = (Table, Arc<dyn Log>);
+
+/// The log of the rules group, at one replica.
+pub(crate) trait Log: Send + Sync {
+    /// Commits a change and returns the reply of the state machine.
+    fn propose(&self, change: Bytes) -> BoxFuture<'_, Result<Bytes, ApiError>>;
+
+    /// Waits until this replica has applied all that was committed before the call. At the leader this also proves that
+    /// it leads.
+    fn catch_up(&self, timeout: Duration) -> BoxFuture<'_, Result<(), ApiError>>;
+
+    /// The term in which this replica leads, as far as it knows. What a leader began counts only in its term: others
+    /// may have led in between.
+    fn lead_term(&self) -> Option<u64>;
+
+    /// The node that leads, as far as this replica knows.
+    fn leader(&self) -> Option<u64>;
+
+    /// Waits until [`Log::lead_term`] isn't `known` any more. Returns `false` if the replica is closed.
+    fn changed(&self, known: Option<u64>) -> BoxFuture<'_, bool>;
+
+    /// The formats that the cluster allows.
+    fn formats(&self) -> Formats;
+
+    /// The largest change that [`Log::propose`] takes.
+    fn max_entry_bytes(&self) -> usize;
+}
+
+/// Longest wait for a change to be committed.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The log of a real replica.
+pub(crate) struct RaftLog {
+    pub(crate) replica: Arc<Replica>,
+    pub(crate) view: Arc<CurrentView>,
+}
+
+impl Log for RaftLog {
+    fn propose(&self, change: Bytes) -> BoxFuture<'_, Result<Bytes, ApiError>> {
+        async move {
+            let proposed = self.replica.group().propose_within(change, COMMIT_TIMEOUT).await;
+            Ok(proposed.map_err(|error| propose_error(&error))?.reply)
+        }
+        .boxed()
+    }
+
+    fn catch_up(&self, timeout: Duration) -> BoxFuture<'_, Result<(), ApiError>> {
+        self.replica.catch_up(timeout).boxed()
+    }
+
+    fn lead_term(&self) -> Option<u64> {
+        lead_term(&self.replica.group().status()).filter(|_| !self.replica.is_closed())
+    }
+
+    fn leader(&self) -> Option<u64> {
+        let leader = self.replica.group().status().leader?;
+        self.view.get()?.node_of(self.replica.id(), leader)
+    }
+
+    fn changed(&self, known: Option<u64>) -> BoxFuture<'_, bool> {
+        let mut status = self.replica.group().watch();
+        async move {
+            tokio::select! {
+                biased;
+                () = self.replica.closed() => false,
+                changed = status.wait_for(|status| lead_term(status) != known) => changed.is_ok(),
+            }
+        }
+        .boxed()
+    }
+
+    fn formats(&self) -> Formats {
+        let is_new = self
+            .view
+            .get()
+            .is_some_and(|view| view.level >= level::STAGED_CHANGES);
+        if is_new { Formats::Level6 } else { Formats::Level3 }
+    }
+
+    fn max_entry_bytes(&self) -> usize {
+        GroupConfig::default().max_command_bytes
+    }
+}
+
+fn lead_term(status: &GroupStatus) -> Option<u64> {
+    (status.role == Role::Leader).then_some(status.term)
+}
+
+/// A sample with its time in Unix milliseconds.
+pub(crate) type Sample = (i64, RuleResult);
+
+/// Samples that were refused for good.
+#[derive(Debug, Clone)]
+pub(crate) struct Refusal {
+    pub(crate) text: String,
+    pub(crate) samples: u64,
+    /// Whether all of them met another value at their time, as when a tick is evaluated again.
+    pub(crate) are_duplicates: bool,
+}
+
+/// Stores the samples that rules produce.
+pub(crate) trait Recorder: Send + Sync {
+    /// Writes samples, and says what was refused for good. What was written at its time already stays as it is.
+    fn write<'a>(
+        &'a self,
+        tenant: &'a Arc<str>,
+        samples: Vec<&'a Sample>,
+    ) -> BoxFuture<'a, Result<Option<Refusal>, ApiError>>;
+}
+
+/// Delivers notifications to receivers.
+pub(crate) trait Notifier: Send + Sync {
+    /// Makes one attempt.
+    fn attempt<'a>(&'a self, attempt: Attempt<'a>) -> BoxFuture<'a, Outcome>;
+}
+
+impl Notifier for quorate_notifier::Notifier {
+    fn attempt<'a>(&'a self, attempt: Attempt<'a>) -> BoxFuture<'a, Outcome> {
+        quorate_notifier::Notifier::attempt(self, attempt).boxed()
+    }
+}

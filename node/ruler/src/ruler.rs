@@ -1,0 +1,155 @@
+//! The ruler of a node: its options, and what its parts share.
+
+use std::collections::HashSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use quorate_alerting::notify::{Context, Limits, NotifyConfig};
+use quorate_alerting::rules::RuleGroup;
+use quorate_api::{Clock, RulerRequest};
+use quorate_cluster::groups::{GroupClient, Replicas};
+use quorate_cluster::{CurrentView, Peers};
+use quorate_proto::DEFAULT_TENANT;
+use tokio::sync::{Semaphore, mpsc};
+
+use crate::ask::Call;
+use crate::backend::{LocalReplica, Notifier};
+use crate::group::RULES_TABLE;
+use crate::metrics::RulerMetrics;
+
+/// The most changes that wait for the leader's loop.
+const MAX_CALLS: usize = 256;
+/// The most large responses that are built at a time.
+const MAX_LARGE_ANSWERS: usize = 2;
+
+/// Settings and bounds.
+#[derive(Debug, Clone)]
+pub struct RulerOptions {
+    /// Where people reach the cluster: links in notifications begin with it.
+    pub external_url: Arc<str>,
+    /// The interval of rule groups that set none, in milliseconds.
+    pub evaluation_interval_ms: i64,
+    /// The query offset of rule groups that set none, in milliseconds.
+    pub query_offset_ms: i64,
+    /// Most rules of a tenant.
+    pub max_rules: usize,
+    /// Most alerts of one rule, and most alerts of a tenant that come from elsewhere.
+    pub max_alerts: usize,
+    /// The memory that all alerts of a tenant may take.
+    pub max_alerts_bytes: usize,
+    /// Most pairs of an alert and an integration that it is routed to, of a tenant.
+    pub max_routed: usize,
+    /// Whether this node evaluates rules when it leads.
+    pub evaluates_rules: bool,
+    /// Most silences of a tenant.
+    pub max_silences: usize,
+    /// Most events that are kept of a tenant.
+    pub max_events: usize,
+    /// Most groups that are evaluated at a time, besides one of each tenant.
+    pub max_concurrent: usize,
+    /// After how long without a majority this node sends `QuorateNoMajority`.
+    pub no_majority_after: Option<Duration>,
+    /// The base of relative paths in configurations.
+    pub folder: PathBuf,
+    /// The requests that set up the default tenant in a new cluster.
+    pub seed: Vec<RulerRequest>,
+}
+
+/// Evaluates rules and sends notifications while this node leads the rules group, and answers requests on every node.
+pub struct Ruler {
+    pub(crate) replicas: Arc<Replicas>,
+    pub(crate) view: Arc<CurrentView>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) options: RulerOptions,
+    /// `None` while this node holds no replica.
+    pub(crate) replica: Mutex<Option<LocalReplica>>,
+    pub(crate) calls: mpsc::Sender<Call>,
+    /// The other end of `calls`, until [`Ruler::run`] takes it.
+    pub(crate) inbox: Mutex<Option<mpsc::Receiver<Call>>>,
+    /// The notifications that this node is sending, by tenant and id.
+    pub(crate) sending: Mutex<HashSet<(Arc<str>, String)>>,
+    pub(crate) large_answers: Semaphore,
+    pub(crate) notifier: Arc<dyn Notifier>,
+    pub(crate) client: GroupClient,
+    pub(crate) metrics: RulerMetrics,
+}
+
+impl Ruler {
+    /// Creates the ruler of a node. `replicas` has to know the [kind of its group](crate::group_kind).
+    pub fn new(
+        replicas: Arc<Replicas>,
+        peers: Arc<Peers>,
+        view: Arc<CurrentView>,
+        clock: Arc<dyn Clock>,
+        options: RulerOptions,
+    ) -> Ruler {
+        let (calls, inbox) = mpsc::channel(MAX_CALLS);
+        Ruler {
+            notifier: Arc::new(quorate_notifier::Notifier::new(options.folder.clone())),
+            client: GroupClient::new(RULES_TABLE.group, &replicas, peers, view.clone()),
+            replicas,
+            view,
+            clock,
+            options,
+            replica: Mutex::default(),
+            calls,
+            inbox: Mutex::new(Some(inbox)),
+            sending: Mutex::default(),
+            large_answers: Semaphore::new(MAX_LARGE_ANSWERS),
+            metrics: RulerMetrics::default(),
+        }
+    }
+
+    /// Its metrics.
+    pub fn metrics(&self) -> &RulerMetrics {
+        &self.metrics
+    }
+
+    pub(crate) fn context<'a>(&self, config: &'a NotifyConfig, external_url: &'a str) -> Context<'a> {
+        Context {
+            config,
+            external_url,
+            now_ms: self.clock.now_ms(),
+            max_events: self.options.max_events,
+        }
+    }
+
+    pub(crate) fn notification_limits(&self) -> Limits {
+        Limits {
+            max_routed: self.options.max_routed,
+            max_bytes: self.options.max_alerts_bytes,
+        }
+    }
+
+    /// Where people reach a tenant's page. Templates append paths to it, so the tenant is a part of the path.
+    pub(crate) fn url_of(&self, tenant: &str) -> Arc<str> {
+        if tenant == DEFAULT_TENANT {
+            return self.options.external_url.clone();
+        }
+        let mut url = format!("{}/tenants/", self.options.external_url);
+        for byte in tenant.bytes() {
+            // The other characters of a tenant's name would end a link in Markdown.
+            if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
+                url.push(byte.into());
+            } else {
+                url += &format!("%{byte:02X}");
+            }
+        }
+        url.into()
+    }
+
+    /// How often a rule group is evaluated.
+    pub(crate) fn interval_ms(&self, group: &RuleGroup) -> i64 {
+        match group.interval_ms {
+            0 => self.options.evaluation_interval_ms,
+            own => own,
+        }
+    }
+
+    /// How far the queries and samples of a rule group lie before its ticks.
+    pub(crate) fn query_offset_ms(&self, group: &RuleGroup) -> i64 {
+        group.query_offset_ms.unwrap_or(self.options.query_offset_ms)
+    }
+}

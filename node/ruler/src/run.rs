@@ -1,0 +1,106 @@
+//! The ruler's task: it follows this node's replica of the rules group, and leads whenever that is elected.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{self, BoxStream};
+use quorate_api::{ExternalAlerting, RuleQueries, WriteApi};
+use quorate_cluster::table::Table;
+use tokio::sync::mpsc;
+
+use crate::ask::Call;
+use crate::backend::{LocalReplica, Log, RaftLog, Recorder};
+use crate::evaluate::Evaluator;
+use crate::group::RULES_TABLE;
+use crate::ruler::Ruler;
+use crate::{leader, no_majority, record};
+
+/// The pause after a failure, before the leader starts again.
+const RETRY: Duration = Duration::from_millis(200);
+
+impl Ruler {
+    /// Leads whenever this node's replica is elected. The replica may leave the node, and another one may come.
+    pub fn run(
+        self: Arc<Self>,
+        queries: Arc<dyn RuleQueries>,
+        write: Arc<dyn WriteApi>,
+        external: Arc<dyn ExternalAlerting>,
+    ) -> BoxFuture<'static, ()> {
+        let replicas = self.local_replicas();
+        let recorder = Arc::new(record::Shards(write));
+        Box::pin(self.run_over(replicas, queries, recorder, external))
+    }
+
+    /// The replicas that this node holds, one after another.
+    pub(crate) fn local_replicas(self: &Arc<Self>) -> BoxStream<'static, LocalReplica> {
+        let next = |ruler: Arc<Ruler>| async move { Some((ruler.next_replica().await?, ruler)) };
+        stream::unfold(self.clone(), next).boxed()
+    }
+
+    /// Waits until this node has a replica. `None` if the group was given another kind than a table.
+    async fn next_replica(&self) -> Option<LocalReplica> {
+        let replica = self.replicas.until_open(RULES_TABLE.group).await;
+        let table = replica.state::<Table>()?.clone();
+        let view = self.view.clone();
+        let log: Arc<dyn Log> = Arc::new(RaftLog { replica, view });
+        Some((table, log))
+    }
+
+    /// Works with each of `replicas` until it is closed.
+    pub(crate) async fn run_over(
+        self: Arc<Self>,
+        mut replicas: BoxStream<'static, LocalReplica>,
+        queries: Arc<dyn RuleQueries>,
+        recorder: Arc<dyn Recorder>,
+        external: Arc<dyn ExternalAlerting>,
+    ) {
+        let Some(mut calls) = self.inbox.lock().take() else {
+            return;
+        };
+        let evaluator = Evaluator {
+            queries,
+            recorder,
+            external,
+            max_alerts: self.options.max_alerts,
+            not_stored: self.metrics.not_stored.clone(),
+        };
+        while let Some(replica) = replicas.next().await {
+            *self.replica.lock() = Some(replica.clone());
+            let leading = self.lead_whenever_elected(&evaluator, &replica, &mut calls);
+            match self.options.no_majority_after {
+                Some(after) => tokio::select! {
+                    () = leading => {}
+                    () = no_majority::notify_of_lost_majorities(&self, &replica, after) => {}
+                },
+                None => leading.await,
+            }
+            // The replica can be erased only when nothing holds it.
+            *self.replica.lock() = None;
+        }
+    }
+
+    /// Returns when the replica is closed.
+    async fn lead_whenever_elected(
+        self: &Arc<Self>,
+        evaluator: &Evaluator,
+        (table, log): &LocalReplica,
+        calls: &mut mpsc::Receiver<Call>,
+    ) {
+        loop {
+            let Some(term) = log.lead_term() else {
+                if log.changed(None).await {
+                    continue;
+                }
+                return;
+            };
+            if let Err(error) = leader::lead(self, evaluator.clone(), table, (log, term), calls).await {
+                tracing::warn!(%error, "the evaluation of rules restarts from what is committed");
+                tokio::time::sleep(RETRY).await;
+            }
+            // Dropping a call makes its sender look for the leader again.
+            while calls.try_recv().is_ok() {}
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! The parts of a node that its gRPC services use. The port opens first, so most of them are filled in later.
+
+use std::sync::{Arc, OnceLock};
+
+use quorate_access::AccessControl;
+use quorate_api::Clock;
+use quorate_cluster::groups::GroupServer;
+use quorate_cluster::{Binding, CurrentView, Gate, Leaders, MetaReplica, Peers};
+use quorate_grpc::Frontend;
+use quorate_proto::{ErrorCode, status};
+use quorate_read::Reader;
+use quorate_replica::RaftLog;
+use quorate_write::{Batchers, ShardCommands};
+use tonic::Status;
+
+use crate::cluster_api::Reports;
+use crate::scraping::Scraping;
+
+/// The parts of a node that answer other nodes.
+pub struct ForPeers {
+    pub(crate) view: Arc<CurrentView>,
+    pub(crate) meta: MetaReplica,
+    pub(crate) leaders: Arc<Leaders>,
+    pub(crate) batchers: Arc<Batchers>,
+    pub(crate) commands: Arc<ShardCommands>,
+    pub(crate) reader: Arc<Reader>,
+    pub(crate) groups: GroupServer,
+    pub(crate) scraping: Arc<Scraping>,
+    pub(crate) reports: Arc<Reports>,
+}
+
+/// What the services share; the cells fill while the node starts.
+#[derive(Clone)]
+pub struct Cells {
+    /// Nodes, and who calls.
+    pub peers: Arc<Peers>,
+    /// What this node is bound to.
+    pub binding: Arc<Binding>,
+    /// Wall clock.
+    pub clock: Arc<dyn Clock>,
+    /// Filled when the log is open.
+    pub log: Arc<OnceLock<RaftLog>>,
+    /// Filled when the node is up.
+    pub node: Arc<OnceLock<Arc<ForPeers>>>,
+    /// The public services.
+    pub public: Frontend,
+    /// Whether this node may take writes, and entries of its peers.
+    pub gate: Arc<Gate>,
+    /// Who may call the public services.
+    pub access: Arc<AccessControl>,
+    /// How the node's HTTP port is reached.
+    pub(crate) http_scheme: &'static str,
+}
+
+impl Cells {
+    pub(super) fn node(&self) -> Result<Arc<ForPeers>, Status> {
+        self.node
+            .get()
+            .cloned()
+            .ok_or_else(|| status(ErrorCode::Starting, "this node is still starting; retry"))
+    }
+}

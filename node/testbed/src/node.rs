@@ -1,0 +1,176 @@
+//! One node of a testbed.
+
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use quorate_api::SystemClock;
+use quorate_cluster::groups::{
+    GroupHandler, GroupHost, GroupKind, GroupServer, ReadIndexes, Replicas, found_groups, run_flushes,
+};
+use quorate_cluster::meta::{self, MetaState};
+use quorate_cluster::{
+    CurrentView, Db, Gate, Leaders, MetaKind, MetaReplica, Peers, Supervisor, SupervisorParts, Transport,
+    open_meta,
+};
+use quorate_proto::internal::raft_server::RaftServer;
+use quorate_raft_log::{GroupConfig, GroupId, Hooks, LogKey, LogOptions, RaftLog, RocksDevice};
+use quorate_ring::balance::Policy;
+use quorate_transport::RaftService;
+use tempfile::TempDir;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+use tonic::transport::Server;
+use tonic::transport::server::TcpIncoming;
+
+use crate::peer_service::PeerService;
+
+const FLUSH_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Makes the kind under test, for the database of a node.
+pub(crate) type NewKind = fn(Arc<Db>) -> Arc<dyn GroupKind>;
+
+/// What a feature gets from its node.
+pub struct Node {
+    /// The log, the open replicas and the placement.
+    pub host: GroupHost,
+    /// All nodes.
+    pub peers: Arc<Peers>,
+    /// The leaders of all groups.
+    pub leaders: Arc<Leaders>,
+    /// The read indexes of all groups.
+    pub indexes: Arc<ReadIndexes>,
+    pub(crate) meta: MetaReplica,
+    /// The states that the meta group has applied.
+    pub(crate) applied: watch::Receiver<Arc<MetaState>>,
+    groups: Arc<OnceLock<GroupServer>>,
+    tasks: JoinSet<()>,
+    _dir: TempDir,
+}
+
+impl Node {
+    /// Starts a node whose meta replica has the node's id. Its supervisor follows `placement`.
+    pub(crate) async fn start(
+        peers: Arc<Peers>,
+        listener: TcpListener,
+        kind: NewKind,
+        placement: watch::Receiver<Arc<MetaState>>,
+    ) -> Node {
+        let founders: Vec<_> = peers.nodes().iter().map(|node| (node.id, node.id)).collect();
+        let (dir, view) = (tempfile::tempdir().unwrap(), Arc::<CurrentView>::default());
+        let db = open_database(dir.path());
+        let network = Arc::new(Transport::new(peers.clone(), view.clone(), founders.clone()));
+        let device = Arc::new(RocksDevice::new(db.clone()).unwrap());
+        let log = Arc::new(RaftLog::open(device, network, LogOptions::default(), Hooks::default()).unwrap());
+        let (states, applied) = watch::channel(Arc::default());
+        let meta_kind = MetaKind {
+            db: db.clone(),
+            log: log.clone(),
+            states,
+        };
+        let replicas = Arc::new(Replicas::new(vec![Arc::new(meta_kind), kind(db)]));
+        let gate = Arc::new(Gate::new(Arc::new(SystemClock)));
+        let policy = Policy::RoundRobin;
+        let leaders = Arc::new(Leaders::new(
+            replicas.clone(),
+            view.clone(),
+            peers.clone(),
+            gate.clone(),
+            policy,
+        ));
+        let indexes = Arc::new(ReadIndexes::new(replicas.clone(), leaders.clone(), peers.clone()));
+        let raft = RaftService {
+            peers: peers.clone(),
+            log: Arc::new(OnceLock::from(log.clone())),
+            gate,
+        };
+        let groups = Arc::new(OnceLock::new());
+        let peer = PeerService {
+            groups: groups.clone(),
+            indexes: indexes.clone(),
+        };
+        let server = Server::builder()
+            .add_service(RaftServer::new(raft))
+            .add_service(peer);
+        let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
+        let mut tasks = JoinSet::new();
+        tasks.spawn(async move { server.serve_with_incoming(incoming).await.unwrap() });
+        let host = GroupHost {
+            log,
+            replicas,
+            view,
+            config: patient(),
+        };
+        let meta = open_meta(&host, peers.own(), &founders, peers.own())
+            .await
+            .unwrap();
+        let supervisor = Supervisor::new(SupervisorParts {
+            host: host.clone(),
+            peers: peers.clone(),
+            readiness: Arc::default(),
+            meta: meta.clone(),
+        });
+        tasks.spawn(supervisor.run(placement, CancellationToken::new()));
+        tasks.spawn(found_groups(host.clone(), meta.clone(), peers.clone()));
+        tasks.spawn(run_flushes(host.clone(), FLUSH_INTERVAL));
+        Node {
+            host,
+            peers,
+            leaders,
+            indexes,
+            meta,
+            applied,
+            groups,
+            tasks,
+            _dir: dir,
+        }
+    }
+
+    /// The node's id.
+    pub fn id(&self) -> u64 {
+        self.peers.own()
+    }
+
+    /// Has `handler` answer the requests of other nodes from now on.
+    pub fn serve(&self, handler: Arc<dyn GroupHandler>) {
+        let is_first = self.groups.set(GroupServer::new(vec![handler])).is_ok();
+        assert!(is_first, "node {} has a handler already", self.id());
+    }
+
+    /// The replicas of `group` that have data or a log on this node's disk.
+    pub async fn stored(&self, group: GroupId) -> Vec<LogKey> {
+        let mut stored = self.host.log.stored_replicas().await.unwrap();
+        stored.extend(self.host.replicas.kind(group).unwrap().stored_replicas().unwrap());
+        stored.retain(|replica| replica.group == group);
+        stored.sort_unstable();
+        stored.dedup();
+        stored
+    }
+
+    pub(crate) async fn stop(&mut self) {
+        self.tasks.shutdown().await;
+        self.host.log.shutdown().await;
+    }
+}
+
+fn open_database(dir: &Path) -> Arc<Db> {
+    let mut options = rocksdb::Options::default();
+    options.create_if_missing(true);
+    options.create_missing_column_families(true);
+    let mut families = quorate_raft_log::column_families();
+    families.push(meta::column_family());
+    Arc::new(Db::open_cf_descriptors(&options, dir, families).unwrap())
+}
+
+/// Timeouts with which a loaded machine causes no elections.
+fn patient() -> GroupConfig {
+    GroupConfig {
+        heartbeat_interval_ms: 500,
+        election_timeout_min_ms: 3_000,
+        election_timeout_max_ms: 4_000,
+        quorum_timeout_ms: 20_000,
+        ..GroupConfig::default()
+    }
+}
