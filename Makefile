@@ -112,7 +112,7 @@ test-conda: ## Run the tests that need programs from conda-forge: Kubernetes's A
 		micromamba create --yes --quiet --prefix "$(CONDA)" --channel conda-forge $(CONDA_PACKAGES); \
 		touch "$(CONDA)/installed"; \
 	fi
-	@PATH="$$PATH:$(CONDA)/bin" $(CARGO) test $(LOCKED) --workspace --test scraping --test grpc -- --ignored conda_
+	@PATH="$$PATH:$(CONDA)/bin" $(CARGO) test $(LOCKED) --workspace --test main -- --ignored conda_
 
 # With quorate-proto, the features of RocksDB's build dependencies are those of the whole workspace.
 # Without it, Cargo would compile RocksDB a second time.
@@ -131,7 +131,7 @@ check: ## Check format, lints, documentation, import direction and licences; cha
 	@$(CARGO) fmt --all --check
 	@$(CARGO) clippy $(LOCKED) --workspace --all-targets -- -D warnings
 	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(LOCKED) --workspace --no-deps
-	@$(CARGO) test $(LOCKED) --workspace --test architecture --test documentation
+	@$(CARGO) test $(LOCKED) --package quorate-checks
 	@if command -v cargo-deny >/dev/null; then $(CARGO) deny --offline check bans licenses sources; fi
 	@scripts/ui.sh check
 

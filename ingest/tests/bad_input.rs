@@ -1,5 +1,4 @@
 //! Each way in which a request or a series can be bad, by name.
-#![allow(clippy::unwrap_used)] // Helpers of tests are not exempt as tests are.
 
 use quorate_ingest::{
     Batch, DecodeError, DecodeLimits, InvalidReason, MetadataRef, SeriesError, WireCount,

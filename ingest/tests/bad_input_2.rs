@@ -1,6 +1,5 @@
 //! Each way in which a request of remote write 2.0 or a series in it can be bad, by name; and what metadata and start
 //! timestamps it brings.
-#![allow(clippy::unwrap_used)] // Helpers of tests are not exempt as tests are.
 
 use quorate_ingest::{
     Batch, DecodeError, DecodeLimits, InvalidReason, MetadataRef, Start, decode_snappy_write_request_2,

@@ -1,37 +1,10 @@
 //! A batch that has seen a request of the same size decodes without allocating.
-#![allow(clippy::unwrap_used)] // Helpers of tests are not exempt as tests are.
-#![allow(unsafe_code)] // A counting allocator can't be written without.
-
-use std::alloc::{GlobalAlloc, Layout, System};
-use std::cell::Cell;
 
 use quorate_ingest::{
     Batch, CacheHasher, DecodeError, DecodeLimits, decode_snappy_write_request, decode_snappy_write_request_2,
 };
 
-thread_local! {
-    static ALLOCATIONS: Cell<usize> = const { Cell::new(0) };
-}
-
-struct Counting;
-
-// SAFETY: everything is passed on to the system allocator as it came; counting allocates nothing,
-// since the cell is initialised in const and has no destructor.
-unsafe impl GlobalAlloc for Counting {
-    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        ALLOCATIONS.set(ALLOCATIONS.get() + 1);
-        // SAFETY: the caller keeps the contract of `alloc`.
-        unsafe { System.alloc(layout) }
-    }
-
-    unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        // SAFETY: the caller keeps the contract of `dealloc`.
-        unsafe { System.dealloc(pointer, layout) }
-    }
-}
-
-#[global_allocator]
-static COUNTING: Counting = Counting;
+use crate::memory::allocations;
 
 /// 100 series of 3 labels; in every tenth a sample stands between the labels.
 fn body() -> Vec<u8> {
@@ -94,7 +67,7 @@ fn allocates_nothing(
     let mut batch = Batch::new();
     let mut canonical = Vec::new();
     let mut decode = || {
-        let before = ALLOCATIONS.get();
+        let before = allocations();
         decode_body(body, &limits, &mut batch).unwrap();
         assert_eq!((batch.len(), batch.samples()), (100, 110));
         let mut keys = 0;
@@ -110,7 +83,7 @@ fn allocates_nothing(
             );
         }
         assert_ne!(keys, 0);
-        ALLOCATIONS.get() - before
+        allocations() - before
     };
     assert!(decode() > 0, "the counter doesn't count");
     for _ in 0..3 {

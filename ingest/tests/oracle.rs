@@ -1,7 +1,4 @@
 //! The decoder against prost, which decodes the same bytes into the messages the schema describes.
-#![allow(clippy::unwrap_used)] // Helpers of tests are not exempt as tests are.
-
-mod messages;
 
 use std::collections::BTreeMap;
 
@@ -13,7 +10,7 @@ use quorate_ingest::{
     InvalidReason, SeriesRef, WireCount, canonicalize, decode_snappy_write_request, decode_write_request,
 };
 
-use messages::*;
+use crate::messages::*;
 
 fn label_fields() -> impl Strategy<Value = Vec<u8>> {
     let text = || prop_oneof![4 => vec(b'a'..b'e', 0..6), 1 => vec(any::<u8>(), 0..300)];

@@ -1,15 +1,12 @@
 //! The decoder of remote write 2.0 against prost, and against that of 1.0: what both protocols can say has to come out
 //! the same.
-#![allow(clippy::unwrap_used)] // Helpers of tests are not exempt as tests are.
-
-mod messages;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
 use prost::Message;
 use quorate_ingest::{Batch, DecodeError, DecodeLimits, decode_snappy_write_request_2, decode_write_request};
 
-use messages::*;
+use crate::messages::*;
 
 /// `io.prometheus.write.v2.Request`. Texts are bytes, because UTF-8 is judged per series and not here.
 #[derive(Clone, PartialEq, Message)]

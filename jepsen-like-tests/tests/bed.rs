@@ -498,7 +498,7 @@ fn a_killed_orchestrator_leaves_nothing_behind() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let log = directory.path().join("log");
     let mut command = Command::new(std::env::current_exe()?);
-    command.args(["an_orchestrator", "--exact", "--ignored", "--nocapture"]);
+    command.args(["bed::an_orchestrator", "--exact", "--ignored", "--nocapture"]);
     command.stdin(Stdio::null());
     let mut orchestrator = Process::spawn("orchestrator", command, &log)?;
     let bed = wait::until("the orchestrator's bed", HEAL, || {

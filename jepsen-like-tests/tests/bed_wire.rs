@@ -464,7 +464,7 @@ impl Writer {
             format!("WRITER_SYNC={sync}"),
             std::env::current_exe()?.display().to_string(),
         ];
-        arguments.extend(["a_writer", "--exact", "--ignored"].map(str::to_owned));
+        arguments.extend(["bed_wire::a_writer", "--exact", "--ignored"].map(str::to_owned));
         bed.start_program(node, Path::new("env"), &arguments)?;
         Ok(writer)
     }

@@ -1,8 +1,6 @@
 //! The harness itself: it finds nothing wrong with a server that keeps its promises, and finds the right thing
 //! with servers that break one each.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::sync::{Arc, Mutex};

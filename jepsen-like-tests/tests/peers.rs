@@ -1,7 +1,5 @@
 //! The comparison with other servers sees a loss where there is one, and none where there is none.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use quorate_jepsen_like_tests::bed::{Bed, Medium};
 use quorate_jepsen_like_tests::peers::load::LoadOptions;
 use quorate_jepsen_like_tests::peers::server::Subject;

@@ -1,17 +1,13 @@
 //! Rules, alerts and notifications, by the ways that people use: files, commands, amtool.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::{Arc, Mutex};
 
+use crate::support::{Cluster, data, is_missing, quorate, wait_for};
 use serde_json::Value;
-use support::{Cluster, data, is_missing, quorate, wait_for};
 
 /// A server that takes every POST, and keeps what it was told.
 struct Hook {

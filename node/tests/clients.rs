@@ -1,16 +1,12 @@
 //! Programs that people have for a Prometheus, pointed at a node.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::path::Path;
 use std::process::Command;
 
+use crate::support::{Cluster, Prometheus, alike, data, is_missing, now_ms, packages, remote_write, series};
 use quorate_proto::v1::histogram::{Count, ZeroCount};
 use quorate_proto::v1::{BucketSpan, Histogram, Sample};
 use serde_json::json;
-use support::{Cluster, Prometheus, alike, data, is_missing, now_ms, packages, remote_write, series};
 
 /// Between samples.
 const STEP_MS: i64 = 15_000;

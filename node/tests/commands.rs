@@ -1,16 +1,12 @@
 //! The commands that documents, help texts and error messages give must work as they are written there.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use clap::error::ErrorKind;
 use quorate_node::command_line;
 
-use support::{Cluster, now_ms, say};
+use crate::support::{Cluster, now_ms, say};
 
 /// Commands that are only parsed, by how they begin, and why.
 const ONLY_PARSED: &[(&str, &str)] = &[

@@ -1,13 +1,9 @@
 //! Deleted and expired samples leave the disks of real nodes.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::path::Path;
 
+use crate::support::{Cluster, agent, data, get, now_ms, quorate, remote_write, say, series, wait_for};
 use quorate_proto::v1::Sample;
-use support::{Cluster, agent, data, get, now_ms, quorate, remote_write, say, series, wait_for};
 
 const DAY_MS: i64 = 24 * 3_600_000;
 const SERIES: usize = 500;

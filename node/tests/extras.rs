@@ -1,15 +1,12 @@
 //! Exemplars and metadata through a cluster of processes: by remote write into one node, read over HTTP from every node,
 //! also from those that have no replica of some shard; flushed, restarted, read again. And through a real Prometheus.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
 
+use crate::support::{Cluster, agent, now_ms, verify, wait_for};
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::write_client::WriteClient;
 use quorate_proto::v1::{
@@ -17,7 +14,6 @@ use quorate_proto::v1::{
     WriteRequest,
 };
 use serde_json::{Value, json};
-use support::{Cluster, agent, now_ms, verify, wait_for};
 
 /// `prometheus.WriteRequest`: what it holds has the field numbers of our own messages.
 #[derive(Clone, PartialEq, prost::Message)]

@@ -1,20 +1,17 @@
 //! What a client of the gRPC services meets with its library's defaults.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 #[expect(dead_code, reason = "its `main` only reads the command line")]
 #[path = "../../client/examples/write_and_query.rs"]
 mod example;
-mod support;
 
 use std::process::Command;
 
+use crate::support::{Cluster, now_ms, packages, remote_write, series};
 use futures_util::{StreamExt as _, stream};
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::streaming_query_client::StreamingQueryClient;
 use quorate_proto::v1::write_client::WriteClient;
 use quorate_proto::v1::{self, Sample, instant_response};
-use support::{Cluster, now_ms, packages, remote_write, series};
 use tonic::codec::CompressionEncoding;
 use tonic::transport::Channel;
 use tonic::{Response, Status, Streaming};

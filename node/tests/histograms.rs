@@ -1,20 +1,16 @@
 //! Native histograms through a cluster of processes: sent to one node by remote write, read bit for bit from
 //! another, flushed, restarted, read again.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::path::Path;
 use std::process::Output;
 
+use crate::support::{Cluster, Prometheus, is_missing, now_ms, quorate, remote_write};
 use prost::Message as _;
 use quorate_proto::v1::histogram::{Count, ZeroCount};
 use quorate_proto::v1::{BucketSpan, Histogram, Sample, TimeSeries};
-use support::{Cluster, Prometheus, is_missing, now_ms, quorate, remote_write};
 
 fn series(samples: Vec<Sample>, histograms: Vec<Histogram>) -> TimeSeries {
-    support::series(&[("__name__", "latency"), ("job", "test")], samples, histograms)
+    crate::support::series(&[("__name__", "latency"), ("job", "test")], samples, histograms)
 }
 
 fn integer(timestamp: i64, step: i64) -> Histogram {
@@ -144,7 +140,7 @@ async fn histograms_outlive_a_flush_and_a_restart() {
     }
     cluster.stop();
 
-    let said = support::verify(dir.path(), 1);
+    let said = crate::support::verify(dir.path(), 1);
     assert!(said.contains(" 61 samples"), "flushed, and found sound: {said}");
 
     let cluster = Cluster::start(dir.path(), 3);
@@ -258,11 +254,11 @@ async fn what_a_prometheus_has_stored_of_histograms_is_imported() {
         let labels = [("__name__", name), ("job", "test")];
         let written = remote_write(
             &prometheus.address,
-            vec![support::series(&labels, vec![], sent.clone())],
+            vec![crate::support::series(&labels, vec![], sent.clone())],
         );
         assert_eq!(written.0, 204, "{}", written.1);
     }
-    let snapshot = support::agent()
+    let snapshot = crate::support::agent()
         .post(format!(
             "http://{}/api/v1/admin/tsdb/snapshot",
             prometheus.address
@@ -315,14 +311,16 @@ async fn what_a_prometheus_has_stored_of_histograms_is_imported() {
         "histogram_count(floats) + on(job) histogram_sum(counts)",
         "count_over_time(counts[1h]) + on(job) count_over_time(floats[1h])",
     ] {
-        let ask = |address: &str| support::data(address, "/api/v1/query", &[("query", query), ("time", &at)]);
+        let ask = |address: &str| {
+            crate::support::data(address, "/api/v1/query", &[("query", query), ("time", &at)])
+        };
         let ours = ask(cluster.http(0));
         for (theirs, whose) in [
             (ask(&prometheus.address), "the Prometheus it comes from"),
             (ask(&back.address), "the Prometheus it went to"),
         ] {
             assert!(
-                support::alike(&ours, &theirs),
+                crate::support::alike(&ours, &theirs),
                 "{query}\nours   {ours}\ntheirs {theirs}, {whose}"
             );
         }

@@ -1,18 +1,14 @@
 //! Requests that are made to hurt: each is answered at once with an error that says why, or is stopped, and others
 //! are served meanwhile. How long each took is printed; nothing depends on it.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::support::{Cluster, agent, get, now_ms, remote_write, say, series, wait_for};
 use quorate_proto::v1::Sample;
-use support::{Cluster, agent, get, now_ms, remote_write, say, series, wait_for};
 
 const SERIES: usize = 2_000;
 const SAMPLES: i64 = 200;

@@ -1,14 +1,10 @@
 //! Text comes in, and goes out again, whole or not at all: `quorate write`, `import --openmetrics`, `export`.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use support::{Cluster, data, is_missing, now_ms, quorate, say};
+use crate::support::{Cluster, data, is_missing, now_ms, quorate, say};
 
 /// Runs a command against the cluster with this on stdin.
 fn run(cluster: &Cluster, arguments: &[&str], input: &[u8]) -> Output {

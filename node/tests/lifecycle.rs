@@ -1,8 +1,6 @@
 //! A node's life from outside: it listens before it is ready and stops in order on SIGTERM. One test
 //! only, because signals and the panic hook are the process's.
 
-#![expect(clippy::unwrap_used, reason = "helpers of a test fail it")]
-
 #[path = "../api/tests/support/fake.rs"]
 mod fake;
 

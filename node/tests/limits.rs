@@ -1,15 +1,13 @@
 //! Limits of series and the retention, as an operator changes and watches them on real nodes.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::io::Write as _;
 use std::ops::Range;
 use std::process::{Command, Output, Stdio};
 
+use crate::support::{
+    Cluster, agent, data, get, is_missing, now_ms, quorate, remote_write, series, wait_for,
+};
 use quorate_proto::v1::Sample;
-use support::{Cluster, agent, data, get, is_missing, now_ms, quorate, remote_write, series, wait_for};
 
 const ADMIN: [(&str, &str); 1] = [("QUORATE_ENABLE_ADMIN_API", "true")];
 const DAY_MS: i64 = 86_400_000;

@@ -1,15 +1,11 @@
 //! `quorate server 2>&1 | head -1`: a node outlives whoever reads its log.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::io::{BufRead as _, BufReader};
 use std::net::TcpListener;
 use std::process::Stdio;
 
+use crate::support::{agent, now_ms, quorate, remote_write, series, wait_for};
 use quorate_proto::v1::Sample;
-use support::{agent, now_ms, quorate, remote_write, series, wait_for};
 
 #[test]
 fn a_node_outlives_the_reader_of_its_log() {

@@ -1,17 +1,13 @@
 //! History moves in from a Prometheus that goes on writing, and out to another: `import`, backfills and `export`.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
+use crate::support::{Cluster, Prometheus, agent, alike, data, is_missing, now_ms, quorate, wait_for};
 use serde_json::Value;
-use support::{Cluster, Prometheus, agent, alike, data, is_missing, now_ms, quorate, wait_for};
 
 const HOUR: i64 = 3_600;
 const DAY: i64 = 24 * HOUR;

@@ -1,7 +1,5 @@
 //! The program that people run contains no planted bug: not one of their names is in it.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::collections::BTreeSet;
 use std::path::Path;
 

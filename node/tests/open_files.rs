@@ -1,16 +1,14 @@
 //! A node whose process may open few files, and thousands of clients that hold connections and say nothing:
 //! writes, flushes and queries go on.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::io::Write as _;
 use std::net::TcpStream;
 
+use crate::support::{
+    Cluster, data, get, not_run, now_ms, quorate_with_files, remote_write, say, series, wait_for,
+};
 use quorate_proto::v1::Sample;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use support::{Cluster, data, get, not_run, now_ms, quorate_with_files, remote_write, say, series, wait_for};
 
 const IDLE: usize = 2_000;
 /// Flushes of every shard that have to work while the connections are open.

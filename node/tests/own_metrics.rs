@@ -1,11 +1,7 @@
 //! The metrics that nodes store of themselves.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
+use crate::support::{Cluster, get, now_ms, remote_write, series, wait_for};
 use quorate_proto::v1::Sample;
-use support::{Cluster, get, now_ms, remote_write, series, wait_for};
 
 /// The alert about a shortage of memory reads these metrics. Each node stores some of them as a leader, and
 /// forwards the others to a leader that is short of memory too.

@@ -1,11 +1,7 @@
 //! Queries share a part of the memory budget, and writes go on beside them.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
+use crate::support::{Cluster, get, now_ms, remote_write, series, wait_for};
 use quorate_proto::v1::Sample;
-use support::{Cluster, get, now_ms, remote_write, series, wait_for};
 
 const SERIES: usize = 600;
 const STEPS: i64 = 10_000;

@@ -1,13 +1,9 @@
 //! Remote write 2.0 into a cluster of processes: all that a request can bring is read from every node, what is refused
 //! costs nothing else, and each answer says what was written.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
+use crate::support::{Cluster, agent, data, now_ms, remote_write};
 use quorate_proto::v1::{self, Histogram, Label, histogram};
 use serde_json::json;
-use support::{Cluster, agent, data, now_ms, remote_write};
 
 /// `io.prometheus.write.v2.Request`.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -187,7 +183,7 @@ fn all_of_a_request_is_read_from_every_node() {
         value: 8.0,
         timestamp: at_ms,
     };
-    let mut by_1 = support::series(&[], vec![other_value], vec![]);
+    let mut by_1 = crate::support::series(&[], vec![other_value], vec![]);
     by_1.labels = [("job", "api"), ("__name__", "took_seconds_count")]
         .map(label)
         .into();

@@ -1,14 +1,10 @@
 //! The commands for rules from git, for trying a configuration, and for rules over the past.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::process::Output;
 
+use crate::support::{Cluster, agent, data, now_ms, quorate, remote_write, series, wait_for};
 use quorate_proto::v1::{BucketSpan, Histogram, histogram::Count};
 use serde_json::{Value, json};
-use support::{Cluster, agent, data, now_ms, quorate, remote_write, series, wait_for};
 
 /// A node, and a folder in which commands run.
 struct Desk {

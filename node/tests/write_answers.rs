@@ -1,19 +1,15 @@
 //! What a real node answers to every kind of write that can go wrong. Senders drop a batch on 4xx, so that is for
 //! what no node could ever store; all else is 503.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::time::Duration;
 
+use crate::support::{Cluster, agent, compressed, now_ms, quorate, remote_write_body, series, wait_for};
 use quorate_proto::v1::histogram::Count;
 use quorate_proto::v1::write_client::WriteClient;
 use quorate_proto::v1::{Histogram, Sample, TimeSeries, WriteRequest};
 use quorate_proto::{ERROR_CODE_HEADER, RETRY_AFTER_MS_HEADER, TENANT_HEADER};
-use support::{Cluster, agent, compressed, now_ms, quorate, remote_write_body, series, wait_for};
 use tonic::{Code, Request, Status};
 
 const SETTINGS: [(&str, &str); 5] = [
@@ -179,7 +175,7 @@ fn only_what_can_never_be_stored_is_4xx() {
         let (status, _) = Sent::new(remote_write_body(vec![samples("crowded", 1)])).to(http);
         (status == 204).then_some(())
     });
-    let found = support::data(
+    let found = crate::support::data(
         http,
         "/api/v1/query",
         &[("query", "count({__name__=~\"beside|crowded|late|good\"})")],
@@ -319,7 +315,7 @@ fn a_new_cluster_takes_samples_as_old_as_its_retention() {
         };
         let old = series(&[("__name__", "old")], vec![sample], Vec::new());
         let (status, text) = wait_for("an answer that stands", || {
-            Some(support::remote_write(cluster.http(0), vec![old.clone()]))
+            Some(crate::support::remote_write(cluster.http(0), vec![old.clone()]))
                 .filter(|(status, _)| *status != 503)
         });
         assert_eq!(status, expected, "{days} days: {text}");

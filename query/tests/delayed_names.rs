@@ -1,7 +1,5 @@
 //! Delayed removal of metric names: functions below see them, the final result doesn't.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use quorate_query::source::{SelectRequest, SeriesCursor, Source, SourceError};
 use quorate_query::value::{EvalOptions, Value};
 use quorate_query::{eval_instant, parse};

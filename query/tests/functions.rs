@@ -1,8 +1,6 @@
 //! What the table says about each function is what the engine does. A fact that is wrong there gives wrong answers: an
 //! evaluation left out, or done where not all series are.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::sync::Mutex;
 
 use quorate_query::ast::{AggregateOp, Boundary, ValueType};

@@ -1,7 +1,5 @@
 //! Queries that are meant to hurt: each gets a clear refusal, and neither stack nor memory suffer.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use quorate_query::source::{SelectRequest, SeriesCursor, Source, SourceError};
 use quorate_query::value::{EvalError, EvalOptions};
 use quorate_query::{eval_instant, eval_range, parse};

@@ -1,16 +1,12 @@
 //! A range query is, at each step, what an instant query gives at that time.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::collections::BTreeMap;
 
+use crate::support::{AROUND, LABELS, VECTORS, storage};
 use proptest::prelude::*;
 use quorate_query::value::{EvalOptions, Value};
 use quorate_query::{eval_instant, eval_range, parse};
 use quorate_series::Labels;
-use support::{AROUND, LABELS, VECTORS, storage};
 
 /// The samples of a result by labels and time, as bits; any NaN is one NaN.
 fn by_labels_and_time(value: Value) -> BTreeMap<(Labels, i64), u64> {

@@ -1,7 +1,5 @@
 //! What is written several times in a query is evaluated and read once, and the answer is the same as if it weren't.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 

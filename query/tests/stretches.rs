@@ -1,18 +1,14 @@
 //! What [`reach`] says: a query evaluated in two stretches of steps, over the samples that these look at alone, comes to
 //! the same bits as evaluated at once.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-mod support;
-
 use std::collections::BTreeMap;
 
+use crate::support::{AROUND, LABELS, VECTORS, storage};
 use proptest::prelude::*;
 use quorate_query::steps::reach;
 use quorate_query::value::{EvalOptions, Evaluated, Value};
 use quorate_query::{eval_range, parse};
 use quorate_series::Labels;
-use support::{AROUND, LABELS, VECTORS, storage};
 
 /// The bits of a result by labels and time.
 fn bits(evaluated: &Evaluated) -> BTreeMap<(Labels, i64), u64> {

@@ -1,19 +1,15 @@
 //! A selection over a window looks at the series that were active in the spans it touches, and at no
 //! others; what it answers is what it would answer if it looked at all.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::support::{BASE_MS, Replica, labels};
 use proptest::prelude::*;
 use quorate_series::{Labels, MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
     ACTIVITY_SPAN_MS, Deletion, Limits, PartBuilder, SelectLimits, encode_deletion_entry,
     encode_limits_entry, encode_write_entry,
 };
-use support::{BASE_MS, Replica, labels};
 
 const SPAN: i64 = ACTIVITY_SPAN_MS;
 const TENANT: &str = "acme";

@@ -1,15 +1,11 @@
 //! Cardinality of shards, churn and chunks: what counts, and for how much.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
+use crate::support::{BASE_MS, Disk};
 use quorate_series::Labels;
 use quorate_storage::{
     ACTIVITY_SPAN_MS, Cardinality, ChunkStats, Churn, LogPosition, PartBuilder, Shard, SpanChurn,
     encode_write_entry,
 };
-use support::{BASE_MS, Disk};
 
 /// One sample of each series at a time.
 fn write(shard: &Shard, index: u64, tenant: &str, series: &[(&str, &str)], at_ms: i64) {

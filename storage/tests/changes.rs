@@ -1,18 +1,14 @@
 //! What a shard doesn't call changed reads as before, whatever was written, deleted, expired or moved since.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::collections::BTreeMap;
 
+use crate::support::{BASE_MS, Replica, labels};
 use proptest::prelude::*;
 use quorate_series::{Labels, MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
     CHANGE_SPAN_MS, Deletion, Limits, PartBuilder, SelectLimits, encode_deletion_entry, encode_limits_entry,
     encode_retentions_entry, encode_write_entry,
 };
-use support::{BASE_MS, Replica, labels};
 
 const MINUTE_MS: i64 = 60_000;
 const RETENTION_MS: i64 = 10 * 60 * MINUTE_MS;

@@ -1,16 +1,12 @@
 //! Merging generations: what it keeps, what it drops, and what a crash at each step leaves.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::ops::ControlFlow;
 
+use crate::support::{BASE_MS, Disk, Node, labels};
 use quorate_series::{Histogram, MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
     CF_CHUNKS, LogPosition, Merge, PartBuilder, SelectLimits, SelectedSeries, encode_write_entry,
 };
-use support::{BASE_MS, Disk, Node, labels};
 
 const DAY_MS: i64 = 24 * 3600 * 1000;
 /// A moment after midnight, so that an hour of samples lies in one bucket.

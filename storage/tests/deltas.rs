@@ -1,13 +1,11 @@
 //! Deltas: each is added once, in whatever order it comes and wherever the samples lie (STO-21).
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
 #[path = "../../series/tests/support/histograms.rs"]
 mod strategies;
-mod support;
 
 use std::collections::BTreeSet;
 
+use crate::support::{BASE_MS, Disk, Node, Replica, labels};
 use proptest::prelude::*;
 use quorate_series::histogram::Span;
 use quorate_series::{Histogram, MatchOp, Matcher, Needs, SampleColumns};
@@ -15,7 +13,6 @@ use quorate_storage::{
     DELTA_LABEL, Deletion, Delta, DeltaSeries, Limits, PartBuilder, PartOutcome, RejectReason, SelectLimits,
     delta_companion_labels, encode_deletion_entry, encode_limits_entry, encode_write_entry,
 };
-use support::{BASE_MS, Disk, Node, Replica, labels};
 
 fn send(replica: &mut Replica, series: usize, after_ms: i64, delta: Delta<'_>) -> PartOutcome {
     let mut part = PartBuilder::new("acme", 1);

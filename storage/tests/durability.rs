@@ -1,18 +1,14 @@
 //! Damage, snapshots, retention and removal, over a real RocksDB.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use crate::support::{BASE_MS, Disk, Node, labels};
 use quorate_series::{MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
     Limits, LogPosition, PartBuilder, SelectLimits, StorageError, Store, StoreOptions, encode_limits_entry,
     encode_write_entry,
 };
-use support::{BASE_MS, Disk, Node, labels};
 
 /// One series with `samples` samples in order, in entries of 10, flushed after each entry if asked.
 fn fill(node: &Node, samples: i64, flush: bool) {

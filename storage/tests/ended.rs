@@ -1,18 +1,14 @@
 //! From format level 6 on, limits count active series, and ended series leave memory.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::ops::Range;
 
+use crate::support::{BASE_MS, Replica, labels};
 use quorate_series::{Labels, MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
     ACTIVITY_SPAN_MS, CF_SERIES, Churn, Deletion, Delta, DeltaSeries, Limits, PartBuilder, PartOutcome,
     RejectReason, SelectLimits, StorageError, companion_labels, delta_companion_labels,
     encode_deletion_entry, encode_limits_entry, encode_write_entry,
 };
-use support::{BASE_MS, Replica, labels};
 
 const DAY: i64 = 86_400_000;
 const TENANT: &str = "acme";

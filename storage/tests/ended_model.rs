@@ -1,12 +1,9 @@
 //! Random histories of short-lived series at format level 6, against a map. One replica never flushes; another flushes,
 //! merges, crashes and moves to other disks at random. Both decide alike, and hold what the map holds.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::support::{BASE_MS, Replica, labels};
 use bytes::Bytes;
 use proptest::prelude::*;
 use quorate_series::{Histogram, Labels, MatchOp, Matcher, Needs, SampleColumns};
@@ -15,7 +12,6 @@ use quorate_storage::{
     RejectReason, SelectLimits, Shard, encode_deletion_entry, encode_limits_entry, encode_retentions_entry,
     encode_write_entry, inspect,
 };
-use support::{BASE_MS, Replica, labels};
 
 const TENANTS: [&str; 2] = ["acme", "zoo"];
 const SERIES: usize = 5;

@@ -1,16 +1,12 @@
 //! Metadata and exemplars: kept within their bounds, through flushes, restarts and snapshots, alike on all replicas.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
+use crate::support::{BASE_MS, Disk, Node, labels};
 use proptest::prelude::*;
 use quorate_series::{Labels, MatchOp, Matcher, Metadata, MetricType, SeriesExemplars};
 use quorate_storage::{
     Deletion, Limits, LogPosition, PartBuilder, PartOutcome, check_part, encode_deletion_entry,
     encode_limits_entry, encode_write_entry, inspect,
 };
-use support::{BASE_MS, Disk, Node, labels};
 
 fn apply(node: &Node, entry: &[u8]) -> Vec<PartOutcome> {
     let index = node.shard.applied().map_or(1, |applied| applied.index + 1);

@@ -1,15 +1,11 @@
 //! Native histograms as samples: beside floats in one series, flushed, merged, moved, deleted, damaged.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
+use crate::support::{BASE_MS, Disk, Node, labels};
 use quorate_series::{CounterResetHint, Histogram, MatchOp, Matcher, SampleColumns, histogram::Span};
 use quorate_storage::{
     CF_CHUNKS, Deletion, LogPosition, MAX_HISTOGRAM_CELLS, PartBuilder, PartOutcome, RejectReason,
     SelectLimits, check_part, encode_deletion_entry, encode_write_entry, inspect,
 };
-use support::{BASE_MS, Disk, Node, labels};
 
 /// What a scrape gives at a step: counts grow, and once there is a new bucket.
 fn histogram(step: i64) -> Histogram {

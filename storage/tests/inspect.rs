@@ -1,15 +1,11 @@
 //! Looking at a database from outside finds what is wrong with it, and nothing when nothing is.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::ops::ControlFlow;
 
+use crate::support::{BASE_MS, Disk, Node, labels};
 use quorate_series::{MatchOp, Matcher};
 use quorate_storage::inspect::{self, ReplicaReport};
 use quorate_storage::{CF_CHUNKS, CF_SERIES, CF_SHARD_META, LogPosition, PartBuilder, encode_write_entry};
-use support::{BASE_MS, Disk, Node, labels};
 
 /// Three flushes of 20 series, whose timestamps differ in every second one.
 fn fill(node: &Node) {

@@ -1,17 +1,13 @@
 //! Series without a sample within retention go: from memory, from the index, from the disk, from what a
 //! tenant's quota counts, on every replica alike.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
+use crate::support::{BASE_MS, Disk, Node, labels};
 use quorate_series::{MatchOp, Matcher};
 use quorate_storage::inspect;
 use quorate_storage::{
     ACTIVITY_SPAN_MS, ApplyOutcome, CF_SERIES, Limits, PartBuilder, Quota, RejectReason, SelectLimits,
     encode_limits_entry, encode_quota_entry, encode_write_entry,
 };
-use support::{BASE_MS, Disk, Node, labels};
 
 const SPAN: i64 = ACTIVITY_SPAN_MS;
 const TENANT: &str = "acme";

@@ -1,17 +1,13 @@
 //! Days that are over are rewritten without deleted and expired samples, and no more often than that takes.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::ops::{ControlFlow, Range};
 
+use crate::support::{BASE_MS, Replica, labels};
 use quorate_series::{MatchOp, Matcher};
 use quorate_storage::{
     Deletion, Merge, MergedGeneration, PartBuilder, Urgency, encode_deletion_entry, encode_retentions_entry,
     encode_write_entry,
 };
-use support::{BASE_MS, Replica, labels};
 
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;

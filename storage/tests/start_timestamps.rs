@@ -1,15 +1,11 @@
 //! Start timestamps: with the samples that have them, wherever those lie, and out of everybody else's sight.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
+use crate::support::{BASE_MS, Disk, Node, labels};
 use quorate_series::{MatchOp, Matcher, Needs, SampleColumns};
 use quorate_storage::{
     Deletion, LogPosition, PartBuilder, START_TIMESTAMP_LABEL, SelectLimits, companion_labels,
     encode_deletion_entry, encode_write_entry,
 };
-use support::{BASE_MS, Disk, Node, labels};
 
 fn apply(node: &Node, entry: &[u8]) {
     let index = node.shard.applied().map_or(1, |applied| applied.index + 1);

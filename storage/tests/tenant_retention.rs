@@ -1,19 +1,15 @@
 //! A tenant that keeps samples for a shorter time than others sees no older ones, on every replica alike,
 //! and merges drop them.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-mod support;
-
 use std::collections::BTreeMap;
 
+use crate::support::{BASE_MS, Disk, Replica, labels};
 use proptest::prelude::*;
 use quorate_series::{MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
     ACTIVITY_SPAN_MS, Limits, PartBuilder, RejectReason, SelectLimits, TenantRetentions, encode_limits_entry,
     encode_retentions_entry, encode_write_entry, inspect,
 };
-use support::{BASE_MS, Disk, Replica, labels};
 
 const MINUTE_MS: i64 = 60_000;
 const TENANTS: [&str; 3] = ["long", "other", "short"];

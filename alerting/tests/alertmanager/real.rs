@@ -10,8 +10,8 @@ use std::time::Duration;
 use quorate_alerting::notify::show_time;
 use serde_json::{Value, json};
 
-use crate::scenario::{SECONDS, Scenario};
-use crate::{CONFIG, line};
+use super::scenario::{SECONDS, Scenario};
+use super::{CONFIG, line};
 
 /// What it tells, sorted.
 pub(crate) fn told(seed: u64) -> String {

@@ -1,6 +1,6 @@
 //! The fuzzer's seeds hold every input that once ended or held up a node.
 
-use crate::checks::TARGETS;
+use super::checks::TARGETS;
 
 #[test]
 fn the_seeds_of_the_fuzzer_pass_its_checks() {

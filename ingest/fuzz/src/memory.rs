@@ -8,12 +8,19 @@ use std::cell::Cell;
 thread_local! {
     /// Bytes now, and at most. Below 0 if older memory was freed.
     static USED: Cell<(isize, isize)> = const { Cell::new((0, 0)) };
+    static ALLOCATIONS: Cell<usize> = const { Cell::new(0) };
 }
 
 /// What `work` returns, and the most bytes that it held at once.
 pub(crate) fn peak_of<T>(work: impl FnOnce() -> T) -> (T, usize) {
     USED.set((0, 0));
     (work(), USED.get().1.unsigned_abs())
+}
+
+/// How often this thread has allocated.
+#[allow(dead_code, reason = "only one of the programs that share this file counts")]
+pub(crate) fn allocations() -> usize {
+    ALLOCATIONS.get()
 }
 
 fn count(bytes: isize) {
@@ -29,6 +36,7 @@ static MEASURING: Measuring = Measuring;
 // SAFETY: every call goes to the system's allocator as it came, and counting allocates nothing.
 unsafe impl GlobalAlloc for Measuring {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        ALLOCATIONS.set(ALLOCATIONS.get() + 1);
         count(layout.size().cast_signed());
         // SAFETY: the caller keeps the contract of `alloc`.
         unsafe { System.alloc(layout) }

@@ -1,5 +1,4 @@
 //! Messages of remote write as prost has them, and how to make any of them up.
-#![allow(dead_code)] // Each test uses some of it.
 
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -177,7 +177,7 @@ fn a_pickle_takes_no_more_memory_than_it_is_charged() {
         // Just after a table or a list has doubled.
         for times in [7_169, 8_193] {
             let body = [b"]", &instructions.repeat(times)[..]].concat();
-            let (_, bytes) = memory::peak_of(|| decode(Format::GraphitePickle, &body, false));
+            let (_, bytes) = crate::memory::peak_of(|| decode(Format::GraphitePickle, &body, false));
             let charged = Format::GraphitePickle.tree_bytes(body.len());
             assert!(
                 (body.len()..=charged).contains(&bytes),

@@ -1,7 +1,5 @@
 //! A seed is all that decides a run.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::sync::Arc;
 
 use quorate_sim::plan::Plan;

@@ -4,8 +4,6 @@
 //! The node is a process of its own, without groups and frontends: the log's device, the store, and the steps of
 //! `node/replica/src`. `jepsen-like-tests/shim/faults.c` is preloaded into it and makes the call fail.
 
-#![expect(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
@@ -29,7 +27,7 @@ use quorate_storage::{
 };
 use rocksdb::{ColumnFamilyDescriptor, DBWithThreadMode, MultiThreaded, Options};
 
-const CHILD: &str = "a_node_at_work";
+const CHILD: &str = "disk_errors::a_node_at_work";
 /// The replica that flushes and merges, and the one that takes its snapshot in.
 const FROM: u64 = 1;
 const TO: u64 = 2;

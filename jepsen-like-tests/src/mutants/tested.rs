@@ -61,10 +61,7 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
 fn target_of(file: &str) -> Option<[String; 2]> {
     let (folder, target) = match file.split_once("/src/") {
         Some((folder, _)) => (folder, "--lib".into()),
-        None => {
-            let (folder, rest) = file.split_once("/tests/")?;
-            (folder, format!("--test={}", rest.split(['/', '.']).next()?))
-        }
+        None => (file.split_once("/tests/")?.0, "--test=main".into()),
     };
     Some([
         format!("--package=quorate-{}", folder.rsplit('/').next()?),
@@ -81,11 +78,8 @@ mod tests {
                 "node/sources/scrape/src/tests/slots.rs",
                 "--package=quorate-scrape --lib",
             ),
-            ("node/tests/push/main.rs", "--package=quorate-node --test=push"),
-            (
-                "storage/tests/deltas.rs",
-                "--package=quorate-storage --test=deltas",
-            ),
+            ("node/tests/push/mod.rs", "--package=quorate-node --test=main"),
+            ("storage/tests/deltas.rs", "--package=quorate-storage --test=main"),
         ] {
             assert_eq!(super::target_of(file).unwrap().join(" "), arguments);
         }

@@ -11,7 +11,7 @@ use quorate_jepsen_like_tests::wait;
 use serde::Deserialize;
 use tempfile::TempDir;
 
-use crate::HEAL;
+use super::HEAL;
 
 /// The one that finds the system's packages.
 const PYTHON: &str = "/usr/bin/python3";

@@ -1,7 +1,5 @@
 //! A replica that the meta state takes from its node, up to its end: over a real log and a real database.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, OnceLock, Weak};

@@ -1,7 +1,5 @@
 //! Attempts over real connections: timeouts, long answers and files.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use super::{HASH, base64};
 use crate::support::secured::{Node, certificates, free_address, output};
 use crate::support::{agent, get, quorate, wait_for};
-use crate::{HASH, base64};
 
 /// Answers everybody that it doesn't know them. Returns its address.
 fn stranger() -> String {

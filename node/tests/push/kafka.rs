@@ -6,8 +6,8 @@ use quorate_proto::v1::Sample;
 use serde_json::json;
 
 use super::script::{SMALL_REQUESTS, Script, pad_series, start_cluster};
-use super::support::{Cluster, get, is_missing, now_ms, quorate, remote_write_body, series, wait_for};
 use super::value;
+use crate::support::{Cluster, get, is_missing, now_ms, quorate, remote_write_body, series, wait_for};
 
 /// Of the topic `influx`, each with another compression.
 const PARTITIONS: usize = 5;

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::script::{SMALL_REQUESTS, Script, pad_series, start_cluster};
-use super::support::{agent, get, now_ms, wait_for};
 use super::value;
+use crate::support::{agent, get, now_ms, wait_for};
 
 fn data(address: &str, path: &str) -> Value {
     wait_for(path, || {

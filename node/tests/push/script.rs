@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use super::file;
-use super::support::{Cluster, packages, quorate, wait_for};
+use crate::support::{Cluster, packages, quorate, wait_for};
 
 /// It ends with the test, or with its input if the test is killed.
 pub(crate) struct Script {

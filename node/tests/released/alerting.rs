@@ -9,7 +9,7 @@ use quorate_proto::TENANT_HEADER;
 use serde_json::{Value, json};
 
 use super::archive;
-use super::support::{Cluster, agent, wait_for};
+use crate::support::{Cluster, agent, wait_for};
 
 const ARCHIVE: &str = "alerting.tar.gz";
 const ANSWERS: &str = "alerting.json";

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tonic::Request;
 
-use super::support::{Cluster, agent, alike};
+use crate::support::{Cluster, agent, alike};
 
 /// What a cluster answered.
 #[derive(Debug, Serialize, Deserialize)]

@@ -17,7 +17,7 @@ use tonic::Request;
 use super::NODES;
 use super::answers::{Answers, Asked};
 use super::samples::{DAY_MS, MINUTE_MS, count, families, histograms, numbers};
-use super::support::{Cluster, agent, get, now_ms, series, wait_for};
+use crate::support::{Cluster, agent, get, now_ms, series, wait_for};
 
 const HOUR_MS: i64 = 60 * MINUTE_MS;
 /// Nothing expires before the test is forgotten.
@@ -207,7 +207,7 @@ fn start_timestamp(cluster: &Cluster, at_ms: i64) -> u64 {
         symbols,
         timeseries: vec![series],
     };
-    let body = super::support::compressed(&request.encode_to_vec());
+    let body = crate::support::compressed(&request.encode_to_vec());
     let mut response = agent()
         .post(format!("http://{}/api/v1/write", cluster.http(2)))
         .header(

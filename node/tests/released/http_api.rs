@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::support::agent;
+use crate::support::agent;
 
 /// Every path. A new one belongs here, so that the next release promises it.
 const PATHS: &[&str] = &[

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::v1::Sample;
 
-use super::support::{Cluster, agent, get, now_ms, remote_write, series};
+use crate::support::{Cluster, agent, get, now_ms, remote_write, series};
 
 /// `name{label,label} type`, a line each: what queries and alerts are written with.
 pub(crate) async fn metrics(cluster: &Cluster) -> BTreeSet<String> {

@@ -3,7 +3,7 @@
 use quorate_proto::v1::histogram::{Count, ZeroCount};
 use quorate_proto::v1::{BucketSpan, Histogram, MetricMetadata, Sample, TimeSeries};
 
-use super::support::series;
+use crate::support::series;
 
 pub(crate) const MINUTE_MS: i64 = 60_000;
 pub(crate) const DAY_MS: i64 = 24 * 60 * MINUTE_MS;

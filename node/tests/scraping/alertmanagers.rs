@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::*;
-use support::{Prometheus, is_missing};
+use crate::support::{Prometheus, is_missing};
 
 #[test]
 fn alertmanagers_are_found_listed_and_deleted() {
@@ -24,7 +24,7 @@ alerting:
 ",
     );
     wait_for("the failure of discovery", || {
-        let (_, answer) = support::get(node.http(), "/api/v1/alertmanagers", &[]);
+        let (_, answer) = crate::support::get(node.http(), "/api/v1/alertmanagers", &[]);
         answer
             .contains(r#""warnings":["node 1: file_sd_configs: "#)
             .then_some(())
@@ -44,7 +44,7 @@ alerting:
         "droppedAlertmanagers": [{"url": "http://b.invalid:9093/api/v2/alerts"}],
     });
     wait_for("the Alertmanagers", || (list() == expected).then_some(()));
-    let (_, metrics) = support::get(node.http(), "/metrics", &[]);
+    let (_, metrics) = crate::support::get(node.http(), "/metrics", &[]);
     assert!(metrics.contains("quorate_alertmanagers_discovered{tenant=\"default\"} 1\n"));
     node.run("scrape delete").unwrap();
     wait_for("their end", || (list() == none).then_some(()));
@@ -193,7 +193,7 @@ fn the_same_file_posts_the_same_alerts_as_prometheus() {
             let is_wanted = |it: &Posted| {
                 it.header("user-agent").starts_with(program)
                     && it.alert["labels"]["alertname"] == "OvenHot"
-                    && (it.time_ms("endsAt") <= support::now_ms()) == is_resolved
+                    && (it.time_ms("endsAt") <= crate::support::now_ms()) == is_resolved
             };
             posted.iter().position(is_wanted).map(|at| posted.remove(at))
         })

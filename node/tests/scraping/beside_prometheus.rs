@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use super::*;
-use support::{Prometheus, is_missing};
+use crate::support::{Prometheus, is_missing};
 
 const TEXT: &str = r#"# HELP requests_total Requests, \\ and\nmore.
 # TYPE requests_total counter
@@ -102,7 +102,7 @@ fn the_same_file_gives_the_same_targets_and_series() {
             let holds = !query(node.http(), condition).is_empty();
             let (ours, theirs) = (shown(node.http()), shown(&prometheus.address));
             if holds && ours == theirs {
-                return support::say(format_args!("scraping: {} lines as in Prometheus", ours.len()));
+                return crate::support::say(format_args!("scraping: {} lines as in Prometheus", ours.len()));
             }
             assert!(
                 Instant::now() < deadline,
@@ -144,12 +144,16 @@ fn native_histograms_are_scraped() {
         positive_deltas: vec![3, -1],
         negative_spans: vec![BucketSpan { offset: 2, length: 1 }],
         negative_deltas: vec![1],
-        timestamp: support::now_ms(),
+        timestamp: crate::support::now_ms(),
         ..Histogram::default()
     };
-    support::remote_write(
+    crate::support::remote_write(
         node.http(),
-        vec![support::series(&[("__name__", "h")], Vec::new(), vec![histogram])],
+        vec![crate::support::series(
+            &[("__name__", "h")],
+            Vec::new(),
+            vec![histogram],
+        )],
     );
     let job = json!({
         "job_name": "copy", "scrape_interval": "1s", "scrape_native_histograms": true, "honor_timestamps": false,

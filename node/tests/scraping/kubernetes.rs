@@ -4,8 +4,8 @@ use std::fs::File;
 use std::process::{Child, Command};
 
 use super::discovery::{await_addresses, found, start};
-use super::support::secured::free_address;
 use super::*;
+use crate::support::secured::free_address;
 
 /// Token, name, id and groups.
 const TOKENS: &str = "admin,admin,1,\"system:masters\"\nscraper,scraper,2\n";

@@ -1,7 +1,5 @@
 //! Real programs for tests: clusters of `quorate` processes, a Prometheus.
 
-#![allow(dead_code, reason = "each test uses a part of it")]
-
 pub(crate) mod packages;
 pub(crate) mod secured;
 

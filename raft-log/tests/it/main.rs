@@ -8,6 +8,7 @@ mod hazards;
 mod reads;
 mod simulated;
 mod support;
+mod torn_log;
 
 use quorate_raft_log::{TokioRuntime, WriterMode};
 

@@ -4,9 +4,9 @@ use proptest::prelude::*;
 use quorate_series::{MatchOp, Matcher};
 use quorate_storage::{ACTIVITY_SPAN_MS, Deletion, Limits, Quota, encode_deletion_entry};
 
-use crate::TENANTS;
+use super::TENANTS;
+use super::value::Value;
 use crate::support::BASE_MS;
-use crate::value::Value;
 
 #[derive(Clone, Debug)]
 pub struct Write {

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_storage::{ACTIVITY_SPAN_MS, Limits, Quota, RejectReason};
 
-use crate::ops::{Delete, Write};
-use crate::value::{Value, same};
+use super::ops::{Delete, Write};
+use super::value::{Value, same};
 
 /// What a store has to hold and to decide.
 #[derive(Default)]

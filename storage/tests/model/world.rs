@@ -8,11 +8,11 @@ use quorate_storage::{
     encode_write_entry,
 };
 
-use crate::TENANTS;
-use crate::ops::{Op, Write};
-use crate::rules::{Counts, Model};
+use super::TENANTS;
+use super::ops::{Op, Write};
+use super::rules::{Counts, Model};
+use super::value::{Row, Value, histogram, row};
 use crate::support::{BASE_MS, Disk, Node, labels};
-use crate::value::{Row, Value, histogram, row};
 
 /// What the log holds.
 #[derive(Clone)]

@@ -1,7 +1,6 @@
 //! A store on a disk of its own.
 
-#![allow(dead_code, reason = "every test binary uses a part of it")]
-#![allow(unreachable_pub, reason = "shared by test binaries")]
+#![allow(unreachable_pub, reason = "modules of one test program")]
 
 use std::ops::ControlFlow;
 use std::sync::Arc;

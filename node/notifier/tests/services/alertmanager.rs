@@ -11,9 +11,9 @@ use http::Method;
 use quorate_alerting::notify::{NotifyConfig, Reason, TemplateFile, Verdict};
 use serde_json::Value as Json;
 
-use crate::differences::{DIFFERENCES, Pair};
-use crate::groups::{self, EXTERNAL_URL, Group};
-use crate::mocks::{Mocks, Process, TIMEOUT, is_installed, say};
+use super::differences::{DIFFERENCES, Pair};
+use super::groups::{self, EXTERNAL_URL, Group};
+use super::mocks::{Mocks, Process, TIMEOUT, is_installed, say};
 
 const PROGRAM: &str = "prometheus-alertmanager";
 /// The sender's name and the link to its page differ on purpose. Both get the same here, so that the texts around

@@ -3,7 +3,7 @@
 use quorate_alerting::notify::Verdict;
 use serde_json::json;
 
-use crate::mocks::{Mocks, firing};
+use super::mocks::{Mocks, firing};
 
 #[tokio::test]
 async fn the_body_is_a_webhook_s_within_512_kib() {

@@ -6,7 +6,7 @@ use quorate_alerting::notify::{Notification, Verdict};
 use quorate_series::Labels;
 use serde_json::{Value as Json, json};
 
-use crate::mocks::{GROUP_HASH, Mocks, firing, resolved};
+use super::mocks::{GROUP_HASH, Mocks, firing, resolved};
 
 fn receiver(more: &str) -> String {
     format!(

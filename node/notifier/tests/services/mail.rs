@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_alerting::notify::Verdict;
 use serde_json::{Value as Json, json};
 
-use crate::mocks::{Mocks, firing, read, resolved};
+use super::mocks::{Mocks, firing, read, resolved};
 
 const LOGIN: &str = "auth_username: ann, auth_password: sesame";
 
@@ -166,7 +166,7 @@ async fn headers_are_shown_and_add_no_recipient() {
     assert_eq!(mails[0]["parts"], json!({"text/plain": ".\n.\n.."}));
     let mut headers = mails[0]["headers"].clone();
     headers.as_object_mut().unwrap().remove("Content-Type");
-    let root = format!("<alert-{:.16}-2026-01-02@alertmanager>", crate::mocks::GROUP_HASH);
+    let root = format!("<alert-{:.16}-2026-01-02@alertmanager>", super::mocks::GROUP_HASH);
     let expected = json!({
         "To": "Jürgen <j@example.test>", "From": "Ops <ops@example.test>", "Cc": "boss@example.test",
         "Subject": subject, "X-Note": "one Bcc: two", "References": root, "In-Reply-To": root,

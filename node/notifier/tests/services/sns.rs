@@ -3,7 +3,7 @@
 use quorate_alerting::notify::{Verdict, file_key};
 use serde_json::json;
 
-use crate::mocks::{Mocks, config_text, firing, read};
+use super::mocks::{Mocks, config_text, firing, read};
 
 const KEYS: &str = "access_key: AKIDCONFIG, secret_key: config/secret+1";
 const TOPIC: &str = "topic_arn: 'arn:aws:sns:eu-west-1:123456789012:alerts'";

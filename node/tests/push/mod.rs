@@ -1,13 +1,9 @@
 //! Real agents and SDKs push to real nodes.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 mod kafka;
 mod large;
 mod pushgateway;
 mod script;
-#[path = "../support/mod.rs"]
-mod support;
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -15,8 +11,8 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use crate::support::{Cluster, get, is_missing, now_ms, packages, wait_for};
 use rustix::process::{Pid, Signal, kill_process};
-use support::{Cluster, get, is_missing, now_ms, packages, wait_for};
 
 const COLLECTD: &str = "/usr/sbin/collectd";
 const ZABBIX_AGENT: &str = "/usr/sbin/zabbix_agentd";
@@ -200,7 +196,7 @@ fn further_addresses_serve_the_same_to_the_same_people() {
     let first_ms = now_ms();
     let put = |address: &str, ms: i64| {
         let point = format!(r#"{{"metric":"a","timestamp":{},"value":1}}"#, first_ms + ms);
-        support::agent()
+        crate::support::agent()
             .post(format!("http://{address}/api/put"))
             .send(point)
             .unwrap()
@@ -215,7 +211,7 @@ fn further_addresses_serve_the_same_to_the_same_people() {
     value(&http, "a", 1.0);
     assert_eq!([put(&http, 1), put(&opentsdb, 2)], [204; 2]);
     assert_eq!(value(cluster.http(0), "sum_over_time(a[1h])", 0.0), 3.0);
-    let made = support::quorate()
+    let made = crate::support::quorate()
         .args([
             "access",
             "token",

@@ -1,23 +1,19 @@
 //! Scraping as people use it: commands, discovery, the agent, and the same targets scraped by a real Prometheus.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 mod agent;
 mod alertmanagers;
 mod beside_prometheus;
 mod discovery;
 mod kubernetes;
 mod providers;
-#[path = "../support/mod.rs"]
-mod support;
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 use std::sync::Arc;
 
+use crate::support::{Cluster, data, quorate, wait_for};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-use support::{Cluster, data, quorate, wait_for};
 
 /// Status, `Content-Type` and body.
 type Answer = (u16, &'static str, String);

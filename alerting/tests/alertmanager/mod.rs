@@ -4,8 +4,6 @@
 //! `told.txt` is what Debian's Alertmanager 0.25 told. `QUORATE_ALERTMANAGER_SEED=N` runs a real one for a minute instead,
 //! over other alerts; with the seed 1 it writes that file anew.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 mod real;
 mod scenario;
 mod webhook;

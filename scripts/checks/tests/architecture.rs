@@ -1,13 +1,13 @@
 //! The shape of the workspace, as `docs/internals/architecture.md` promises it: which crate may depend on which, who
 //! may know of consensus, the disk, the runtime and the wire, and what licences everything linked has.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::Value;
+
+use crate::repository::{cargo_metadata, root};
 
 const PREFIX: &str = "quorate-";
 
@@ -156,6 +156,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "client",
         ],
     ),
+    ("checks", &[]),
     ("jepsen-like-tests", &["proto", "client"]),
     ("sim", &["fault", "series", "raft-log", "storage", "replica"]),
     (
@@ -196,6 +197,7 @@ const NESTED: &[(&str, &str)] = &[
     ("write", "node/write"),
     ("read", "node/read"),
     ("sim", "jepsen-like-tests/sim"),
+    ("checks", "scripts/checks"),
 ];
 
 /// Who may name certain crates of others (a trailing `*` stands for any ending).
@@ -310,13 +312,6 @@ const LICENCES: &[&str] = &[
     "Zlib",
 ];
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .parent()
-        .unwrap()
-        .to_path_buf()
-}
-
 /// The folder of the crate with this name.
 fn folder_of(name: &str) -> PathBuf {
     let nested = NESTED.iter().find(|(crate_name, _)| *crate_name == name);
@@ -332,25 +327,7 @@ fn metadata() -> Value {
         .lines()
         .find_map(|line| line.strip_prefix("host: "))
         .unwrap();
-    let output = Command::new(std::env::var("CARGO").unwrap_or_else(|_| "cargo".into()))
-        .args([
-            "metadata",
-            "--offline",
-            "--locked",
-            "--format-version",
-            "1",
-            "--filter-platform",
-            host,
-        ])
-        .current_dir(root())
-        .output()
-        .unwrap();
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    serde_json::from_slice(&output.stdout).unwrap()
+    cargo_metadata(&["--filter-platform", host])
 }
 
 fn items<'a>(value: &'a Value, key: &str) -> &'a [Value] {
@@ -576,7 +553,7 @@ fn modules_have_names_that_say_something() {
 const MAX_CRATE_LINES: usize = 20_000;
 const MAX_FUNCTION_LINES: usize = 100;
 /// Crates that are no part of the program.
-const TOOLS: &[&str] = &["jepsen-like-tests", "sim", "bench"];
+const TOOLS: &[&str] = &["checks", "jepsen-like-tests", "sim", "bench"];
 
 /// The code in a folder by file, without tests.
 fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
@@ -631,66 +608,4 @@ fn crates_and_functions_of_the_program_stay_small() {
         }
     }
     assert!(large.is_empty(), "{large:#?}");
-}
-
-fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| !c.is_alphanumeric() && c != '_')
-        .filter(|word| !word.is_empty())
-}
-
-/// The names behind `root`, alone or in braces.
-fn named<'a>(code: &'a str, root: &'a str) -> impl Iterator<Item = &'a str> {
-    let paths = code
-        .split(root)
-        .skip(1)
-        .flat_map(|path| match path.strip_prefix('{') {
-            Some(list) => list.split(';').next().unwrap().split(',').collect(),
-            None => vec![path],
-        });
-    paths.filter_map(|path| words(path).next())
-}
-
-/// What each top module of a crate imports: by the other's name, or by a name that `lib.rs` takes from it.
-fn module_imports(folder: &Path) -> BTreeMap<String, BTreeSet<String>> {
-    let root = std::fs::read_to_string(folder.join("lib.rs")).unwrap();
-    let mut homes: BTreeMap<&str, &str> = BTreeMap::new();
-    for path in root.split("\npub use ").skip(1) {
-        let mut names = words(path.split(';').next().unwrap());
-        let module = names.next().unwrap();
-        homes.extend(names.map(|name| (name, module)));
-    }
-    homes.retain(|name, _| !root.contains(&format!("mod {name};")));
-    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for (path, code) in sources(folder) {
-        let path = path.strip_prefix(folder).unwrap().to_str().unwrap();
-        let module: Vec<&str> = words(path).filter(|word| !["mod", "rs"].contains(word)).collect();
-        let code: String = code.lines().filter_map(|line| line.split("//").next()).collect();
-        let up = "super::".repeat(module.len());
-        let names = named(&code, "crate::").chain(named(&code, &up));
-        let others = names
-            .map(|name| *homes.get(name).unwrap_or(&name))
-            .filter(|name| *name != module[0]);
-        imports
-            .entry(module[0].into())
-            .or_default()
-            .extend(others.map(str::to_owned));
-    }
-    imports
-}
-
-#[test]
-fn the_modules_of_a_crate_import_in_no_circle() {
-    let cluster = module_imports(&folder_of("cluster").join("src"));
-    assert!(cluster["announce"].contains("peers"), "{cluster:?}");
-    for (name, _) in IMPORTS {
-        let mut imports = module_imports(&folder_of(name).join("src"));
-        // Take away modules that import none of the rest. Circles stay.
-        while let Some((lowest, _)) = imports
-            .iter()
-            .find(|(_, its)| !its.iter().any(|name| imports.contains_key(name)))
-        {
-            imports.remove(&lowest.clone());
-        }
-        assert!(imports.is_empty(), "{name}: {imports:?}");
-    }
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 
 #[test]
 fn a_clone_does_not_run_what_another_has_built() {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/cargo.sh");
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cargo.sh");
     let directory = tempfile::tempdir().unwrap();
     let manifest = "[package]\nname = \"same\"\nversion = \"1.0.0\"\nedition = \"2024\"\n[workspace]\n";
     for name in ["one", "other"] {

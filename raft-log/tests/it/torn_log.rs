@@ -1,7 +1,5 @@
 //! What power cuts and dying disks leave of logs that RocksDB has written, and what a start makes of it.
 
-#![expect(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};

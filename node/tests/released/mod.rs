@@ -8,10 +8,8 @@
 //!
 //! ```sh
 //! QUORATE_BIN=/path/to/quorate QUORATE_RELEASE=COMMIT \
-//!     cargo test --workspace --test released -- --ignored record_a_release
+//!     cargo test --workspace --test main -- --ignored record_a_release
 //! ```
-
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod alerting;
 mod answers;
@@ -22,15 +20,13 @@ mod descriptors;
 mod http_api;
 mod metrics;
 mod samples;
-#[path = "../support/mod.rs"]
-mod support;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::support::{Cluster, quorate, say, verify};
 use answers::Answers;
-use support::{Cluster, quorate, say, verify};
 
 const NODES: usize = 3;
 

@@ -1,13 +1,9 @@
 //! Templates write what Go's write, and no template takes more than its budget.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
-
 mod budget;
 #[path = "../../fuzz/src/checks.rs"]
 mod checks;
 mod go;
-#[path = "../../../ingest/fuzz/src/memory.rs"]
-mod memory;
 mod seeds;
 
 use quorate_alerting::notify::NotifyFunctions;

@@ -1,14 +1,10 @@
 //! The formats that agents push: which series they give, and what damage does to them.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
 #[path = "../../fuzz/src/checks.rs"]
 mod checks;
 mod csv;
 mod damage;
 mod formats;
-#[path = "../../fuzz/src/memory.rs"]
-mod memory;
 mod otlp;
 mod statsd;
 

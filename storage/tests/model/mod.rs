@@ -1,13 +1,10 @@
 //! Random operations against a map, over a real RocksDB: the store holds and decides what the rules
 //! say, whatever is flushed, lost in a crash, or copied to another store.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 #![allow(unreachable_pub, reason = "modules of one test")]
 
 mod ops;
 mod rules;
-#[path = "../support/mod.rs"]
-mod support;
 mod value;
 mod world;
 
@@ -16,8 +13,8 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 use quorate_storage::Limits;
 
+use crate::support::{BASE_MS, Disk};
 use ops::{Op, op};
-use support::{BASE_MS, Disk};
 use world::{World, apply};
 
 const TENANTS: [&str; 2] = ["acme", "zoo"];

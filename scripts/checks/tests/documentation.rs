@@ -1,41 +1,31 @@
-//! What the documents name must exist: files and folders, links, targets of the Makefile.
+//! What the documents name must exist: files and folders, links and their anchors, targets of the Makefile.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use crate::repository::{files, packages, read, root, shown};
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .parent()
+/// All Markdown files at the top level and under `docs` and `deploy`, and the README of the fault tests.
+fn documents() -> Vec<(PathBuf, String)> {
+    let top = std::fs::read_dir(root())
         .unwrap()
-        .to_path_buf()
+        .map(|entry| entry.unwrap().path());
+    let top = top.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
+    let below = ["docs", "deploy"].map(|folder| files(&root().join(folder), "md"));
+    let paths = top
+        .chain(below.into_iter().flatten())
+        .chain([root().join("jepsen-like-tests/README.md")]);
+    paths.map(|path| (path.clone(), read(&path))).collect()
 }
 
-/// All Markdown files at the top level and under `docs` and `deploy`.
-fn documents() -> Vec<(PathBuf, String)> {
-    let mut found = Vec::new();
-    let mut todo = vec![root().join("docs"), root().join("deploy")];
-    todo.extend(
-        std::fs::read_dir(root())
-            .unwrap()
-            .map(|entry| entry.unwrap().path())
-            .filter(|path| path.is_file()),
-    );
-    while let Some(path) = todo.pop() {
-        if path.is_dir() {
-            todo.extend(
-                std::fs::read_dir(&path)
-                    .unwrap()
-                    .map(|entry| entry.unwrap().path()),
-            );
-        } else if path.extension().is_some_and(|extension| extension == "md") {
-            let text = std::fs::read_to_string(&path).unwrap();
-            found.push((path, text));
-        }
-    }
-    assert!(found.iter().any(|(path, _)| path.ends_with("README.md")));
-    found
+/// The lines outside of fenced blocks.
+fn prose(text: &str) -> impl Iterator<Item = &str> {
+    let mut is_code = false;
+    text.lines().filter(move |line| {
+        let is_fence = line.trim_start().starts_with("```");
+        is_code ^= is_fence;
+        !is_code && !is_fence
+    })
 }
 
 /// What stands between backticks, outside of fenced blocks.
@@ -65,30 +55,79 @@ fn folders() -> BTreeSet<String> {
 #[test]
 fn named_paths_exist() {
     let folders = folders();
-    let mut checked = 0;
+    let (mut checked, mut missing) = (0, Vec::new());
     for (document, text) in documents() {
         for span in code_spans(&text).filter(|span| is_path(span, &folders)) {
-            assert!(root().join(span).exists(), "{} names {span}", document.display());
+            if !root().join(span).exists() {
+                missing.push(format!("{}: {span}", shown(&document)));
+            }
             checked += 1;
         }
     }
+    assert!(missing.is_empty(), "these paths don't exist: {missing:#?}");
     assert!(checked > 20, "only {checked} paths were found");
 }
 
+/// The anchors that GitHub gives to the headings of a page, and those that the page sets with `<a id="…">`.
+fn anchors(text: &str) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    let mut repeats: BTreeMap<String, usize> = BTreeMap::new();
+    for line in prose(text) {
+        let explicit = line
+            .split("<a id=\"")
+            .skip(1)
+            .filter_map(|rest| rest.split('"').next());
+        found.extend(explicit.map(str::to_owned));
+        let Some(title) = line
+            .strip_prefix('#')
+            .and_then(|rest| rest.trim_start_matches('#').strip_prefix(' '))
+        else {
+            continue;
+        };
+        let mut anchor = title.trim().to_lowercase().replace(' ', "-");
+        anchor.retain(|c| c.is_alphanumeric() || c == '-' || c == '_');
+        let earlier = repeats.entry(anchor.clone()).or_default();
+        found.insert(if *earlier == 0 {
+            anchor
+        } else {
+            format!("{anchor}-{earlier}")
+        });
+        *earlier += 1;
+    }
+    found
+}
+
 #[test]
-fn links_lead_somewhere() {
-    let mut checked = 0;
+fn headings_get_the_anchors_that_github_gives_them() {
+    let page = "# A node's `data_dir`\n```sh\n# comment\n```\n## Limits\n### Limits\n<a id=\"own\"></a>";
+    let expected = ["a-nodes-data_dir", "limits", "limits-1", "own"];
+    assert_eq!(anchors(page), expected.map(str::to_owned).into());
+}
+
+#[test]
+fn links_lead_to_files_and_anchors_that_exist() {
+    let (mut checked, mut broken) = (0, Vec::new());
     for (document, text) in documents() {
-        for part in text.split("](").skip(1) {
-            let target = part.split([')', '#']).next().unwrap_or_default();
-            if target.is_empty() || target.contains("://") {
+        let links = prose(&text).flat_map(|line| line.split("](").skip(1));
+        for link in links.filter_map(|rest| rest.split(')').next()) {
+            if link.contains("://") || link.starts_with("mailto:") {
                 continue;
             }
-            let path = document.parent().unwrap().join(target);
-            assert!(path.exists(), "{} links to {target}", document.display());
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let path = if file.is_empty() {
+                document.clone()
+            } else {
+                document.with_file_name(file)
+            };
+            let has_anchor =
+                !anchor.is_empty() && path.extension().is_some_and(|extension| extension == "md");
+            if !path.exists() || (has_anchor && !anchors(&read(&path)).contains(anchor)) {
+                broken.push(format!("{}: {link}", shown(&document)));
+            }
             checked += 1;
         }
     }
+    assert!(broken.is_empty(), "these links lead nowhere: {broken:#?}");
     assert!(checked > 5, "only {checked} links were found");
 }
 
@@ -125,29 +164,15 @@ fn every_dependency_is_explained() {
     assert_eq!(first_columns(&text), named);
 }
 
-/// Text of all our Rust files but this one.
+/// The text of all our Rust files, except for these checks.
 fn code() -> String {
-    let mut found = String::new();
-    let manifests = std::fs::read_dir(root())
-        .unwrap()
-        .map(|entry| entry.unwrap().path());
-    let mut todo: Vec<PathBuf> = manifests
-        .filter(|path| path.join("Cargo.toml").exists() || path.ends_with("lib"))
+    let sources = packages()
+        .into_iter()
+        .flat_map(|package| files(&package.folder, "rs"));
+    let sources: BTreeSet<PathBuf> = sources
+        .filter(|path| !path.starts_with(env!("CARGO_MANIFEST_DIR")))
         .collect();
-    while let Some(path) = todo.pop() {
-        if path.is_dir() {
-            todo.extend(
-                std::fs::read_dir(&path)
-                    .unwrap()
-                    .map(|entry| entry.unwrap().path()),
-            );
-        } else if path.extension().is_some_and(|extension| extension == "rs")
-            && !path.ends_with("documentation.rs")
-        {
-            found.push_str(&std::fs::read_to_string(&path).unwrap());
-        }
-    }
-    found
+    sources.iter().map(|path| read(path)).collect()
 }
 
 /// Words like `RFT-4`.

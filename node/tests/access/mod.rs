@@ -1,23 +1,19 @@
 //! Certificates and tokens, with the programs that people run.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 mod logins;
 mod rotation;
 mod secrets;
-#[path = "../support/mod.rs"]
-mod support;
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use crate::support::secured::{Node, Stop, certificates, certificates_of, free_address, output, write_until};
+use crate::support::{Prometheus, agent, is_missing, quorate, wait_for};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
-use support::secured::{Node, Stop, certificates, certificates_of, free_address, output, write_until};
-use support::{Prometheus, agent, is_missing, quorate, wait_for};
 
 /// Of the password `secret`.
 const HASH: &str = "$2b$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW";
@@ -60,7 +56,7 @@ fn a_node_with_certificates_knows_its_callers() {
         !plain.status.success() && said.contains("--certificates-dir"),
         "{said}"
     );
-    let (status, said) = support::get(&node.http, "/-/ready", &[]);
+    let (status, said) = crate::support::get(&node.http, "/-/ready", &[]);
     assert!(status == 503 && said.contains("https://"), "{said}");
     let secret = token.trim().rsplit('_').nth(1).unwrap();
     for shown in [

@@ -1,0 +1,8 @@
+//! Integration tests of templates, and notifications beside a real Alertmanager.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod alertmanager;
+#[path = "../../ingest/fuzz/src/memory.rs"]
+mod memory;
+mod templates;

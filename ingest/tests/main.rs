@@ -1,0 +1,13 @@
+//! Integration tests of the decoders.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod bad_input;
+mod bad_input_2;
+#[path = "../fuzz/src/memory.rs"]
+mod memory;
+mod messages;
+mod no_allocation;
+mod oracle;
+mod oracle_2;
+mod push;

@@ -1,0 +1,29 @@
+//! Fault tests of real clusters, and tests of their harness. `README.md` says what each module shows.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod alerts;
+mod all_killed;
+mod bad_input;
+mod balance;
+mod bed;
+mod bed_wire;
+mod certificates;
+mod chaos;
+mod checkers;
+mod degraded;
+mod deletion;
+mod harness;
+mod kept_answers;
+mod leader_loss;
+mod lifecycle;
+mod limits;
+mod migration;
+mod mutants;
+mod operator;
+mod peers;
+mod push_down;
+mod queries;
+mod real_prometheus;
+mod snapshots;
+mod takeover;

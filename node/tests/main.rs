@@ -1,0 +1,30 @@
+//! Integration tests of the assembled node, mostly as real `quorate` processes.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod access;
+mod alerts;
+mod clients;
+mod commands;
+mod deploy;
+mod disk_space;
+mod extras;
+mod grpc;
+mod histograms;
+mod hostile;
+mod import_text;
+mod lifecycle;
+mod limits;
+mod log_reader;
+mod moving;
+mod no_mutants;
+mod open_files;
+mod own_metrics;
+mod push;
+mod query_memory;
+mod released;
+mod remote_write_2;
+mod rule_commands;
+mod scraping;
+mod support;
+mod write_answers;

@@ -1,0 +1,18 @@
+//! Integration tests of PromQL.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod delayed_names;
+mod engine;
+mod features;
+mod functions;
+mod hostile;
+mod parser;
+mod parser_properties;
+mod promqltest;
+mod range_is_instants;
+mod repeats;
+mod short_lived;
+mod stretches;
+mod support;
+mod threads;

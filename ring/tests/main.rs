@@ -1,0 +1,8 @@
+//! Integration tests of slots and placement.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod corruption;
+mod golden;
+mod placement_properties;
+mod table_properties;

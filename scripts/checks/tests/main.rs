@@ -1,0 +1,12 @@
+//! Checks of the repository itself. They link none of our crates, so they are built in seconds.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod architecture;
+mod cycles;
+mod documentation;
+mod modules;
+mod repository;
+mod shared_target;
+mod test_layout;
+mod tokens;

@@ -1,0 +1,21 @@
+//! Integration tests of a shard on a real disk.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod activity;
+mod cardinality;
+mod changes;
+mod compaction;
+mod deltas;
+mod durability;
+mod ended;
+mod ended_model;
+mod extras;
+mod histograms;
+mod inspect;
+mod model;
+mod retirement;
+mod rewriting;
+mod start_timestamps;
+mod support;
+mod tenant_retention;
