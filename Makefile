@@ -80,26 +80,42 @@ mutants: ## Run every planted bug, and print which checker caught it: make mutan
 	@$(CARGO) build $(LOCKED) --package quorate-jepsen-like-tests --package quorate-proto --bin mutants
 	@exec "$(dir $(QUORATE))mutants" $(ARGS)
 
-# Documentation's examples and the page first: the last line is the summary of the runner that runs the rest. The page
-# is tested with the program that was just built for that. What tests need is installed, so that none may skip itself.
+# The runner of tests: nextest if it is installed, or else Cargo. Cargo knows nothing of .config/nextest.toml, and would
+# start as many clusters at once as there are cores.
+ifneq ($(shell PATH="$(PATH)" command -v cargo-nextest),)
+RUN_TESTS := $(CARGO) nextest run $(LOCKED) --workspace --tests
+else
+RUN_TESTS := RUST_TEST_THREADS=$${RUST_TEST_THREADS:-2} $(CARGO) test $(LOCKED) --workspace --tests
+endif
+
+# What tests need is installed, so none may skip itself.
+test test-long test-conda: export QUORATE_TEST_REQUIRE := 1
+
+# The runner comes last, so that its summary is the last line. The web UI is tested with the program that was built for
+# the runner.
 .PHONY: test
-test: export QUORATE_TEST_REQUIRE := 1
-test: export QUORATE_SIM_SECONDS ?= 60
-test: ## Run every test
+test: export QUORATE_SIM_SECONDS ?= 20
+test: ## Run the quick tests: all unit tests, the simulation, the web UI, and a cluster test of each capability
+	@scripts/setup.sh test
+	@$(RUN_TESTS) --no-run
+	@$(CARGO) test $(LOCKED) --workspace --doc --quiet
+	@scripts/ui.sh test
+	@$(RUN_TESTS)
+
+# A long test is an ignored one, unless the start of its name says that it is ignored for another reason.
+.PHONY: test-long
+test-long: export QUORATE_SIM_SECONDS ?= 300
+test-long: ## Run the long tests: the other fault tests, more seeds of the simulation, and all planted bugs (as root)
 	@scripts/setup.sh test
 	@$(MAKE) --no-print-directory quorate-mutant
-	@$(CARGO) test $(LOCKED) --workspace --doc --quiet
-	@if command -v cargo-nextest >/dev/null; then \
-		$(CARGO) nextest run $(LOCKED) --workspace --no-run && \
-		scripts/ui.sh test && \
-		$(CARGO) nextest run $(LOCKED) --workspace; \
-	else \
-		$(CARGO) test $(LOCKED) --workspace --lib --bins --tests --examples --no-run && \
-		scripts/ui.sh test && \
-		$(CARGO) test $(LOCKED) --workspace --lib --bins --tests --examples; \
-	fi
+	@failed=0; \
+		$(RUN_TESTS) --no-fail-fast -- --ignored --skip ::child_ --skip ::conda_ --skip ::manual_ || failed=1; \
+		$(RUN_TESTS) -- no_seed_breaks_a_rule || failed=1; \
+		$(MAKE) --no-print-directory mutants || failed=1; \
+		exit $$failed
 
-# Not part of `make test`, which has to work without micromamba. These tests are ignored, and their names have conda_.
+# These tests are not part of `make test`, which has to work without micromamba. They are ignored, and their names begin
+# with conda_.
 CONDA_PACKAGES := kubernetes-server=1.34.3 etcd=3.4.16 grpcurl=1.9.3
 CONDA := $(CARGO_TARGET_DIR)/conda/$(shell echo $(CONDA_PACKAGES) | cksum | cut -d' ' -f1)
 
@@ -117,21 +133,20 @@ test-conda: ## Run the tests that need programs from conda-forge: Kubernetes's A
 # With quorate-proto, the features of RocksDB's build dependencies are those of the whole workspace.
 # Without it, Cargo would compile RocksDB a second time.
 .PHONY: test-%
-test-%: ## Run the tests of one folder: make test-storage
+test-%: ## Run the quick tests of one crate: make test-storage ARGS=FILTER
 	@scripts/setup.sh test
-	@if [[ "$*" == jepsen-like-tests ]]; then \
-		$(CARGO) build $(LOCKED) --package quorate-node; \
-		$(MAKE) --no-print-directory quorate-mutant; \
-	fi
-	@$(CARGO) test $(LOCKED) --package quorate-$* --package quorate-proto
+	@if [[ "$*" == jepsen-like-tests ]]; then $(CARGO) build $(LOCKED) --package quorate-node; fi
+	@$(CARGO) test $(LOCKED) --package quorate-$* --package quorate-proto -- $(ARGS)
 
+# Planted bugs are plain `if`s, which every build compiles. Only lib/fault has code that depends on the feature.
 .PHONY: check
 check: ## Check format, lints, documentation, import direction and licences; changes nothing
 	@scripts/setup.sh build
 	@$(CARGO) fmt --all --check
+	@$(CARGO) test $(LOCKED) --package quorate-checks --quiet
 	@$(CARGO) clippy $(LOCKED) --workspace --all-targets -- -D warnings
+	@$(CARGO) clippy $(LOCKED) --package quorate-fault --features mutants -- -D warnings
 	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(LOCKED) --workspace --no-deps
-	@$(CARGO) test $(LOCKED) --package quorate-checks
 	@if command -v cargo-deny >/dev/null; then $(CARGO) deny --offline check bans licenses sources; fi
 	@scripts/ui.sh check
 
@@ -140,7 +155,7 @@ ui: ## Build the web UI that nodes serve, after a change in ui/
 	@scripts/ui.sh build
 
 .PHONY: pictures
-pictures: build ## Take the README's picture of the page anew, from a cluster that gets samples
+pictures: build ## Take the README's picture of the web UI again, from a cluster that gets samples
 	@scripts/ui.sh pictures
 
 .PHONY: fix
@@ -150,7 +165,7 @@ fix: ## Format, and let clippy repair what it can
 	@$(CARGO) fmt --all
 
 .PHONY: jepsen
-jepsen: ## Torment real clusters for 90 minutes: make jepsen ARGS="--minutes 10 --mixes power"
+jepsen: ## Run real clusters under faults for 90 minutes: make jepsen ARGS="--minutes 10 --mixes power"
 	@scripts/setup.sh test
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-jepsen-like-tests
 	@exec "$(dir $(QUORATE))jepsen" --out "$(CARGO_TARGET_DIR)/jepsen-runs" $(ARGS)
@@ -215,7 +230,7 @@ bench-rules: ## Measure the CPU time of 10,000 rules over 100,000 series, beside
 	@exec "$(dir $(QUORATE))rules" $(ARGS)
 
 .PHONY: bench-storm
-bench-storm: ## Measure 100,000 alerts that begin in one tick, while the leader of the rules is killed
+bench-storm: ## Measure 100,000 alerts that begin in one tick, while the leader of the rules group is killed
 	@scripts/setup.sh build
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))storm" $(ARGS)
@@ -227,7 +242,7 @@ bench-notify: ## Measure the CPU time of 10,000 alerts with inhibition and 1,000
 	@exec "$(dir $(QUORATE))notify" $(ARGS)
 
 .PHONY: bench-disk
-bench-disk: ## Measure flushed samples: their bytes, and how fast they are merged and scanned
+bench-disk: ## Measure flushed samples: their bytes, and how fast they are compacted and scanned
 	@scripts/setup.sh build
 	@$(CARGO) run $(LOCKED) --package quorate-storage --example disk_bench -- $(ARGS)
 
@@ -237,13 +252,13 @@ bench-layers: ## Measure each layer alone, in samples a second: make bench-layer
 	@$(CARGO) bench $(LOCKED) --profile dev --package quorate-bench --bench layers -- $(ARGS)
 
 .PHONY: bench-push-down
-bench-push-down: ## Measure queries of five nodes, worked out where the series are and with the samples sent
+bench-push-down: ## Measure queries of five nodes, with and without push-down
 	@scripts/setup.sh bench
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))push_down" $(ARGS)
 
 .PHONY: differential
-differential: ## Ask 10,000 random queries of a cluster and of a real Prometheus: make differential ARGS="--seed 7"
+differential: ## Compare the results of 10,000 random queries with those of a real Prometheus: make differential ARGS="--seed 7"
 	@scripts/setup.sh bench
 	@$(CARGO) build $(LOCKED) --package quorate-node --package quorate-bench
 	@exec "$(dir $(QUORATE))differential" $(ARGS)

@@ -3,7 +3,7 @@
 #
 #   scripts/setup.sh [build|test|bench]      default: test, which includes build; bench includes both
 #
-# Says nothing and takes no time when nothing is missing. On Debian and its kin it installs with apt-get,
+# Says nothing and takes no time when nothing is missing. On Debian and its derivatives it installs with apt-get,
 # as root or through sudo; elsewhere it names what is missing and fails. Starts no service, not even those
 # of the packages it installs, neither now nor at the next boot.
 set -euo pipefail
@@ -18,7 +18,7 @@ case "$need" in
         ;;
 esac
 
-missing=() # what it is, for people
+missing=() # the names for messages
 packages=() # what Debian calls it
 
 want() { # want COMMAND PACKAGE: the command, or else the package
@@ -27,12 +27,12 @@ want() { # want COMMAND PACKAGE: the command, or else the package
     packages+=("$2")
 }
 
-want_library() { # want_library FILE PACKAGE: only Debian and its kin split their packages so
+want_library() { # want_library FILE PACKAGE: only Debian and its derivatives split their packages so
     [[ ! -e /etc/debian_version ]] || compgen -G "/usr/lib/*/$1" >/dev/null || want "$1" "$2"
 }
 
 # RocksDB's bindings are generated from its headers: that takes libclang and the headers that come with
-# the compiler (stddef.h and such). LIBCLANG_PATH, if set, is believed.
+# the compiler (stddef.h and such). LIBCLANG_PATH, if set, is trusted.
 have_libclang() {
     [[ -n "${LIBCLANG_PATH:-}" ]] && return
     compgen -G '/usr/lib/llvm-*/lib/libclang*.so*' >/dev/null ||
@@ -104,8 +104,8 @@ install_packages() {
     forbid_services
     local log apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300)
     log=$(mktemp)
-    # Where an installation was killed, apt refuses until dpkg has finished it. People are told so and decide for
-    # themselves; CI's machine has nobody to.
+    # Where an installation was killed, apt refuses until dpkg has finished it. A person can read that
+    # error and decide; in CI the script has to.
     if [[ -n "${CI:-}" ]]; then
         as_root env DEBIAN_FRONTEND=noninteractive dpkg --configure -a >>"$log" 2>&1 ||
             echo "dpkg can't finish an interrupted installation; trying without." >&2
@@ -143,7 +143,7 @@ have_certificates || {
 if [[ $need != build ]]; then
     want prometheus prometheus
     want prometheus-node-exporter prometheus-node-exporter
-    # Its amtool is a client of our alerts.
+    # Tests call our Alertmanager API with amtool.
     want amtool prometheus-alertmanager
     # With them a test installs a client of Prometheus's API.
     want python3 python3
@@ -160,13 +160,15 @@ if [[ $need != build ]]; then
         missing+=(aiosmtpd)
         packages+=(python3-aiosmtpd)
     }
-    # The page is tested in a browser.
+    # The web UI is tested in a browser.
     want chromium-headless-shell chromium-headless-shell
     want node nodejs
     want npm npm
     want chromium chromium
     want /usr/sbin/nginx nginx-light
-    # Checks what we sign.
+    # It checks the unit in deploy.
+    want systemd-analyze systemd
+    # Tests verify our signatures with it.
     want openssl openssl
     # Nodes in network namespaces with disks of their own, see jepsen-like-tests/src/bed.
     want ip iproute2

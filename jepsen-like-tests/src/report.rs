@@ -4,6 +4,9 @@
 use std::fmt::Display;
 use std::io::Write as _;
 
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+
 /// Prints a line even when the test passes.
 pub fn say(line: impl Display) {
     // A closed standard output is no reason to fail a test.
@@ -31,6 +34,19 @@ pub fn number_from_env(name: &str, default: u64) -> u64 {
             .unwrap_or_else(|_| panic!("{name} must be a whole number, found {text:?}")),
         Err(_) => default,
     }
+}
+
+/// The seed of a test's random choices: `QUORATE_TEST_SEED`, or else a new one. It is printed, so that a failure can be
+/// repeated.
+pub fn seed(test: &str) -> u64 {
+    let seed = number_from_env("QUORATE_TEST_SEED", u64::from(rand::random::<u32>()));
+    say(format_args!("{test}: QUORATE_TEST_SEED={seed} repeats it"));
+    seed
+}
+
+/// A generator of random numbers from the test's [`seed`].
+pub fn seeded_rng(test: &str) -> StdRng {
+    StdRng::seed_from_u64(seed(test))
 }
 
 /// The value at or below which `share` (0 to 1) of the sorted values are: nearest rank.

@@ -7,9 +7,10 @@ use anyhow::{Context as _, Result, ensure};
 use quorate_client::ReadLevel;
 use quorate_jepsen_like_tests::cluster::{Cluster, await_leaders};
 use quorate_jepsen_like_tests::history::{Action, Recorder, Stage, write_lines};
-use quorate_jepsen_like_tests::report::{number_from_env, say};
+use quorate_jepsen_like_tests::report::{number_from_env, say, seeded_rng};
 use quorate_jepsen_like_tests::workload::{Load, LoadOptions};
 use quorate_jepsen_like_tests::{readback, turn, wait};
+use rand::RngExt as _;
 
 /// How often. `QUORATE_TEST_ROUNDS` sets another number.
 const ROUNDS: u64 = 2;
@@ -20,9 +21,11 @@ const HEAL: Duration = Duration::from_secs(120);
 const BATCHES_BETWEEN_KILLS: usize = 100;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn nothing_acknowledged_is_lost_when_all_die() -> Result<()> {
     let rounds = number_from_env("QUORATE_TEST_ROUNDS", ROUNDS);
     let samples_per_second = number_from_env("QUORATE_TEST_RATE", SAMPLES_PER_SECOND);
+    let mut rng = seeded_rng("all_killed");
     let _turn = turn::take()?;
     let mut cluster = Cluster::start(3)?;
     await_leaders(&cluster, HEAL).await?;
@@ -42,7 +45,7 @@ async fn nothing_acknowledged_is_lost_when_all_die() -> Result<()> {
         some_batches_acknowledged(&recorder)
             .await
             .with_context(|| format!("before kill {round} of {rounds}"))?;
-        tokio::time::sleep(Duration::from_millis(rand::random_range(0..2_000))).await;
+        tokio::time::sleep(Duration::from_millis(rng.random_range(0..2_000))).await;
         for node in &nodes {
             recorder.record(
                 Stage::Info,

@@ -115,6 +115,7 @@ async fn round_robin_gives_every_replica_the_same() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn weighted_gives_every_replica_its_share() -> Result<()> {
     let _turn = turn::take()?;
     let answered = spread("weighted", [2, 1, 1]).await?;
@@ -123,6 +124,7 @@ async fn weighted_gives_every_replica_its_share() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn local_first_asks_nobody_else() -> Result<()> {
     let _turn = turn::take()?;
     let answered = spread("local_first", [1, 1, 1]).await?;

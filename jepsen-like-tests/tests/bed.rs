@@ -95,6 +95,7 @@ fn cut_off(id: u64, bed: &Bed) -> Vec<(Peer, Peer)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_node_that_is_cut_off_or_paused_promises_nothing() -> Result<()> {
     let Some((_turn, bed)) = bed(BedOptions::default())? else {
         return Ok(());
@@ -185,6 +186,7 @@ async fn power_cuts_show_whether_nodes_sync() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn shards_find_leaders_though_a_sync_takes_longer_than_an_election() -> Result<()> {
     let Some((_turn, bed)) = bed(BedOptions::default())? else {
         return Ok(());
@@ -209,6 +211,7 @@ async fn shards_find_leaders_though_a_sync_takes_longer_than_an_election() -> Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn failing_disks_are_seen_by_nodes() -> Result<()> {
     let Some((_turn, bed)) = bed(BedOptions::default())? else {
         return Ok(());
@@ -292,6 +295,7 @@ async fn failing_disks_are_seen_by_nodes() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn damaged_and_lost_disks_are_noticed() -> Result<()> {
     let Some((_turn, bed)) = bed(BedOptions::default())? else {
         return Ok(());
@@ -326,6 +330,7 @@ async fn damaged_and_lost_disks_are_noticed() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn clocks_and_resources_of_a_node_alone_change() -> Result<()> {
     let Some((_turn, bed)) = bed(BedOptions::default())? else {
         return Ok(());
@@ -400,6 +405,7 @@ async fn clocks_and_resources_of_a_node_alone_change() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_cluster_works_over_a_bad_network() -> Result<()> {
     let options = BedOptions {
         network: Wire::Switch,
@@ -440,7 +446,7 @@ async fn a_cluster_works_over_a_bad_network() -> Result<()> {
 /// Run as a child: makes a bed, says where it is, and waits to be killed.
 #[test]
 #[ignore = "a child of another test"]
-fn an_orchestrator() -> Result<()> {
+fn child_orchestrator() -> Result<()> {
     let bed = Bed::start(BedOptions::default())?;
     bed.starve_cpu(1, 50)?;
     bed.pause(2)?;
@@ -489,6 +495,7 @@ fn remains(base: &str) -> Result<Vec<String>> {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn a_killed_orchestrator_leaves_nothing_behind() -> Result<()> {
     if let Some(missing) = Bed::missing() {
         skip("bed", missing);
@@ -498,7 +505,7 @@ fn a_killed_orchestrator_leaves_nothing_behind() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let log = directory.path().join("log");
     let mut command = Command::new(std::env::current_exe()?);
-    command.args(["bed::an_orchestrator", "--exact", "--ignored", "--nocapture"]);
+    command.args(["bed::child_orchestrator", "--exact", "--ignored", "--nocapture"]);
     command.stdin(Stdio::null());
     let mut orchestrator = Process::spawn("orchestrator", command, &log)?;
     let bed = wait::until("the orchestrator's bed", HEAL, || {

@@ -229,11 +229,13 @@ fn check_established(bed: &Bed) -> Result<()> {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn a_bridge_is_cut_one_way_or_both_and_healed() -> Result<()> {
     check_cuts(Wire::Bridge)
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn a_switch_is_cut_one_way_or_both_and_healed() -> Result<()> {
     check_cuts(Wire::Switch)
 }
@@ -293,11 +295,13 @@ fn check_sending(network: Wire) -> Result<()> {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn a_bridged_node_sends_slowly_or_is_reset() -> Result<()> {
     check_sending(Wire::Bridge)
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn a_switched_node_sends_slowly_or_is_reset() -> Result<()> {
     check_sending(Wire::Switch)
 }
@@ -312,6 +316,7 @@ fn switched_bed(seed: u64) -> Result<Option<Bed>> {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn a_switch_delays_by_link_and_direction() -> Result<()> {
     let Some(bed) = switched_bed(1)? else {
         return Ok(());
@@ -358,6 +363,7 @@ fn a_switch_delays_by_link_and_direction() -> Result<()> {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn a_switch_loses_duplicates_and_reorders_by_its_seed() -> Result<()> {
     const COUNT: u32 = 1_000;
     let lossy = |seed| -> Result<Option<Vec<u32>>> {
@@ -428,7 +434,7 @@ fn a_switch_loses_duplicates_and_reorders_by_its_seed() -> Result<()> {
 /// not, and keeps how many count in `WRITER_COUNT`, which is on another disk.
 #[test]
 #[ignore = "a child of other tests"]
-fn a_writer() -> Result<()> {
+fn child_writer() -> Result<()> {
     let path = std::env::var("WRITER_FILE")?;
     let sync = std::env::var("WRITER_SYNC")? == "true";
     let count = File::create(std::env::var("WRITER_COUNT")?)?;
@@ -464,7 +470,7 @@ impl Writer {
             format!("WRITER_SYNC={sync}"),
             std::env::current_exe()?.display().to_string(),
         ];
-        arguments.extend(["bed_wire::a_writer", "--exact", "--ignored"].map(str::to_owned));
+        arguments.extend(["bed_wire::child_writer", "--exact", "--ignored"].map(str::to_owned));
         bed.start_program(node, Path::new("env"), &arguments)?;
         Ok(writer)
     }
@@ -526,11 +532,13 @@ fn check_power_cut(medium: Medium) -> Result<()> {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn power_cuts_lose_what_was_not_synced_in_memory() -> Result<()> {
     check_power_cut(Medium::Memory)
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn power_cuts_lose_what_was_not_synced_on_disk() -> Result<()> {
     check_power_cut(Medium::Disk)
 }
@@ -538,6 +546,7 @@ fn power_cuts_lose_what_was_not_synced_on_disk() -> Result<()> {
 /// A process that has a copy of the mounts, as many tools have for a moment, keeps a file system alive that is
 /// dead: mounting it again would bring the corpse back.
 #[test]
+#[ignore = "long: make test-long"]
 fn a_power_cut_waits_until_nobody_holds_the_disk() -> Result<()> {
     let options = BedOptions {
         nodes: 1,
@@ -571,6 +580,7 @@ fn a_power_cut_waits_until_nobody_holds_the_disk() -> Result<()> {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn power_is_cut_from_loop_devices_alone() {
     for path in ["/", "/tmp", "/dev/shm", "/proc"] {
         let error = power_off(Path::new(path)).unwrap_err().to_string();
@@ -582,6 +592,7 @@ fn power_is_cut_from_loop_devices_alone() {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn disks_fill_up_are_freed_and_wiped() -> Result<()> {
     let options = BedOptions {
         nodes: 1,
@@ -609,6 +620,7 @@ fn disks_fill_up_are_freed_and_wiped() -> Result<()> {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn a_bed_that_is_kept_leaves_logs_and_images_alone() -> Result<()> {
     let options = BedOptions {
         nodes: 1,

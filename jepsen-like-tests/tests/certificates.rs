@@ -108,6 +108,7 @@ impl Secured {
 
 /// As `docs/operate/security.md` says: trust both authorities, then new certificates, then trust the new one alone.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn certificates_and_authority_are_replaced_under_load() -> Result<()> {
     let _turn = turn::take()?;
     let program = quorate_binary()?;
@@ -239,6 +240,7 @@ async fn nobody_gets_further_than_a_certificate_allows() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn planted_holes_are_found() -> Result<()> {
     let program = match mutants::program(mutants::NODE) {
         Ok(program) => program,

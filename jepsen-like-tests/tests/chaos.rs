@@ -8,7 +8,7 @@ use quorate_jepsen_like_tests::bed::{Bed, Medium};
 use quorate_jepsen_like_tests::history::FaultKind;
 use quorate_jepsen_like_tests::nemesis::mixes::{CHAOS, MONTHS, Mix};
 use quorate_jepsen_like_tests::process::quorate_binary;
-use quorate_jepsen_like_tests::report::{number_from_env, say, skip};
+use quorate_jepsen_like_tests::report::{number_from_env, say, seed, skip};
 use quorate_jepsen_like_tests::run::{RunOptions, RunResult, run};
 use quorate_jepsen_like_tests::turn;
 
@@ -16,6 +16,7 @@ use quorate_jepsen_like_tests::turn;
 const RATE: u64 = 15_000;
 
 #[test]
+#[ignore = "long: make test-long"]
 fn nothing_acknowledged_is_lost_in_chaos() -> Result<()> {
     if let Some(result) = torment(CHAOS, 60)? {
         assert!(result.fired.contains_key(&FaultKind::PowerCutAll));
@@ -25,6 +26,7 @@ fn nothing_acknowledged_is_lost_in_chaos() -> Result<()> {
 
 /// Each kind of fault has its turn, however short the time is.
 #[test]
+#[ignore = "long: make test-long"]
 fn nothing_deleted_returns_and_no_limit_is_exceeded_in_months() -> Result<()> {
     torment(MONTHS, 15).map(drop)
 }
@@ -37,8 +39,7 @@ fn torment(mix: Mix, seconds: u64) -> Result<Option<RunResult>> {
         return Ok(None);
     }
     let _turn = turn::take()?;
-    let seed = number_from_env("QUORATE_TEST_SEED", u64::from(rand::random::<u32>()));
-    say(format_args!("{name}: QUORATE_TEST_SEED={seed} repeats it"));
+    let seed = seed(name);
     let options = RunOptions {
         seed,
         duration: Duration::from_secs(number_from_env("QUORATE_TEST_SECONDS", seconds)),

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use quorate_jepsen_like_tests::checker::check_file;
 use quorate_jepsen_like_tests::cluster::{Cluster, await_leaders, client_of, led_by, shards};
 use quorate_jepsen_like_tests::history::{Action, Form, Level, Operation, Recorder, Stage};
-use quorate_jepsen_like_tests::report::{number_from_env, say};
+use quorate_jepsen_like_tests::report::{number_from_env, say, seed};
 use quorate_jepsen_like_tests::values::Kind;
 use quorate_jepsen_like_tests::workload::{self, WorkloadOptions};
 use quorate_jepsen_like_tests::{readback, turn};
@@ -29,7 +29,7 @@ async fn all_workloads_pass_all_checks_and_exercise_them() -> Result<()> {
     let options = WorkloadOptions {
         samples_per_second: 10_000,
         shards,
-        seed: rand::random(),
+        seed: seed("checkers"),
     };
     let workload = workload::start_all(cluster.nodes(), options, &recorder).await?;
     tokio::time::sleep(seconds).await;

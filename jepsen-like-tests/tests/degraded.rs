@@ -162,6 +162,7 @@ async fn a_lone_survivor_says_that_its_majority_is_gone() -> Result<()> {
 /// another replica instead of waiting for this one. With all disks below the reserve, new leaders still have to
 /// commit the empty entry with which their term begins: until then they have no read index.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
     let _turn = turn::take()?;
     if let Some(missing) = Bed::missing() {
@@ -244,6 +245,7 @@ async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
 /// Followers commit what a leader with a hung disk can't store. So it would lead on, and hold up all that is sent
 /// to it, until it has to store a vote.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_node_whose_disk_hangs_hands_over_and_recovers() -> Result<()> {
     let _turn = turn::take()?;
     if let Some(missing) = Bed::missing() {
@@ -323,6 +325,7 @@ async fn a_node_whose_disk_hangs_hands_over_and_recovers() -> Result<()> {
 /// A leader's clock that jumps a year ahead must not stamp one entry: it would hide everything its shards hold
 /// behind the retention, for ever.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_clock_that_jumps_does_not_hide_what_is_stored() -> Result<()> {
     let _turn = turn::take()?;
     if let Some(missing) = Bed::missing() {

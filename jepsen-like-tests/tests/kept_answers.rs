@@ -69,6 +69,7 @@ async fn late_samples_and_deletions_show_at_once() -> Result<()> {
 
 /// No node has all shards: others are asked what has changed in theirs.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn they_do_so_where_shards_are_on_other_nodes() -> Result<()> {
     show_at_once(5).await
 }

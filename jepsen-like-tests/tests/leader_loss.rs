@@ -9,9 +9,11 @@ use quorate_jepsen_like_tests::cluster::{Cluster, await_leaders, client_of, led_
 use quorate_jepsen_like_tests::failover::{query_failovers, query_failures, write_failovers};
 use quorate_jepsen_like_tests::history::{Action, Level, Orphan, Recorder, Stage, write_lines};
 use quorate_jepsen_like_tests::probes::Probes;
-use quorate_jepsen_like_tests::report::{number_from_env, say};
+use quorate_jepsen_like_tests::report::{number_from_env, say, seeded_rng};
 use quorate_jepsen_like_tests::workload::{Load, LoadOptions};
 use quorate_jepsen_like_tests::{readback, turn, wait};
+use rand::RngExt as _;
+use rand::rngs::StdRng;
 
 /// How often a leader is killed. `QUORATE_TEST_KILLS` sets another number.
 const KILLS: u64 = 3;
@@ -26,6 +28,7 @@ const HEAL: Duration = Duration::from_secs(120);
 async fn nothing_acknowledged_is_lost_with_a_leader() -> Result<()> {
     let kills = number_from_env("QUORATE_TEST_KILLS", KILLS);
     let samples_per_second = number_from_env("QUORATE_TEST_RATE", SAMPLES_PER_SECOND);
+    let mut rng = seeded_rng("leader_loss");
     let _turn = turn::take()?;
     let mut cluster = Cluster::start(3)?;
     let recorder = Recorder::default();
@@ -41,8 +44,8 @@ async fn nothing_acknowledged_is_lost_with_a_leader() -> Result<()> {
         &recorder,
     )?;
     for round in 1..=kills {
-        tokio::time::sleep(random_ms(500..2_500)).await;
-        kill_a_leader(&mut cluster, &recorder)
+        tokio::time::sleep(random_ms(&mut rng, 500..2_500)).await;
+        kill_a_leader(&mut cluster, &recorder, &mut rng)
             .await
             .with_context(|| format!("kill {round} of {kills}"))?;
     }
@@ -112,9 +115,9 @@ async fn nothing_acknowledged_is_lost_with_a_leader() -> Result<()> {
 }
 
 /// Kills a node that leads, waits until its shards take writes again, and starts it.
-async fn kill_a_leader(cluster: &mut Cluster, recorder: &Recorder) -> Result<()> {
+async fn kill_a_leader(cluster: &mut Cluster, recorder: &Recorder, rng: &mut StdRng) -> Result<()> {
     let (victim, orphaned) = wait::until_async("a node that leads a shard", OUTAGE, async || {
-        a_leader(cluster).await
+        a_leader(cluster, rng).await
     })
     .await?;
     let from = recorder.len();
@@ -139,7 +142,7 @@ async fn kill_a_leader(cluster: &mut Cluster, recorder: &Recorder) -> Result<()>
         })
         .await?;
     }
-    tokio::time::sleep(random_ms(0..1_000)).await;
+    tokio::time::sleep(random_ms(rng, 0..1_000)).await;
     cluster.restart(&[victim])?;
     cluster.await_ready(HEAL)?;
     recorder.record(Stage::Info, Action::Restart { node: victim });
@@ -147,9 +150,9 @@ async fn kill_a_leader(cluster: &mut Cluster, recorder: &Recorder) -> Result<()>
 }
 
 /// A random one of the nodes that lead, by its own word.
-async fn a_leader(cluster: &Cluster) -> Result<(u64, Vec<Orphan>)> {
+async fn a_leader(cluster: &Cluster, rng: &mut StdRng) -> Result<(u64, Vec<Orphan>)> {
     let nodes = cluster.nodes();
-    let first = rand::random_range(0..nodes.len());
+    let first = rng.random_range(0..nodes.len());
     for node in nodes.iter().cycle().skip(first).take(nodes.len()) {
         let led = led_by(
             &client_of(node)?
@@ -165,6 +168,6 @@ async fn a_leader(cluster: &Cluster) -> Result<(u64, Vec<Orphan>)> {
     anyhow::bail!("no node leads a shard")
 }
 
-fn random_ms(range: std::ops::Range<u64>) -> Duration {
-    Duration::from_millis(rand::random_range(range))
+fn random_ms(rng: &mut StdRng, range: std::ops::Range<u64>) -> Duration {
+    Duration::from_millis(rng.random_range(range))
 }

@@ -180,6 +180,7 @@ async fn nodes_start_in_any_order_stop_in_order_and_find_their_data() -> Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_wiped_node_rejoins_under_new_replica_ids() -> Result<()> {
     let _turn = turn::take()?;
     let directory = directory()?;
@@ -247,6 +248,7 @@ async fn a_wiped_node_rejoins_under_new_replica_ids() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn wiped_nodes_do_not_found_a_second_cluster() -> Result<()> {
     let _turn = turn::take()?;
     let directory = directory()?;
@@ -277,6 +279,7 @@ async fn wiped_nodes_do_not_found_a_second_cluster() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_node_of_another_cluster_is_kept_out() -> Result<()> {
     let _turn = turn::take()?;
     let directory = directory()?;
@@ -337,6 +340,7 @@ async fn a_node_of_another_cluster_is_kept_out() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_node_without_a_shard_is_ready_and_knows_the_leaders() -> Result<()> {
     let _turn = turn::take()?;
     let directory = directory()?;

@@ -73,6 +73,7 @@ async fn fill(servers: &[Server], tenant: &str, from: u64, at_ms: i64) -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_tenants_series_never_exceed_its_limit_and_others_are_free() -> Result<()> {
     let _turn = turn::take()?;
     let directory = tempfile::tempdir()?;
@@ -208,6 +209,7 @@ fn remote_write(at_ms: i64) -> Result<Vec<u8>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_node_over_its_memory_budget_refuses_writes_and_answers_reads() -> Result<()> {
     let _turn = turn::take()?;
     let directory = tempfile::tempdir()?;

@@ -19,7 +19,6 @@ mod leader_loss;
 mod lifecycle;
 mod limits;
 mod migration;
-mod mutants;
 mod operator;
 mod peers;
 mod push_down;

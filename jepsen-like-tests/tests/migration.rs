@@ -8,10 +8,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use quorate_client::ReadLevel;
-use quorate_jepsen_like_tests::report::{say, skip};
+use quorate_jepsen_like_tests::report::{say, seeded_rng, skip};
 use quorate_jepsen_like_tests::server::{Server, start_all};
 use quorate_jepsen_like_tests::workload::now_ms;
 use quorate_jepsen_like_tests::{process, turn};
+use rand::RngExt as _;
+use rand::rngs::StdRng;
 
 const LIMIT: Duration = Duration::from_secs(120);
 const SERIES: u64 = 60;
@@ -22,7 +24,7 @@ const SPAN_MS: i64 = 5 * 3_600_000;
 type Samples = BTreeMap<(String, String), BTreeMap<i64, u64>>;
 
 /// Values of many kinds: counters, prices, noise, constants, and all that is odd.
-fn value(series: u64, step: i64) -> f64 {
+fn value(series: u64, step: i64, rng: &mut StdRng) -> f64 {
     match (series % 6, step % 97) {
         (_, 13) if series % 7 == 3 => f64::INFINITY,
         (_, 14) if series % 7 == 3 => f64::NEG_INFINITY,
@@ -31,7 +33,7 @@ fn value(series: u64, step: i64) -> f64 {
         (_, 17) if series % 7 == 3 => f64::MAX,
         (0, _) => (step * 17) as f64,
         (1, _) => (step % 500) as f64 / 100.0,
-        (2, _) => rand::random::<f64>() * 1e6,
+        (2, _) => rng.random::<f64>() * 1e6,
         (3, _) => 1.0,
         (4, _) => -(step as f64).sqrt(),
         _ => (step as f64).exp() / 3.0,
@@ -39,6 +41,7 @@ fn value(series: u64, step: i64) -> f64 {
 }
 
 fn made_up(start_ms: i64) -> Samples {
+    let mut rng = seeded_rng("migration");
     let mut all = Samples::new();
     for series in 0..SERIES {
         let key = (format!("moved_{}", series % 4), format!("host-{series} \"ü\\\n"));
@@ -48,7 +51,7 @@ fn made_up(start_ms: i64) -> Samples {
         let to = if series % 9 == 0 { SPAN_MS / 2 } else { SPAN_MS };
         let mut at = from + series as i64 * 37;
         while at < to {
-            samples.insert(start_ms + at, value(series, at / STEP_MS).to_bits());
+            samples.insert(start_ms + at, value(series, at / STEP_MS, &mut rng).to_bits());
             at += STEP_MS + i64::from(at % 11 == 0);
         }
     }
@@ -136,6 +139,7 @@ async fn stored(server: &Server, tenant: &str) -> Result<Samples> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_prometheus_block_comes_in_and_goes_out_bit_for_bit() -> Result<()> {
     if Command::new("promtool").arg("--version").output().is_err() {
         skip(

@@ -6,18 +6,18 @@ use anyhow::Result;
 use quorate_jepsen_like_tests::bed::{Bed, Medium};
 use quorate_jepsen_like_tests::operator::{self, Scene, SceneOptions};
 use quorate_jepsen_like_tests::process::quorate_binary;
-use quorate_jepsen_like_tests::report::{number_from_env, say, skip};
+use quorate_jepsen_like_tests::report::{say, seed, skip};
 use quorate_jepsen_like_tests::turn;
 
 #[test]
+#[ignore = "long: make test-long"]
 fn mistakes_of_an_operator_harm_nothing_in_silence() -> Result<()> {
     if let Some(missing) = Bed::missing() {
         skip("mistakes_of_an_operator_harm_nothing_in_silence", missing);
         return Ok(());
     }
     let _turn = turn::take()?;
-    let seed = number_from_env("QUORATE_TEST_SEED", u64::from(rand::random::<u32>()));
-    say(format_args!("operator: QUORATE_TEST_SEED={seed} repeats it"));
+    let seed = seed("operator");
     let options = SceneOptions {
         seed,
         binary: quorate_binary()?,

@@ -32,6 +32,7 @@ fn skips(test: &str, subject: Subject) -> bool {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn prometheus_loses_to_a_power_cut_and_nothing_to_a_kill() {
     if skips(
         "prometheus_loses_to_a_power_cut_and_nothing_to_a_kill",
@@ -50,6 +51,7 @@ fn prometheus_loses_to_a_power_cut_and_nothing_to_a_kill() {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn quorate_loses_nothing_to_either() {
     if skips("quorate_loses_nothing_to_either", Subject::Quorate) {
         return;

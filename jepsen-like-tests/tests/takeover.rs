@@ -31,6 +31,7 @@ type History = BTreeMap<i64, BTreeMap<String, Option<u64>>>;
 type Span = (i64, i64);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn every_slot_is_stored_once_while_nodes_die() -> Result<()> {
     let targets = number_from_env("QUORATE_TEST_TARGETS", 60);
     let kills = number_from_env("QUORATE_TEST_KILLS", 2);

@@ -7,6 +7,8 @@ use std::process::{Command, Output};
 use quorate_config::{Config, Loaded, Sources, load};
 use serde_json::Value;
 
+use crate::support::not_run;
+
 fn deploy(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()
@@ -31,7 +33,10 @@ fn tool(name: &str, args: &[&str]) -> Option<Output> {
     match Command::new(name).args(args).output() {
         Ok(output) => Some(output),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            eprintln!("{name} is not installed: not checked");
+            not_run(
+                "a check of deploy",
+                &format!("{name} not found; run scripts/setup.sh"),
+            );
             None
         }
         Err(error) => panic!("{name}: {error}"),

@@ -98,6 +98,7 @@ fn deleting_80_percent_of_the_series_gives_70_percent_of_the_folder_back() {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn labels_of_deleted_series_leave_the_disk_too() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start_with(dir.path(), 1, &[ADMIN]);
@@ -135,6 +136,7 @@ fn labels_of_deleted_series_leave_the_disk_too() {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn deleted_samples_leave_an_idle_node_unasked() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start_with(dir.path(), 1, &[ADMIN]);
@@ -157,6 +159,7 @@ fn deleted_samples_leave_an_idle_node_unasked() {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn every_replica_is_cleaned_and_a_node_that_is_away_is_named() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start_with(dir.path(), 3, &[ADMIN]);

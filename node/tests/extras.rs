@@ -6,7 +6,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
 
-use crate::support::{Cluster, agent, now_ms, verify, wait_for};
+use crate::support::{Cluster, agent, is_missing, now_ms, verify, wait_for};
 use quorate_proto::v1::query_client::QueryClient;
 use quorate_proto::v1::write_client::WriteClient;
 use quorate_proto::v1::{
@@ -361,9 +361,7 @@ impl Drop for Killed {
 
 #[test]
 fn what_a_real_prometheus_sends_is_answered_as_it_answers_itself() {
-    let installed = Command::new("prometheus").arg("--version").output();
-    if installed.is_err() {
-        eprintln!("skipped: prometheus is not installed");
+    if is_missing("exemplars and metadata of a Prometheus", &["prometheus"]) {
         return;
     }
     let dir = tempfile::tempdir().unwrap();

@@ -160,6 +160,7 @@ fn make_history(desk: &Desk, target: &str, until: i64, data: &Path) {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn sixty_days_move_in_while_prometheus_writes_and_out_to_another() {
     if is_missing("sixty days", &["prometheus", "promtool"]) {
         return;
@@ -251,6 +252,7 @@ fn pass_on(proxy: &TcpListener, to: &str) -> Option<(TcpStream, u16, String)> {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn prometheus_gets_everything_in_spite_of_lost_answers_and_a_killed_export() {
     if is_missing("interrupted remote write", &["prometheus"]) {
         return;

@@ -99,6 +99,7 @@ fn store_through_idle_connections(nodes: usize, files: u64) {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn idle_connections_take_no_files_from_the_store() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     let raised = Rlimit {

@@ -28,6 +28,7 @@ fn figure(address: &str, name: &str) -> f64 {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn large_queries_take_turns_and_give_their_memory_back() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start_with(dir.path(), 1, &[("QUORATE_MEMORY_BUDGET_BYTES", "240MiB")]);

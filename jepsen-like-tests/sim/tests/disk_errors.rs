@@ -27,7 +27,7 @@ use quorate_storage::{
 };
 use rocksdb::{ColumnFamilyDescriptor, DBWithThreadMode, MultiThreaded, Options};
 
-const CHILD: &str = "disk_errors::a_node_at_work";
+const CHILD: &str = "disk_errors::child_node_at_work";
 /// The replica that flushes and merges, and the one that takes its snapshot in.
 const FROM: u64 = 1;
 const TO: u64 = 2;
@@ -170,7 +170,7 @@ fn install(from: &Shard, to: &Arc<Shard>) -> Result<(), quorate_storage::Storage
 /// Run as a child with the shim. `QUORATE_TEST_DIR` is where the node's data is.
 #[test]
 #[ignore = "a child of the other test"]
-fn a_node_at_work() {
+fn child_node_at_work() {
     let dir = PathBuf::from(std::env::var_os("QUORATE_TEST_DIR").unwrap());
     let node = match Node::open(&dir) {
         Ok(node) => node,

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
+use super::interfaces::{ip_inside, outer_end, set_up_inner_end};
 use super::names::{Names, in_hex};
-use super::network::{ip_inside, outer_end, set_up_inner_end};
 use super::{Peer, command};
 use crate::wait;
 

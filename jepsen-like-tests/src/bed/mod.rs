@@ -13,6 +13,7 @@ pub(crate) mod damage;
 mod disk;
 mod faults;
 mod host;
+mod interfaces;
 mod names;
 mod network;
 mod options;

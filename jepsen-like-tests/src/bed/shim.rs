@@ -208,12 +208,12 @@ mod tests {
 
     use super::*;
 
-    const CHILD: &str = "bed::shim::tests::what_a_child_sees";
+    const CHILD: &str = "bed::shim::tests::child_prints_what_it_sees";
 
     /// Run as a child with the shim: prints what its clocks say, and for how long it waits, over a true second.
     #[test]
     #[ignore = "a child of the other tests"]
-    fn what_a_child_sees() {
+    fn child_prints_what_it_sees() {
         // The kernel's own word, past the shim.
         let uptime_s = || -> f64 {
             let text = std::fs::read_to_string("/proc/uptime").unwrap();

@@ -15,8 +15,8 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
+use super::interfaces::{outer_end, set_up_inner_end};
 use super::names::{Names, in_hex};
-use super::network::{outer_end, set_up_inner_end};
 use super::{Disturbance, Peer, Switched, command, tap};
 
 /// How soon the thread notices that it should end.

@@ -70,7 +70,7 @@ pub fn program(name: &str) -> Result<PathBuf> {
         .find(|path| path.is_file());
     found.with_context(|| {
         format!(
-            "no {name} beside {}: `make mutants` and `make test` build it",
+            "no {name} beside {}: `make mutants` and `make test-long` build it",
             own.display()
         )
     })

@@ -6,9 +6,8 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use quorate_client::{QueryOptions, RangeWindow, Series, StatusResponse};
 
-use super::stage::{READY, Stage, between};
+use super::stage::{READY, SETTLE, Stage, between};
 use super::table::Scenario;
-use super::verdict::SETTLE;
 use crate::bed::{Clock, DiskFault, Rot, Wal};
 use crate::cluster::{client_of, client_of_all};
 use crate::history::{Action, Level, Stage as Outcome};

@@ -17,6 +17,8 @@ use crate::workload::{Load, LoadOptions};
 
 /// How long a cluster may take to form, and to come back.
 pub(super) const READY: Duration = Duration::from_secs(90);
+/// How long the nodes may take to come back and to elect leaders.
+pub(super) const SETTLE: Duration = Duration::from_secs(25);
 /// Enough for a batch every few milliseconds, so that something is always under way.
 const LOAD: LoadOptions = LoadOptions {
     samples_per_second: 7_500,

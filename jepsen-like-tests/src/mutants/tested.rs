@@ -31,7 +31,7 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
                 .filter(|_| !file.starts_with("node/tests/")),
         )
         .args(target_of(file).with_context(|| format!("{file} is in no test program"))?)
-        .arg(test)
+        .args(["--", "--include-ignored", test])
         .current_dir(ROOT)
         .env("QUORATE_BIN", node)
         .env("QUORATE_TEST_REQUIRE", "1")

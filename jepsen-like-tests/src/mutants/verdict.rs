@@ -9,7 +9,7 @@ use quorate_client::{GroupChecksum, ReadLevel};
 use tokio::task::JoinSet;
 
 use super::play::Extra;
-use super::stage::Stage;
+use super::stage::{SETTLE, Stage};
 use crate::bed::{Clock, DiskFault};
 use crate::checker::check_samples;
 use crate::cluster::{Node, client_of};
@@ -21,8 +21,6 @@ use crate::wait;
 
 /// How long replicas may take to apply the same entries.
 const CONVERGE: Duration = Duration::from_secs(10);
-/// How long the nodes may take to come back and to elect leaders.
-pub(super) const SETTLE: Duration = Duration::from_secs(25);
 /// How long it may take to read a node.
 const READ: Duration = Duration::from_secs(12);
 

@@ -9,9 +9,10 @@ use anyhow::{Context as _, Result, bail, ensure};
 use quorate_client::{Client, Series};
 use quorate_jepsen_like_tests::cluster::{Cluster, await_leaders, client_of_all};
 use quorate_jepsen_like_tests::http::Http;
-use quorate_jepsen_like_tests::report::{number_from_env, say};
+use quorate_jepsen_like_tests::report::{number_from_env, say, seeded_rng};
 use quorate_jepsen_like_tests::server::{Server, start_all};
 use quorate_jepsen_like_tests::{turn, wait};
+use rand::RngExt as _;
 use receivers::Receivers;
 
 const HEAL: Duration = Duration::from_secs(120);
@@ -45,6 +46,7 @@ async fn alerts_survive_the_node_that_evaluates_them() -> Result<()> {
     let client = client_of_all(cluster.nodes()).connect()?;
     receivers.configure(&client, CONFIG).await?;
     let any_tick_ms = watch(&client, interval_ms, "broken == 1").await?;
+    let mut rng = seeded_rng("alerts");
     let mut longest_ms = 0;
     for round in (1..=rounds).map(|round| format!("{round:04}")) {
         for (status, value) in [("firing", 1.0), ("resolved", 0.0)] {
@@ -59,7 +61,7 @@ async fn alerts_survive_the_node_that_evaluates_them() -> Result<()> {
                 .await?;
             let victim = evaluating(&cluster)?;
             // At any step between the next tick and the record.
-            let wait_ms = crossed_ms + interval_ms + rand::random_range(-10..100) - now_ms()?;
+            let wait_ms = crossed_ms + interval_ms + rng.random_range(-10..100) - now_ms()?;
             tokio::time::sleep(Duration::from_millis(wait_ms.max(0).unsigned_abs())).await;
             cluster.kill(victim)?;
             for way in WAYS {
@@ -109,6 +111,7 @@ receivers:
 ";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn receivers_in_trouble_hold_up_nobody() -> Result<()> {
     let _turn = turn::take()?;
     let Some(receivers) = Receivers::start()? else {
@@ -162,6 +165,7 @@ async fn receivers_in_trouble_hold_up_nobody() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_node_without_a_majority_says_so_and_resolves_nothing() -> Result<()> {
     let _turn = turn::take()?;
     let Some(receivers) = Receivers::start()? else {
@@ -191,6 +195,7 @@ async fn a_node_without_a_majority_says_so_and_resolves_nothing() -> Result<()> 
 
 /// Their change takes several entries, and they wait in a queue when the leader dies.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn a_storm_is_delivered_though_its_leader_dies() -> Result<()> {
     const ALERTS: usize = 4_000;
     let _turn = turn::take()?;
@@ -226,6 +231,7 @@ async fn a_storm_is_delivered_though_its_leader_dies() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn with_five_replicas_alerts_survive_the_loss_of_two() -> Result<()> {
     let _turn = turn::take()?;
     let Some(receivers) = Receivers::start()? else {

@@ -26,6 +26,7 @@ const DRAIN: Duration = Duration::from_secs(90);
 const REPLICAS: [&str; 2] = ["a", "b"];
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long"]
 async fn every_node_returns_what_each_prometheus_holds() -> Result<()> {
     if let Some(missing) = prometheus::missing() {
         skip("real_prometheus", missing);

@@ -241,6 +241,7 @@ fn an_export_logs_in_where_it_sends() {
 
 /// Node by node, while samples are written: first certificates, then nothing without them.
 #[test]
+#[ignore = "long: make test-long"]
 fn an_open_cluster_becomes_a_safe_one_without_losing_a_sample() {
     let tmp = tempfile::tempdir().unwrap();
     let dir = tmp.path();

@@ -136,6 +136,7 @@ fn revoke_token(dir: &Path, node: &Node, tenant: &str) {
 
 /// `QUORATE_TEST_EXPIRED_SECONDS=600` leaves all four expired for ten minutes.
 #[test]
+#[ignore = "long: make test-long"]
 fn a_prometheus_loses_nothing_while_its_credentials_change() {
     if is_missing(
         "a_prometheus_loses_nothing_while_its_credentials_change",

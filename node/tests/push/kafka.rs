@@ -171,6 +171,7 @@ fn what_relabelling_makes_too_large_is_stored_in_smaller_writes() {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn a_node_logs_in_by_scram_and_goes_on_after_a_restart() {
     logs_in_and_goes_on("SCRAM-SHA-512", false);
 }

@@ -287,6 +287,7 @@ async fn the_largest_request_of_each_protocol_is_stored_whole() {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn the_largest_request_may_be_all_samples_or_all_short_lines() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, first_ms) = (start(&dir), now_ms() - 3_000_000);

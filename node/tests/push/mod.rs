@@ -249,6 +249,7 @@ impl Drop for Agent {
 }
 
 #[test]
+#[ignore = "long: make test-long"]
 fn collectd_and_the_agent_of_zabbix_go_on_when_a_node_is_killed() {
     if is_missing("agents that push", &[COLLECTD, ZABBIX_AGENT]) {
         return;

@@ -100,11 +100,14 @@ pub(crate) fn record(program: Command, release: &Path) {
     archive::pack(dir.path(), &release.join(ARCHIVE));
 }
 
-/// Opens what a release has stored, if it had alerts.
+/// The first release had no alerts.
+pub(crate) fn is_recorded(release: &Path) -> bool {
+    release.join(ARCHIVE).exists()
+}
+
+/// Opens what a release has stored.
 pub(crate) fn check(release: &Path) {
-    let Ok(expected) = std::fs::read(release.join(ANSWERS)) else {
-        return;
-    };
+    let expected = std::fs::read(release.join(ANSWERS)).unwrap();
     let expected: Value = serde_json::from_slice(&expected).unwrap();
     let dir = tempfile::tempdir().unwrap();
     archive::unpack(&release.join(ARCHIVE), dir.path());

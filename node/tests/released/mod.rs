@@ -8,7 +8,7 @@
 //!
 //! ```sh
 //! QUORATE_BIN=/path/to/quorate QUORATE_RELEASE=COMMIT \
-//!     cargo test --workspace --test main -- --ignored record_a_release
+//!     cargo test --workspace --test main -- --ignored manual_record_a_release
 //! ```
 
 mod alerting;
@@ -151,12 +151,15 @@ async fn what_a_release_stored_is_answered_alike() {
 
 #[test]
 fn the_rules_and_alerts_of_a_release_go_on() {
-    releases().iter().for_each(|release| alerting::check(release));
+    let mut releases = releases();
+    releases.retain(|release| alerting::is_recorded(release));
+    assert!(!releases.is_empty());
+    releases.iter().for_each(|release| alerting::check(release));
 }
 
 #[tokio::test]
 #[ignore = "writes the folder of a new release"]
-async fn record_a_release() {
+async fn manual_record_a_release() {
     let wanted = |name: &str| std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set"));
     let (program, release) = (wanted("QUORATE_BIN"), folder().join(wanted("QUORATE_RELEASE")));
     std::fs::create_dir_all(&release).unwrap();

@@ -140,11 +140,9 @@ fn our_own_scripts_pass_when(spread: Spread) {
 
 /// Every evaluation that needs only floats must pass; the other classes are reported.
 #[test]
-fn prometheus_s_scripts() {
-    let Some(directory) = env::var_os("QUORATE_PROMQLTEST_DIR") else {
-        println!("SKIPPED: QUORATE_PROMQLTEST_DIR doesn't name a directory with Prometheus's test scripts");
-        return;
-    };
+#[ignore = "needs a copy of Prometheus's test scripts, in QUORATE_PROMQLTEST_DIR"]
+fn manual_prometheus_s_scripts() {
+    let directory = env::var_os("QUORATE_PROMQLTEST_DIR").expect("QUORATE_PROMQLTEST_DIR is not set");
     for spread in [Spread::No, Spread::InParts] {
         println!("spread: {spread:?}");
         run_all(Path::new(&directory), spread);

@@ -101,7 +101,7 @@ fn files_are_judged_as_prometheus_judges_them() {
     let hash = bcrypt::hash("secret", 4).unwrap();
     let has_promtool = Command::new("promtool").arg("--version").output().is_ok();
     assert!(
-        has_promtool || std::env::var_os("QUORATE_TEST_REQUIRE").is_none(),
+        has_promtool || std::env::var("QUORATE_TEST_REQUIRE").as_deref() != Ok("1"),
         "promtool is missing"
     );
     for (text, is_good, complaint) in FILES {

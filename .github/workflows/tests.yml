@@ -1,0 +1,60 @@
+# The quick tier runs for each change, and the long tier every night. Both run the scripts that work on any machine.
+name: Tests
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+env:
+  CARGO_TARGET_DIR: /var/cache/quorate/target
+  # A fresh checkout compiles our crates again in any case.
+  CARGO_INCREMENTAL: "0"
+  IS_LONG: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    # scripts/setup.sh installs Debian's packages. The fault tests create network namespaces and loop devices, and
+    # kill processes whose children an init has to reap.
+    container:
+      image: rust:1.95-trixie
+      options: --privileged --init --volume /dev:/dev
+    steps:
+      - uses: actions/checkout@v4
+      - name: Keep compiled dependencies
+        uses: actions/cache@v4
+        with:
+          path: |
+            /usr/local/cargo/registry
+            /var/cache/quorate/target/debug/.fingerprint
+            /var/cache/quorate/target/debug/build
+            /var/cache/quorate/target/debug/deps/*
+            !/var/cache/quorate/target/debug/deps/*quorate*
+          key: rust-1.95-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.cargo/config.toml') }}
+          restore-keys: rust-1.95-
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-nextest,cargo-deny
+      - name: Fetch the crates of all platforms, whose licences are checked
+        run: cargo fetch --locked
+      - name: Quick tier
+        if: env.IS_LONG != 'true'
+        run: .ci/run
+      - name: Long tier
+        if: env.IS_LONG == 'true'
+        run: make test-long
+        env:
+          CI: "true"
+          NEXTEST_PROFILE: ci
