@@ -9,7 +9,7 @@ use crate::load::{REQUEST_TIMEOUT, Refused, post};
 use crate::random::Random;
 use crate::wire::{encode_labels, put_series};
 
-/// Of a container, of its HTTP server, and `kube_pod_info`.
+/// The metrics of a container and of its HTTP server, and `kube_pod_info`.
 pub const SERIES_PER_POD: usize = 30;
 /// Pods of a service. The name of a pod ends in its number among them, from 0.
 pub const REPLICAS: usize = 5;
@@ -24,7 +24,7 @@ const BOUNDS: [&str; 10] = [
     "0.005", "0.01", "0.025", "0.05", "0.1", "0.25", "0.5", "1", "2.5", "+Inf",
 ];
 
-/// Who is scraped.
+/// Which targets the series belong to.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub enum Targets {
     /// One kubelet has the series of all pods, and they are all replaced at once.
@@ -38,7 +38,7 @@ pub enum Targets {
 pub struct Churn {
     /// Pods that live at a time.
     pub pods: usize,
-    /// Who is scraped.
+    /// Which targets the series belong to.
     pub targets: Targets,
     /// Scrapes in the life of a pod.
     pub life_scrapes: u32,
@@ -52,14 +52,14 @@ pub struct Churn {
     pub end_ms: i64,
 }
 
-/// What the servers didn't take at once.
+/// The requests that the servers did not accept at the first attempt.
 #[derive(Debug, Default, Clone, Serialize)]
 pub struct Refusals {
-    /// Requests that were refused for good, whole or in part.
+    /// Requests that were refused permanently, in whole or in part.
     pub refused: u64,
-    /// How often a request was refused for the moment, and sent again.
+    /// How often a request was retried.
     pub retries: u64,
-    /// What the first refusal for good said.
+    /// The message of the first permanent refusal.
     #[serde(skip)]
     pub first: Option<String>,
 }
@@ -71,7 +71,7 @@ pub struct Player {
     shapes: Vec<Shape>,
     pods: Vec<Pod>,
     next_scrape: u32,
-    /// Of all parts so far.
+    /// The refusals of all parts so far.
     pub refusals: Refusals,
 }
 
@@ -97,7 +97,7 @@ struct Shape {
 
 #[derive(Debug)]
 struct Pod {
-    /// How many had its place before it.
+    /// How many earlier pods it has replaced.
     generation: u32,
     errors_per_scrape: u64,
     labels: Vec<Vec<u8>>,

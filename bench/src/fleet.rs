@@ -179,7 +179,7 @@ struct Series {
     labels: Vec<u8>,
     kind: Kind,
     value: f64,
-    /// When its host is scraped, after the interval's begin.
+    /// The offset of its host's scrapes within the interval.
     offset_ms: i64,
     host: usize,
     /// Position in the shapes of a host.

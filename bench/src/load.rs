@@ -46,9 +46,9 @@ pub struct Sent {
     pub acked: u64,
     /// From the first request to the last answer.
     pub wall: Duration,
-    /// Of requests with all their retries, in microseconds.
+    /// The latency of requests, retries included, in microseconds.
     pub latency_us: Histogram<u64>,
-    /// Requests that were refused for the moment.
+    /// Requests that were retried.
     pub retries: u64,
     /// Bytes of all bodies as sent.
     pub sent_bytes: u64,
@@ -65,7 +65,8 @@ impl LoadOptions {
         self.start_ms + i64::from(self.scrapes) * self.interval_ms
     }
 
-    /// Sends everything. Connections take turns in the targets, `host:port` each. Stops at the first refusal for good.
+    /// Sends everything. Connections are spread over the targets, each a `host:port`. Stops at the first permanent
+    /// refusal.
     pub fn send(&self, targets: &[String]) -> Result<Sent> {
         self.send_trusting(targets, None)
     }
@@ -147,7 +148,7 @@ impl LoadOptions {
                 let request = compressed.get(..length).unwrap_or_default();
                 let due = self.due(begun, sent.acked);
                 std::thread::sleep(due.saturating_duration_since(Instant::now()));
-                // Of a request that is late because the one before it was slow, the wait counts too.
+                // If a slow request delays the next one, that delay counts as latency too.
                 let started = match self.rate {
                     Some(_) => due,
                     None => Instant::now(),
@@ -177,7 +178,7 @@ impl Sent {
     }
 }
 
-/// The error of a request that is refused for good.
+/// The error of a request that is refused permanently.
 #[derive(Debug)]
 pub(crate) struct Refused(pub(crate) String);
 
@@ -187,7 +188,7 @@ impl std::fmt::Display for Refused {
     }
 }
 
-/// Sends one request until it is acknowledged, and returns how often it was refused for the moment.
+/// Sends one request until it is acknowledged, and returns the number of retries.
 pub(crate) fn post(agent: &ureq::Agent, url: &str, body: &[u8]) -> Result<u32> {
     for retries in 0..=MAX_RETRIES {
         let request = agent

@@ -45,7 +45,7 @@ pub fn anonymous_memory_bytes(pid: u32) -> Result<u64> {
     Ok(field(&format!("/proc/{pid}/status"), "RssAnon:")? * 1_024)
 }
 
-/// Bytes that a process has had written to disks so far: whole pages, each time they were made dirty.
+/// Bytes that a process has caused to be written to disk: whole pages, each time they became dirty.
 pub fn written_bytes(pid: u32) -> Result<u64> {
     field(&format!("/proc/{pid}/io"), "write_bytes:")
 }
@@ -77,7 +77,7 @@ pub fn disk_bytes_of(directory: &Path, ending: &str) -> u64 {
     bytes
 }
 
-/// The middle one of some measurements, of which there is at least one.
+/// The median of one or more measurements.
 pub fn median(mut values: Vec<f64>) -> f64 {
     values.sort_by(f64::total_cmp);
     values[values.len() / 2]

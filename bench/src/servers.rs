@@ -19,11 +19,11 @@ const VISIBLE: Duration = Duration::from_secs(60);
 const RETENTION: &str = "45d";
 const START: Duration = Duration::from_secs(120);
 const STOP: Duration = Duration::from_secs(60);
-/// Bytes of an answer at most.
+/// The largest response, in bytes.
 const MAX_ANSWER: u64 = 1 << 30;
-/// Short beside a restart, which is timed by it.
+/// The polling interval. It is short compared with a restart, which it times.
 const POLL: Duration = Duration::from_millis(10);
-/// A server that uses less than this share of a core has no flush or merge to do.
+/// A server that uses less than this share of a core is neither flushing nor compacting.
 const QUIET_CORES: f64 = 0.05;
 const QUIET: Duration = Duration::from_secs(1_200);
 
@@ -62,7 +62,7 @@ pub struct DataArgs {
 }
 
 impl DataArgs {
-    /// A new directory, which goes when this is dropped.
+    /// A new directory, which is deleted when the value is dropped.
     pub fn directory(&self) -> std::io::Result<tempfile::TempDir> {
         let mut builder = tempfile::Builder::new();
         builder.prefix("quorate-bench-");
@@ -113,7 +113,7 @@ struct AnnouncedNode {
 }
 
 impl Product {
-    /// As shown.
+    /// Its name in tables.
     pub fn name(self) -> &'static str {
         match self {
             Product::Quorate => "quorate",
@@ -139,7 +139,7 @@ impl Product {
         }
     }
 
-    /// Where its program is, or what to do about that it isn't.
+    /// The path of its program, or an error that says how to install it.
     pub fn program(self) -> Result<PathBuf> {
         let (path, hint) = match self {
             Product::Quorate
@@ -206,7 +206,7 @@ impl Product {
                         .arg(certificates);
                     ensure!(make.stdout(Stdio::null()).status()?.success(), "{make:?} failed");
                 }
-                // Room for those that `dev` begins with.
+                // Leave room for the shards that `dev` starts with.
                 command.env("QUORATE_ALERTING_MAX_RULES", "1000000");
                 command.env("QUORATE_LIMITS_RETENTION", RETENTION);
                 command
@@ -295,7 +295,7 @@ impl Running {
         load.send_trusting(&self.targets, authority.as_deref())
     }
 
-    /// Waits until it shows what it took: a figure is worth nothing if the samples aren't there.
+    /// Waits until it returns the samples that it acknowledged. A measurement without them would mean nothing.
     pub fn await_samples(&self, load: &LoadOptions) -> Result<()> {
         let window_s = i64::from(load.scrapes) * load.interval_ms / 1_000 + 1;
         let query = format!("sum(count_over_time(node_load1[{window_s}s]))");
@@ -323,7 +323,7 @@ impl Running {
             .sum()
     }
 
-    /// Waits until it has had next to nothing to do for a whole `period`.
+    /// Waits until it has been almost idle for a whole `period`.
     pub fn await_quiet(&self, period: Duration) -> Result<()> {
         until(QUIET, || {
             let before_s = self.cpu_seconds()?;
@@ -334,7 +334,7 @@ impl Running {
         })
     }
 
-    /// The value of a figure at `/metrics`, summed up over all processes and labels.
+    /// The value of a metric at `/metrics`, summed over all processes and labels.
     pub fn figure(&self, name: &str) -> Result<f64> {
         let mut sum = 0.0;
         for target in &self.targets {
@@ -365,7 +365,7 @@ impl Running {
             .collect()
     }
 
-    /// Has it evaluate rule groups, each as Prometheus's rule files have it.
+    /// Applies rule groups, each in the format of Prometheus's rule files.
     pub fn apply_rules(&self, product: Product, groups: &[serde_json::Value]) -> Result<()> {
         if product == Product::Prometheus {
             let file = serde_json::json!({ "groups": groups });
@@ -412,7 +412,7 @@ impl Running {
         })
     }
 
-    /// Stops it in order.
+    /// Shuts it down gracefully.
     pub fn stop(mut self) -> Result<()> {
         signal(self.main.id(), Signal::TERM)?;
         let status = until(STOP, || self.main.try_wait()?.context("it runs still"))?;
@@ -448,7 +448,8 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // After an orderly stop all of this finds nothing. `quorate dev` ends its nodes when told to.
+        // After a graceful shutdown, none of this finds a process. `quorate dev` stops its nodes when it gets the
+        // signal.
         if matches!(self.main.try_wait(), Ok(None)) {
             let _told = signal(self.main.id(), Signal::TERM);
             let _ended = until(STOP, || self.main.try_wait()?.context("it runs still"));
@@ -458,7 +459,7 @@ impl Drop for Running {
     }
 }
 
-/// What Prometheus's API at an address answers, whatever its status, read to its end.
+/// The whole response of Prometheus's API at an address, whatever its status.
 pub fn ask(target: &str, path: &str, parameters: &[(&str, &str)]) -> Result<String> {
     let form = form_urlencoded::Serializer::new(String::new())
         .extend_pairs(parameters)

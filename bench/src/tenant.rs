@@ -11,7 +11,7 @@ const MAX_ANSWER_BYTES: u64 = 1 << 30;
 /// Until when silences and posted alerts last.
 pub const FAR_AHEAD: &str = "2100-01-01T00:00:00Z";
 
-/// It asks one of its targets, and the next one once that can't be reached.
+/// A tenant's client. It uses one target, and moves to the next when that is unreachable.
 #[derive(Debug)]
 pub struct Tenant {
     name: &'static str,
@@ -21,7 +21,7 @@ pub struct Tenant {
 }
 
 impl Tenant {
-    /// A target is `host:port`, perhaps with the beginning of all paths.
+    /// A target is `host:port`, optionally followed by a path prefix.
     pub fn new(name: &'static str, targets: Vec<String>) -> Tenant {
         let config = ureq::Agent::config_builder()
             .http_status_as_error(false)

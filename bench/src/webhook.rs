@@ -20,7 +20,7 @@ pub struct Notified {
     pub times: u32,
 }
 
-/// By the first number in an alert's label `instance`.
+/// Alerts by the first number in their label `instance`.
 pub type NotifiedAlerts = HashMap<u64, Notified>;
 
 #[derive(Debug, Default)]

@@ -1,4 +1,4 @@
-//! Remote write 1.0, written by hand: the same bytes for the same samples, and no time lost.
+//! A direct encoder of remote write 1.0. It is deterministic, and cheap enough not to disturb a measurement.
 
 /// Appends a series with its samples (milliseconds since the Unix epoch, value) to a `WriteRequest`.
 pub(crate) fn put_series(body: &mut Vec<u8>, labels: &[u8], samples: impl Iterator<Item = (i64, f64)>) {

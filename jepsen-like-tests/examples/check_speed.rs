@@ -34,7 +34,7 @@ fn main() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let path = directory.path().join("history.jsonl.zst");
     let began = Instant::now();
-    make_up(samples, &path)?;
+    generate(samples, &path)?;
     let bytes = std::fs::metadata(&path)?.len();
     println!(
         "made up and written in {:.1?}, {} MiB compressed",
@@ -113,9 +113,8 @@ fn sort(writer: u32, known: &WriterOutcomes, node: u64, sorting: &mut Duration) 
     sorter.finish(node, Some(Level::Linearizable), writer)
 }
 
-/// Writers take turns; each read asks for some series and gets what the model says. Every node returns
-/// everything.
-fn make_up(samples: u64, path: &Path) -> Result<()> {
+/// Generates a history. Writers take turns, each read returns what the model says, and every node holds everything.
+fn generate(samples: u64, path: &Path) -> Result<()> {
     let recorder = Recorder::to_file(path)?;
     let round = u64::from(LOAD_WRITERS * LOAD_SERIES + WHOLE_SERIES);
     let whole = Kind::Whole.writer(0);

@@ -1,6 +1,6 @@
-//! Senders that behave like a Prometheus that sends to one node: a batch after the other, each until it is taken, again
-//! after a 5xx or a lost connection, and never again after a 4xx. Each asks its node a question after each batch. What
-//! they send is in the history, and judged with it.
+//! Senders that behave like a Prometheus that writes to one node: they send one batch at a time, retry it after a 5xx
+//! or a lost connection, and drop it after a 4xx. Each queries its node after each batch. What they send is recorded in
+//! the history and checked with it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,26 +16,26 @@ use crate::remote_write;
 use crate::values::Batch;
 use crate::workload::{now_ms, remote_series_of};
 
-/// Its number among the writers is that of its node and this: load writers have lower ones, probes higher ones.
+/// A sender's writer number is this plus its node's id. The load's writers have lower numbers, and probes higher ones.
 const FIRST_WRITER: u32 = 900;
-/// Of each sender.
+/// The number of series of each sender.
 const SERIES: u32 = 50;
 const PACE: Duration = Duration::from_millis(100);
-/// Prometheus's first and longest wait before it sends again, if it isn't told how long to wait.
+/// Prometheus's first and longest backoff, if the response has no `Retry-After`.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(30), Duration::from_secs(5));
-/// How long a batch may take to be taken.
-const PATIENCE: Duration = Duration::from_secs(120);
+/// How long it may take until a batch is accepted.
+const WAIT_LIMIT: Duration = Duration::from_secs(120);
 
-/// An answer that was no success.
+/// A response with an error status.
 #[derive(Debug, Clone)]
 pub struct Refusal {
-    /// Who answered.
+    /// The node that responded.
     pub node: u64,
-    /// When.
+    /// When it responded.
     pub at: Instant,
     /// HTTP status.
     pub status: u16,
-    /// What was asked, and what was said.
+    /// The request and the response.
     pub text: String,
 }
 
@@ -46,7 +46,7 @@ pub struct Seen {
     pub node: u64,
     /// Batches that were acknowledged.
     pub acknowledged: u64,
-    /// Questions that were answered.
+    /// Queries that were answered.
     pub answered: u64,
     /// Everything that was refused.
     pub refused: Vec<Refusal>,
@@ -54,7 +54,7 @@ pub struct Seen {
     pub longest: Duration,
 }
 
-/// Senders at work, one for each node.
+/// Running senders, one for each node.
 #[derive(Debug)]
 pub struct Agents {
     stop: Arc<AtomicBool>,
@@ -112,7 +112,7 @@ fn run(node: &Node, stop: &AtomicBool, recorder: &Recorder) -> Result<Seen> {
     Ok(seen)
 }
 
-/// Sends a batch until it is taken or refused for good.
+/// Sends a batch until it is accepted or refused permanently.
 fn deliver(http: &Http, batch: Batch, recorder: &Recorder, seen: &mut Seen) -> Result<()> {
     let body = remote_write::encode(remote_series_of(batch))?;
     let note = |stage: Stage, error: Option<String>| {
@@ -131,8 +131,8 @@ fn deliver(http: &Http, batch: Batch, recorder: &Recorder, seen: &mut Seen) -> R
     let mut wait = BACKOFF.0;
     loop {
         ensure!(
-            began.elapsed() < PATIENCE,
-            "node {} took a batch not within {PATIENCE:?}: {:?}",
+            began.elapsed() < WAIT_LIMIT,
+            "node {} took a batch not within {WAIT_LIMIT:?}: {:?}",
             seen.node,
             seen.refused.last()
         );

@@ -1,4 +1,4 @@
-//! A cluster as `quorate dev` runs it: started, tormented, healed and always cleaned up.
+//! A cluster that `quorate dev` runs. Tests can kill and restart its nodes, and it is always cleaned up.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ use crate::wait;
 
 /// How long a cluster may take to elect leaders for all shards after its start.
 const START: Duration = Duration::from_secs(90);
-/// How long `quorate dev` may take to stop in order.
+/// How long `quorate dev` may take to shut down.
 const STOP: Duration = Duration::from_secs(60);
 
 /// A running cluster in a temporary directory.
@@ -43,7 +43,7 @@ pub struct Node {
     pub grpc: String,
     /// Its data.
     pub dir: PathBuf,
-    /// How clients get in, if it has certificates.
+    /// The clients' credentials, if it has certificates.
     #[serde(skip)]
     pub login: Option<Login>,
 }
@@ -169,7 +169,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// SIGTERM to `quorate dev`, which must stop all in order.
+    /// Sends SIGTERM to `quorate dev`, which must shut down all nodes gracefully.
     pub fn stop(mut self) -> Result<()> {
         self.dev.terminate(STOP)?;
         let left: Vec<u32> = process::mentioning(&self.directory.path().display().to_string());
@@ -177,7 +177,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Stops the cluster in order and starts it again on the same data, with free ports.
+    /// Shuts the cluster down and starts it again on the same data, with free ports.
     pub fn stop_and_start(&mut self) -> Result<()> {
         self.dev.terminate(STOP)?;
         let (dev, nodes) = launch(self.directory.path(), self.nodes.len())?;
@@ -204,7 +204,7 @@ impl Drop for Cluster {
         if std::thread::panicking() {
             eprintln!("{}", self.logs());
         }
-        // In order if it can be, so that the nodes go too; by force in any case.
+        // Try a graceful shutdown, which stops the nodes too, and then kill what is left.
         let _stopped = self
             .dev
             .signal(rustix::process::Signal::TERM)
@@ -232,7 +232,7 @@ fn launch(directory: &Path, nodes: usize) -> Result<(Process, Vec<Node>)> {
             .0;
         Ok(serde_json::from_str::<Started>(line))
     });
-    // Its children would be orphans if it could not be told to stop.
+    // Its children would be orphans if the graceful shutdown failed.
     let started = started.inspect_err(|_| {
         let _stopped = dev
             .signal(rustix::process::Signal::TERM)

@@ -80,7 +80,7 @@ impl fmt::Display for Times {
 /// A shard that lost its leader.
 #[derive(Debug, Clone, Copy)]
 struct Outage {
-    /// What did it; a kill that is recorded as such has no kind.
+    /// The kind of fault that caused it. A plain recorded kill has none.
     kind: Option<FaultKind>,
     began_us: u64,
     /// When the fault was healed, if it was.
@@ -196,7 +196,7 @@ impl Acks {
     }
 }
 
-/// For every kill and surviving node: until the first answer to a query that was sent after the kill.
+/// For every kill and surviving node, the time until the first response to a query that was sent after the kill.
 pub fn query_failovers(history: &[Operation], level: Level, nodes: &[u64]) -> Times {
     let mut times = Vec::new();
     for (at, kill) in history.iter().enumerate() {
@@ -464,10 +464,10 @@ mod tests {
         ];
         let (asked, failures) = query_failures(&history(events), Level::Linearizable);
         assert_eq!(asked, 3);
-        let told: Vec<_> = failures
+        let listed: Vec<_> = failures
             .iter()
             .map(|failure| (failure.error.as_str(), failure.after_kill_ms))
             .collect();
-        assert_eq!(told, [("early", None), ("no leader", Some(10.0))]);
+        assert_eq!(listed, [("early", None), ("no leader", Some(10.0))]);
     }
 }

@@ -1,4 +1,4 @@
-//! HTTP to a node or to Prometheus, every status being an answer.
+//! An HTTP client for a node or for Prometheus. No status counts as an error.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -105,7 +105,7 @@ impl Http {
         Ok(json["data"].take())
     }
 
-    /// The value of a figure at `/metrics`: the sum over all series whose line begins with `prefix`.
+    /// The value of a metric at `/metrics`: the sum over all series whose line begins with `prefix`.
     pub fn figure(&self, prefix: &str) -> Result<f64> {
         let text = self.get("/metrics")?.text();
         let lines = text.lines().filter(|line| {

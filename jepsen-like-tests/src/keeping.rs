@@ -9,13 +9,13 @@ use std::time::Duration;
 use quorate_client::{BucketSpan, Histogram, LabelSet, Series, SeriesData, histogram};
 use serde::{Deserialize, Serialize};
 
-/// Whose series get samples all the time, of which some are deleted. Its retention changes.
+/// The tenant whose series get samples all the time, some of which are deleted. Its retention changes.
 pub const KEPT: &str = "kept";
-/// Who has months of short-lived series. Its retention changes.
+/// The tenant with months of short-lived series. Its retention changes.
 pub const ARCHIVE: &str = "archive";
 /// As [`ARCHIVE`], but it also calls `clean_tombstones`, after which a shorter retention can't be undone.
 pub const CLEANED: &str = "cleaned";
-/// Whose series are limited.
+/// The tenant with a limit of series.
 pub const LIMITED: &str = "limited";
 /// All of them.
 pub const TENANTS: [&str; 4] = [KEPT, ARCHIVE, CLEANED, LIMITED];
@@ -84,11 +84,11 @@ pub fn selector_of(series: &[u32]) -> String {
 /// One write: a sample of each of some series, all at one time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
-    /// Tells it from all others, also from those at the same time.
+    /// A number that distinguishes it from all others, also from those at the same time.
     pub number: u64,
-    /// Of which series, all of one tenant.
+    /// The series, all of one tenant.
     pub series: Vec<u32>,
-    /// Of every sample, in milliseconds since the Unix epoch.
+    /// The timestamp of every sample, in milliseconds since the Unix epoch.
     pub timestamp_ms: i64,
     /// Whether it may be older than the out-of-order window allows.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -98,15 +98,15 @@ pub struct Page {
 /// A deletion of samples.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deletion {
-    /// Of which series, all of one tenant.
+    /// The series, all of one tenant.
     pub series: Vec<u32>,
-    /// The first time that it takes.
+    /// The first timestamp to delete.
     pub start_ms: i64,
-    /// The last.
+    /// The last timestamp to delete.
     pub end_ms: i64,
 }
 
-/// What is asked of a cluster.
+/// A request to a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Order {
@@ -120,9 +120,9 @@ pub enum Order {
     MaxSeries(u64),
     /// How long samples are kept.
     Retention {
-        /// Whose; without one, those of all.
+        /// The tenant. `None` sets the default retention.
         tenant: Option<String>,
-        /// Without one, the tenant has the retention of all.
+        /// The retention in milliseconds. `None` gives the tenant the default.
         ms: Option<u64>,
     },
     /// [`CLEANED`] calls `clean_tombstones`.
@@ -148,16 +148,17 @@ pub enum Extent {
 /// A sample as it is compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Sample {
-    /// Of which series.
+    /// The series.
     pub series: u32,
     /// Milliseconds since the Unix epoch.
     pub timestamp_ms: i64,
-    /// Of a number all bits, of a histogram those of its sum if everything else of it fits to that; [`NOBODYS`] else.
+    /// The bits of a float, or those of a histogram's sum if the rest of the histogram matches that sum. Otherwise
+    /// [`UNWRITTEN_BITS`].
     pub bits: u64,
 }
 
-/// The bits of no sample that is written.
-pub const NOBODYS: u64 = u64::MAX;
+/// Bits that no written sample has.
+pub const UNWRITTEN_BITS: u64 = u64::MAX;
 
 impl Sample {
     /// Whether it makes its series count for the limit of [`LIMITED`] at this time.
@@ -239,7 +240,7 @@ pub fn read(data: &SeriesData) -> Option<Vec<Sample>> {
             bits: if same(histogram_of(found.timestamp, bits)) {
                 bits
             } else {
-                NOBODYS
+                UNWRITTEN_BITS
             },
         }
     });
@@ -305,10 +306,10 @@ mod tests {
             let sum = data.histograms[0].sum.unwrap();
             assert!(sum.is_finite() && sum.fract() != 0.0);
             data.histograms[0].sum = Some(sum.round());
-            assert_eq!(read(&data).unwrap()[0].bits, NOBODYS);
+            assert_eq!(read(&data).unwrap()[0].bits, UNWRITTEN_BITS);
             data.histograms[0].sum = Some(sum);
             data.histograms[0].positive_counts[0] += 1.0;
-            assert_eq!(read(&data).unwrap()[0].bits, NOBODYS);
+            assert_eq!(read(&data).unwrap()[0].bits, UNWRITTEN_BITS);
         }
     }
 }

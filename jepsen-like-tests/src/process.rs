@@ -202,7 +202,7 @@ pub fn listening_on(address: &str) -> Result<u32> {
         .filter(|fields| fields.get(1).is_some_and(|at| at.ends_with(&local)) && fields.get(3) == Some(&"0A"))
         .filter_map(|fields| fields.get(9).map(|inode| format!("socket:[{inode}]")))
         .collect();
-    ensure!(!inodes.is_empty(), "nobody listens on {address}");
+    ensure!(!inodes.is_empty(), "no process listens on {address}");
     for entry in std::fs::read_dir("/proc")?.flatten() {
         let Some(pid) = entry
             .file_name()

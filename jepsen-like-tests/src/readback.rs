@@ -38,11 +38,11 @@ pub async fn judge(nodes: &[Node], level: ReadLevel, history: &[Operation]) -> R
     Ok(checker::check_history(&all))
 }
 
-/// Judges a run whose faults are healed and whose load has stopped: replicas are the same, every node returns
-/// everything at every level, PromQL answers fit, and the history contradicts nothing. All that it reads is recorded,
-/// so that the file of the recorder can be judged again without the cluster.
+/// Checks a run whose faults are healed and whose load has stopped: replicas are the same, every node returns
+/// everything at every level, PromQL results fit, and the history has no contradiction. All that it reads is recorded,
+/// so that the recorder's file can be checked again without the cluster.
 ///
-/// An error means that the cluster could not be judged, not that it did wrong.
+/// An error means that the cluster could not be checked, not that it broke a rule.
 pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -> Result<Verdict> {
     let outcomes = Outcomes::of(&recorder.operations());
     let keeps = recorder.any_since(0, |operation| matches!(operation.action, Action::Keep { .. }));
@@ -158,7 +158,7 @@ async fn read_writer(
     Ok(sorter.finish(node, Some(level), writer))
 }
 
-/// Series of nobody.
+/// Reads the series that no writer wrote.
 async fn read_strangers(client: &Client, level: Level, outcomes: &Outcomes) -> Result<Vec<String>> {
     let (start_ms, end_ms) = ALL_TIME;
     let everything = LabelOptions {

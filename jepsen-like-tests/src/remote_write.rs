@@ -1,4 +1,4 @@
-//! Prometheus remote write 1.0 as a sender speaks it, and anything that is nearly that.
+//! A sender of Prometheus remote write 1.0, which can also send malformed requests.
 
 use std::time::Duration;
 

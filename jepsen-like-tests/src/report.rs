@@ -1,5 +1,5 @@
-//! What a test says to people. The test harness hides what passing tests print through the macros; figures and
-//! skipped tests are written past it, so that they are always seen.
+//! The output of tests. The test harness captures what passing tests print through the macros. Measurements and skipped
+//! tests bypass it, so that they are always seen.
 
 use std::fmt::Display;
 use std::io::Write as _;

@@ -63,7 +63,7 @@ impl Server {
         Ok(servers)
     }
 
-    /// As the helpers for whole clusters want it.
+    /// The same server as a node of a cluster.
     pub fn as_node(&self) -> Node {
         Node {
             id: self.id,

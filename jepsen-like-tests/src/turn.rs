@@ -1,4 +1,4 @@
-//! One cluster at a time: side by side, clusters of several tests would starve one another into elections.
+//! Runs one cluster at a time. Clusters of concurrent tests would starve each other of CPU, and cause elections.
 
 use std::fs::File;
 

@@ -1,4 +1,4 @@
-//! A cluster goes from one version to another, node by node, while everybody writes and reads.
+//! A rolling upgrade of a cluster, while clients write and read.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,7 @@ use crate::workload::{self, Keeping, WorkloadOptions};
 /// How long a node may take to stop, and to be ready.
 const STOP: Duration = Duration::from_secs(40);
 const READY: Duration = Duration::from_secs(120);
-/// An answer of 5xx has to do with a change of leaders if no more than this lies between them.
+/// A 5xx response is attributed to a leader change if they are at most this far apart.
 const ELECTION: Duration = Duration::from_secs(5);
 const LOOK: Duration = Duration::from_millis(100);
 
@@ -36,7 +36,7 @@ pub struct Options {
     pub pause: Duration,
     /// Samples a second, about.
     pub samples_per_second: u64,
-    /// What everything random comes from.
+    /// The seed of all random choices.
     pub seed: u64,
 }
 
@@ -44,7 +44,7 @@ pub struct Options {
 pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     let mut servers = Server::cluster(3, directory)?;
     for server in &mut servers {
-        // Both versions write rows, merge them and purge their logs in the time that there is.
+        // Both versions flush, compact and purge their logs within the time of the test.
         server.settings.push(("flush.interval".into(), "5s".into()));
         server.settings.push(("enable_admin_api".into(), "true".into()));
     }
@@ -103,7 +103,7 @@ pub async fn run(options: &Options, directory: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Has the nodes write the new version's formats, and waits until all of them know.
+/// Makes the nodes write the new version's formats, and waits until all of them know.
 async fn finalize(nodes: &[Node]) -> Result<()> {
     let level = client_of(&nodes[0])?.finalize().await?;
     let until = Instant::now() + READY;
@@ -156,7 +156,7 @@ async fn replace(server: &Server, process: &mut Process, program: &Path) -> Resu
     Ok(())
 }
 
-/// Refuses answers of 4xx, which make senders drop samples, and of 5xx while the leaders stayed the same.
+/// Rejects 4xx responses, which make senders drop samples, and 5xx responses while the leaders stayed the same.
 fn judge(seen: &[Seen], changes: &[Instant]) -> Result<()> {
     let near = |refusal: &&Refusal| {
         let mut changes = changes.iter();

@@ -87,20 +87,20 @@ impl Kind {
 /// One write: a sample of each of some series, all at one time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Batch {
-    /// Who writes.
+    /// The writer.
     pub writer: u32,
     /// Counts the writer's batches.
     pub number: u64,
     /// How many series.
     pub series: u32,
-    /// Of every sample, in milliseconds since the Unix epoch.
+    /// The timestamp of every sample, in milliseconds since the Unix epoch.
     pub timestamp_ms: i64,
 }
 
 /// A series of a writer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct SeriesId {
-    /// Who writes it.
+    /// The writer.
     pub writer: u32,
     /// From 0.
     pub number: u32,
@@ -109,7 +109,7 @@ pub struct SeriesId {
 /// A sample as it is compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Entry {
-    /// Of which series.
+    /// The series.
     pub series: SeriesId,
     /// Milliseconds since the Unix epoch.
     pub timestamp_ms: i64,
@@ -131,7 +131,7 @@ impl Batch {
         })
     }
 
-    /// Of its series, the one with the lowest number; the others follow.
+    /// The lowest number of its series. The others follow consecutively.
     pub fn first_series(self) -> u32 {
         match Kind::of(self.writer) {
             Kind::Churn => {

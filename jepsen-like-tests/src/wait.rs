@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow};
 
-/// How often a condition is looked at.
+/// The polling interval.
 const POLL: Duration = Duration::from_millis(20);
 
-/// Repeats `check` until it succeeds. The error names `what` and why the last look failed.
+/// Repeats `check` until it succeeds. The error names `what`, and why the last check failed.
 pub fn until<T>(what: impl Display, limit: Duration, mut check: impl FnMut() -> Result<T>) -> Result<T> {
     let deadline = Instant::now() + limit;
     loop {

@@ -1,5 +1,4 @@
-//! Everything a client can do wrong: each mistake gets a clear answer, is counted, stores nothing it
-//! shouldn't and costs nothing that is right.
+//! Invalid requests: each gets a clear error, is counted, stores nothing invalid, and loses no valid sample.
 
 use std::time::Duration;
 
@@ -81,7 +80,7 @@ struct Unreadable {
     headers: Vec<(&'static str, &'static str)>,
     body: Vec<u8>,
     status: u16,
-    /// The answer says so.
+    /// Text that the response contains.
     says: &'static str,
 }
 

@@ -13,7 +13,7 @@ use quorate_jepsen_like_tests::{readback, turn};
 
 const HEAL: Duration = Duration::from_secs(90);
 const REQUESTS: u64 = 3_000;
-/// Asking at the same time.
+/// The number of concurrent clients.
 const CLIENTS: u64 = 4;
 
 fn http(server: &Server) -> Http {

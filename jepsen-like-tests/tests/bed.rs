@@ -18,10 +18,10 @@ use quorate_jepsen_like_tests::workload::now_ms;
 use quorate_jepsen_like_tests::{readback, turn, wait};
 
 const HEAL: Duration = Duration::from_secs(60);
-/// What a node that can do nothing would have done by then.
+/// A node that could respond would have done so within this time.
 const NEVER: Duration = Duration::from_millis(500);
 
-/// A bed with nodes that are ready, or `None`, said visibly, where none can be made.
+/// A bed with nodes that are ready. Where none can be made, it reports the test as skipped and returns `None`.
 fn bed(options: BedOptions) -> Result<Option<(turn::Turn, Bed)>> {
     if let Some(missing) = Bed::missing() {
         skip("bed", missing);
@@ -47,7 +47,7 @@ fn http(bed: &Bed, id: u64) -> Result<String> {
     Ok(node.context("no such node")?.http)
 }
 
-/// Starts again whoever is down.
+/// Starts the nodes that are down.
 fn start_all(bed: &Bed) -> Result<()> {
     let down = bed.ids().into_iter().filter(|id| !bed.is_running(*id));
     down.into_iter().try_for_each(|id| bed.start_node(id))?;
@@ -368,7 +368,7 @@ async fn clocks_and_resources_of_a_node_alone_change() -> Result<()> {
         ensure!(bed.throttled(1)? > 0, "it doesn't");
         Ok(())
     })?;
-    bed.feed_cpu(1)?;
+    bed.restore_cpu(1)?;
 
     // All small numbers are taken.
     bed.limit_files(2, 8)?;

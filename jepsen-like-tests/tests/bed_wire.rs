@@ -1,4 +1,4 @@
-//! What a bed's wires and disks do, with nothing running on it but this test: cuts, switch, power, space.
+//! Tests a bed's network and disks without nodes: cuts, the switch, power and space.
 
 use std::fs::File;
 use std::io::{ErrorKind, Read as _, Write as _};
@@ -17,16 +17,16 @@ use quorate_jepsen_like_tests::wait;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 const PORT: u16 = 9;
-/// What comes takes less on a wire that doesn't delay, even on a busy machine.
+/// Without an injected delay, a packet arrives within this time even on a busy machine.
 const SOON: Duration = Duration::from_secs(2);
-/// What was dropped is waited for so long.
+/// How long to wait for a packet that should be dropped.
 const NEVER: Duration = Duration::from_millis(150);
-/// A stream that has ended.
+/// A stream has ended once nothing arrives for this long.
 const SILENCE: Duration = Duration::from_millis(300);
 /// Power cuts of each medium. `QUORATE_TEST_ROUNDS` sets another number.
 const CUTS: u64 = 3;
 
-/// An empty bed, or `None`, said visibly, where none can be made.
+/// An empty bed. Where none can be made, it reports the test as skipped and returns `None`.
 fn bed(test: &str, options: &BedOptions) -> Result<Option<Bed>> {
     if let Some(missing) = Bed::missing() {
         skip(test, missing);
@@ -70,7 +70,7 @@ fn address(bed: &Bed, peer: Peer) -> Result<SocketAddr> {
     Ok(format!("{network}.{last}:{PORT}").parse()?)
 }
 
-/// A datagram socket of everybody.
+/// A datagram socket for each peer.
 struct Ends(Vec<(Peer, SocketAddr, UdpSocket)>);
 
 impl Ends {
@@ -120,7 +120,7 @@ impl Ends {
             let number = NUMBER.fetch_add(1, Relaxed) as u32;
             self.send(from, to, number)?;
             let limit = if expected.contains(&pair) { SOON } else { NEVER };
-            // Late ones of earlier looks are not meant.
+            // Ignore late datagrams of earlier checks.
             if self.receive(to, 1, limit)?.contains(&number) {
                 connected.push(pair);
             }
@@ -240,7 +240,7 @@ fn a_switch_is_cut_one_way_or_both_and_healed() -> Result<()> {
     check_cuts(Wire::Switch)
 }
 
-/// A slow link holds up whom it is about and nobody else, and a reset ends a connection.
+/// A slow link delays only the chosen peers, and a reset ends a connection.
 fn check_sending(network: Wire) -> Result<()> {
     const BYTES: usize = 400_000;
     let options = BedOptions {
@@ -543,8 +543,8 @@ fn power_cuts_lose_what_was_not_synced_on_disk() -> Result<()> {
     check_power_cut(Medium::Disk)
 }
 
-/// A process that has a copy of the mounts, as many tools have for a moment, keeps a file system alive that is
-/// dead: mounting it again would bring the corpse back.
+/// A process that has a copy of the mounts, as many tools have for a moment, keeps a file system that was shut down in
+/// the kernel. Mounting the device again would return that same file system.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_power_cut_waits_until_nobody_holds_the_disk() -> Result<()> {

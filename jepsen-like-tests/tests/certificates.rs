@@ -22,7 +22,7 @@ use tonic::transport::{Certificate, Channel, ClientTlsConfig, Identity};
 
 /// Load. `QUORATE_TEST_RATE` sets another.
 const SAMPLES_PER_SECOND: u64 = 50_000;
-const PATIENCE: Duration = Duration::from_secs(120);
+const WAIT_LIMIT: Duration = Duration::from_secs(120);
 const INIT: [&str; 5] = [
     "init",
     "--nodes",
@@ -61,7 +61,7 @@ impl Secured {
             directory,
         };
         for node in cluster.seen_by("live/admin")? {
-            node.await_ready(PATIENCE)?;
+            node.await_ready(WAIT_LIMIT)?;
         }
         Ok(cluster)
     }
@@ -90,14 +90,14 @@ impl Secured {
         Ok(self.servers.iter().map(node).collect())
     }
 
-    /// Waits until each node takes, or refuses, new connections of a client with this folder.
+    /// Waits until each node accepts, or refuses, new connections of a client with this folder.
     fn await_taken(&self, folder: &str, is_taken: bool) -> Result<()> {
         self.seen_by(folder)?.iter().try_for_each(|node| {
             wait::until(
                 format_args!("node {} to read its files", node.id),
-                PATIENCE,
+                WAIT_LIMIT,
                 || {
-                    let answer = node.http_client(PATIENCE).get("/-/healthy");
+                    let answer = node.http_client(WAIT_LIMIT).get("/-/healthy");
                     ensure!(answer.is_ok() == is_taken, "{answer:?}");
                     Ok(())
                 },
@@ -138,7 +138,7 @@ async fn certificates_and_authority_are_replaced_under_load() -> Result<()> {
     )?;
     let await_writes = || {
         let from = recorder.len() + 400;
-        wait::until("some hundred writes", PATIENCE, || {
+        wait::until("some hundred writes", WAIT_LIMIT, || {
             ensure!(recorder.len() > from && recorder.any_since(from, |write| write.stage == Stage::Ok));
             Ok(())
         })
@@ -188,7 +188,7 @@ async fn terms(nodes: &[Node]) -> Result<u64> {
     Ok(status.groups.iter().map(|group| group.term).sum())
 }
 
-/// What a node lets through and must not.
+/// The calls that a node allows and must refuse.
 async fn holes(program: &Path, mutant: Option<&str>) -> Result<Vec<&'static str>> {
     let cluster = Secured::start(program, 1, mutant)?;
     let mut found = Vec::new();

@@ -18,7 +18,7 @@ const RATE: u64 = 15_000;
 #[test]
 #[ignore = "long: make test-long"]
 fn nothing_acknowledged_is_lost_in_chaos() -> Result<()> {
-    if let Some(result) = torment(CHAOS, 60)? {
+    if let Some(result) = run_faults(CHAOS, 60)? {
         assert!(result.fired.contains_key(&FaultKind::PowerCutAll));
     }
     Ok(())
@@ -28,11 +28,11 @@ fn nothing_acknowledged_is_lost_in_chaos() -> Result<()> {
 #[test]
 #[ignore = "long: make test-long"]
 fn nothing_deleted_returns_and_no_limit_is_exceeded_in_months() -> Result<()> {
-    torment(MONTHS, 15).map(drop)
+    run_faults(MONTHS, 15).map(drop)
 }
 
 /// Begins faults for this many seconds, or as many as `QUORATE_TEST_SECONDS` says. `None` if the machine can't.
-fn torment(mix: Mix, seconds: u64) -> Result<Option<RunResult>> {
+fn run_faults(mix: Mix, seconds: u64) -> Result<Option<RunResult>> {
     let name = mix.name;
     if let Some(missing) = Bed::missing() {
         skip(name, missing);

@@ -1,5 +1,5 @@
-//! What nodes say and do while something is wrong that kills nobody: no majority, no space, a disk that
-//! hangs, a clock that jumps. They must say so soon, promise nothing, and recover without a restart.
+//! How nodes behave under faults that kill no process: no majority, no space, a disk that hangs, a clock that jumps.
+//! They must report the fault soon, promise nothing, and recover without a restart.
 
 use std::time::{Duration, Instant};
 
@@ -15,11 +15,11 @@ use quorate_jepsen_like_tests::workload::now_ms;
 use quorate_jepsen_like_tests::{readback, turn, wait};
 
 const HEAL: Duration = Duration::from_secs(90);
-/// What a node knows takes a second or two, and on a machine that does much else some more. A request that waits for
-/// nothing but its deadline takes [`DEADLINE`].
+/// A node notices a fault within a second or two, or somewhat later on a busy machine. A request that only waits for
+/// its deadline takes [`DEADLINE`].
 const SOON: Duration = Duration::from_secs(30);
 const DEADLINE: Duration = Duration::from_secs(90);
-/// What a client is ready to wait.
+/// The clients' timeout.
 const PATIENT: Duration = Duration::from_secs(100);
 const SERIES: u64 = 64;
 /// What a sender gets when all is stored.
@@ -68,7 +68,7 @@ fn count(answer: &Answer) -> Result<u64> {
     Ok(value.context("no series")?.parse()?)
 }
 
-/// Settings with which requests wait for so long if nobody tells them better.
+/// Settings with which requests wait this long, unless the node fails them earlier.
 fn deadlines() -> Vec<(String, String)> {
     let keys = ["write.request_timeout", "read.timeout"];
     keys.map(|key| (key.to_owned(), format!("{}s", DEADLINE.as_secs())))
@@ -101,7 +101,7 @@ async fn a_lone_survivor_says_that_its_majority_is_gone() -> Result<()> {
         .skip(1)
         .try_for_each(|process| process.kill())?;
     let killed = Instant::now();
-    // Asked at once, while nobody can know yet: both wait for what is the matter, not for their deadline.
+    // These requests are sent before the node can know. Both must end when it notices, not at their deadline.
     let (query, written) = std::thread::scope(|scope| {
         let query = scope.spawn(|| (read(&survivor, "linearizable"), killed.elapsed()));
         let written = scope.spawn(|| (write(&survivor, 2), killed.elapsed()));
@@ -123,7 +123,7 @@ async fn a_lone_survivor_says_that_its_majority_is_gone() -> Result<()> {
         Ok(())
     })?;
     let unready = killed.elapsed();
-    // Known by now: nobody waits any more.
+    // The node knows by now, so requests fail at once.
     let mut slowest = Duration::ZERO;
     for _ in 0..10 {
         for ask in [read(&survivor, "linearizable"), write(&survivor, 3)] {
@@ -271,7 +271,7 @@ async fn a_node_whose_disk_hangs_hands_over_and_recovers() -> Result<()> {
 
     bed.disk_fault(victim.id, DiskFault::Hang)?;
     let hung = Instant::now();
-    // Something has to be written for a disk to be noticed; what is told meanwhile is a 2xx or a 503.
+    // A node notices its disk only when it writes. Meanwhile responses are 2xx or 503.
     wait::until("writes without the hung disk", HEAL, || {
         let answer = write(other, 2)?;
         ensure!(matches!(answer.status, STORED | 503), "{}", answer.status);
@@ -367,7 +367,7 @@ async fn a_clock_that_jumps_does_not_hide_what_is_stored() -> Result<()> {
             let written = client.write(batch(rounds)).await?;
             ensure!(
                 written.rejections.is_empty(),
-                "refused for good: {:?}",
+                "refused permanently: {:?}",
                 written.rejections
             );
             Ok(())

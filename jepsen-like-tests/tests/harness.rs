@@ -40,7 +40,7 @@ enum Fault {
     /// Returns a sample twice.
     Repeats,
     /// Lists a series that nobody wrote.
-    Haunted,
+    ListsUnknownSeries,
     /// Answers queries without the newest sample.
     Stale,
     /// Says of one commit that two leaders made it.
@@ -202,7 +202,7 @@ impl Query for Service {
     type RangeStream = Messages<RangeResponse>;
 
     async fn range(&self, _: Request<RangeRequest>) -> Result<Response<Self::RangeStream>, Status> {
-        Err(Status::unimplemented("nobody asks"))
+        Err(Status::unimplemented("the harness never calls this"))
     }
 
     async fn series(&self, _: Request<SeriesRequest>) -> Result<Response<SeriesResponse>, Status> {
@@ -214,7 +214,7 @@ impl Query for Service {
                 labels: proto(labels),
             })
             .collect();
-        if self.0.fault == Fault::Haunted {
+        if self.0.fault == Fault::ListsUnknownSeries {
             series.push(LabelSet {
                 labels: proto(&vec![("__name__".into(), "ghost".into())]),
             });
@@ -230,22 +230,22 @@ impl Query for Service {
         &self,
         _: Request<LabelNamesRequest>,
     ) -> Result<Response<LabelNamesResponse>, Status> {
-        Err(Status::unimplemented("nobody asks"))
+        Err(Status::unimplemented("the harness never calls this"))
     }
 
     async fn label_values(
         &self,
         _: Request<LabelValuesRequest>,
     ) -> Result<Response<LabelValuesResponse>, Status> {
-        Err(Status::unimplemented("nobody asks"))
+        Err(Status::unimplemented("the harness never calls this"))
     }
 
     async fn exemplars(&self, _: Request<ExemplarsRequest>) -> Result<Response<ExemplarsResponse>, Status> {
-        Err(Status::unimplemented("nobody asks"))
+        Err(Status::unimplemented("the harness never calls this"))
     }
 
     async fn metadata(&self, _: Request<MetadataRequest>) -> Result<Response<MetadataResponse>, Status> {
-        Err(Status::unimplemented("nobody asks"))
+        Err(Status::unimplemented("the harness never calls this"))
     }
 
     type ReadStream = Messages<ReadResponse>;
@@ -390,7 +390,7 @@ finds! {
     finds_a_changed_nan: OneNan => Violation::Altered { .. },
     finds_a_changed_zero: OneZero => Violation::Altered { .. },
     finds_a_sample_twice: Repeats => Violation::Repeated(_),
-    finds_a_series_of_nobody: Haunted => Violation::UnknownSeries(_),
+    finds_a_series_of_nobody: ListsUnknownSeries => Violation::UnknownSeries(_),
     finds_a_stale_read: Stale => Violation::Stale { .. },
     finds_two_leaders: SplitBrain => Violation::TwoTerms { .. } | Violation::LogWentBack { .. },
 }

@@ -19,8 +19,8 @@ use rand::rngs::StdRng;
 const KILLS: u64 = 3;
 /// Load. `QUORATE_TEST_RATE` sets another.
 const SAMPLES_PER_SECOND: u64 = 50_000;
-/// An outage that lasts so long is a failure. How long it takes is measured and said: about a second, where the machine
-/// does nothing else.
+/// An outage that lasts this long is a failure. The test prints the real time, which is about a second on an idle
+/// machine.
 const OUTAGE: Duration = Duration::from_secs(30);
 const HEAL: Duration = Duration::from_secs(120);
 
@@ -149,7 +149,7 @@ async fn kill_a_leader(cluster: &mut Cluster, recorder: &Recorder, rng: &mut Std
     await_leaders(cluster, HEAL).await.map(|_| ())
 }
 
-/// A random one of the nodes that lead, by its own word.
+/// A random node that leads a shard, by its own status.
 async fn a_leader(cluster: &Cluster, rng: &mut StdRng) -> Result<(u64, Vec<Orphan>)> {
     let nodes = cluster.nodes();
     let first = rng.random_range(0..nodes.len());

@@ -15,9 +15,9 @@ use quorate_jepsen_like_tests::{readback, turn, wait};
 use rustix::process::Signal;
 
 const HEAL: Duration = Duration::from_secs(90);
-/// The configured bound of an orderly shutdown is 20 s.
+/// The configured bound of a graceful shutdown is 20 s.
 const SHUTDOWN: Duration = Duration::from_secs(25);
-/// How long something is watched that must not happen.
+/// How long to observe that something does not happen.
 const WATCH: Duration = Duration::from_secs(5);
 
 fn directory() -> Result<tempfile::TempDir> {

@@ -83,7 +83,7 @@ async fn a_tenants_series_never_exceed_its_limit_and_others_are_free() -> Result
         anyhow::bail!("{} servers", servers.len())
     };
     let at_ms = now_ms();
-    // Some are there before anybody thinks of a limit.
+    // Some series exist before a limit is set.
     let early = write(&client(first, "acme")?, 0..500, at_ms).await?;
     ensure!(early.samples_stored == 500, "{early:?}");
     set(second, Some("acme"), "max_series", MAX_SERIES).await?;

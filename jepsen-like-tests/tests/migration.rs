@@ -40,7 +40,7 @@ fn value(series: u64, step: i64, rng: &mut StdRng) -> f64 {
     }
 }
 
-fn made_up(start_ms: i64) -> Samples {
+fn generated(start_ms: i64) -> Samples {
     let mut rng = seeded_rng("migration");
     let mut all = Samples::new();
     for series in 0..SERIES {
@@ -152,7 +152,7 @@ async fn a_prometheus_block_comes_in_and_goes_out_bit_for_bit() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let place = |name: &str| directory.path().join(name);
     let text = |path: &Path| path.display().to_string();
-    let samples = made_up(now_ms() - SPAN_MS - 3_600_000);
+    let samples = generated(now_ms() - SPAN_MS - 3_600_000);
     let count: usize = samples.values().map(BTreeMap::len).sum();
     std::fs::write(place("made-up.om"), openmetrics(&samples))?;
     create_blocks(&place("made-up.om"), &place("blocks"))?;

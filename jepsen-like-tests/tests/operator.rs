@@ -11,9 +11,9 @@ use quorate_jepsen_like_tests::turn;
 
 #[test]
 #[ignore = "long: make test-long"]
-fn mistakes_of_an_operator_harm_nothing_in_silence() -> Result<()> {
+fn no_mistake_of_an_operator_loses_data_unreported() -> Result<()> {
     if let Some(missing) = Bed::missing() {
-        skip("mistakes_of_an_operator_harm_nothing_in_silence", missing);
+        skip("no_mistake_of_an_operator_loses_data_unreported", missing);
         return Ok(());
     }
     let _turn = turn::take()?;

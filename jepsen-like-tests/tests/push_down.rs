@@ -1,5 +1,5 @@
-//! Five nodes and three copies: no node has every series. What a query comes to doesn't depend on where it is worked
-//! out, with all nodes up and with one killed; without a majority of some shards, only a partial answer is to be had.
+//! With five nodes and three copies, no node has every series. A query's result is the same with and without push-down,
+//! with all nodes up and with one killed. If some shards have no majority, only a partial result is available.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

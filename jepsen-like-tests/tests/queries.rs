@@ -1,4 +1,4 @@
-//! The same question gets the same answer at every node, over HTTP and gRPC, at every read level.
+//! The same query gets the same result at every node, over HTTP and gRPC, at every read level.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -184,7 +184,7 @@ fn host_series(metric: &str, host: i64) -> Series {
         .label("job", "node")
 }
 
-/// Answers that can be worked out by hand, so that agreement is not agreement on nonsense.
+/// Checks results that can be computed by hand, so that the nodes don't just agree on a wrong one.
 async fn known_answers(way: &Way<'_>, end_ms: i64) -> Result<()> {
     let last = (SCRAPES % 7) as f64 / 10.0;
     for (query, expected) in [
@@ -307,7 +307,7 @@ impl Way<'_> {
         Ok(answer.series.into_iter().map(columns).collect())
     }
 
-    /// The promise that was asked for was kept, and it is said by whom.
+    /// The response reports the requested read level, and the replicas that were read.
     fn check_report(&self, report: &ReadReport) -> Result<()> {
         ensure!(
             report.level == self.level.1,
@@ -463,7 +463,7 @@ async fn labels_agree(way: &Way<'_>, end_ms: i64) -> Result<()> {
     Ok(())
 }
 
-/// Mistakes in a query are the asker's, over both protocols.
+/// An invalid query is a client error, over both protocols.
 async fn errors_are_clear(node: &Node) -> Result<()> {
     let (http, client) = (Http::new(&node.http, Duration::from_secs(30)), client_of(node)?);
     for (query, says) in [

@@ -95,7 +95,7 @@ async fn every_slot_is_stored_once_while_nodes_die() -> Result<()> {
         "by rule, target and time: {broken:?}\n{}",
         cluster.logs()
     );
-    // Who names a number of targets measures, and has given the test its machine.
+    // A run with a given number of targets is a measurement on an idle machine, so no stall is excused.
     ensure!(
         excused == 0 || std::env::var_os("QUORATE_TEST_TARGETS").is_none(),
         "the cluster didn't keep up"

@@ -10,7 +10,7 @@ const HOSTS: usize = 2;
 /// Two hours.
 const SCRAPES: usize = 480;
 
-/// The values of a chunk each, without their timestamps, which the series of a host share.
+/// The values of each chunk, without their timestamps, which the series of a host share.
 pub(crate) fn chunks(c: &mut Criterion) {
     let mut columns: Vec<Vec<u64>> = Vec::new();
     for request in Requests::new(HOSTS).take(SCRAPES) {

@@ -1,4 +1,4 @@
-//! Log entries, and the way to the disk.
+//! Encoding log entries, and appending them to the disk.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::fleet::{Requests, decoded, entry_of_known};
 
 const HOSTS: usize = 20;
 
-/// Encoding, and reading from end to end with all checks.
+/// Encodes entries, and decodes them with all checks.
 pub(crate) fn entries(c: &mut Criterion) {
     let batch = decoded(&Requests::new(HOSTS).next().expect("a request"));
     let mut group = c.benchmark_group("entry");
@@ -23,7 +23,7 @@ pub(crate) fn entries(c: &mut Criterion) {
     group.bench_function("decode", |b| b.iter(|| describe_entry(&entry)));
 }
 
-/// A batch of one entry, written and synced. It is the disk that is measured.
+/// Writes and syncs a batch of one entry, which measures the disk.
 pub(crate) fn append(c: &mut Criterion) {
     let batch = decoded(&Requests::new(HOSTS).next().expect("a request"));
     let payload = entry_of_known(&batch);

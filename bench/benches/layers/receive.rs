@@ -1,4 +1,4 @@
-//! A request until it is parts for shards.
+//! Decoding a request, and splitting it into parts for shards.
 
 use std::time::Instant;
 
@@ -14,7 +14,7 @@ use crate::fleet::{Requests, TENANT, decoded};
 const HOSTS_PER_REQUEST: usize = 4;
 const SHARDS: u32 = 8;
 
-/// Snappy and protobuf, into a batch that is used again.
+/// Decodes Snappy and protobuf into a reused batch.
 pub(crate) fn decode(c: &mut Criterion) {
     // Distinct requests, so that branch predictors see a stream and not one message.
     let bodies: Vec<Vec<u8>> = Requests::new(HOSTS_PER_REQUEST)
@@ -38,7 +38,7 @@ pub(crate) fn decode(c: &mut Criterion) {
     });
 }
 
-/// Look-up of each series, and parts for all shards.
+/// Looks up each series, and builds the parts for all shards.
 pub(crate) fn place(c: &mut Criterion) {
     let batch = Requests::new(HOSTS_PER_REQUEST)
         .next()
@@ -59,7 +59,7 @@ pub(crate) fn place(c: &mut Criterion) {
     };
     let mut group = c.benchmark_group("request");
     group.throughput(Throughput::Elements(batch.samples() as u64));
-    // No shard is here that could know them, so that they stay new.
+    // No shard assigns ids here, so the series stay new.
     group.bench_function("place new series", |b| b.iter(|| placer.place(&batch)));
     let mut keys: Vec<(u32, u128, u32)> = placer
         .place(&batch)

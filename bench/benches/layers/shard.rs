@@ -1,4 +1,4 @@
-//! A shard: entries into its head, its head to disk, and its index.
+//! A shard: applying entries to its head, flushing the head, and searching its index.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ impl Shards {
     }
 }
 
-/// Applies entries behind those that the shard has.
+/// Applies entries after those that the shard has.
 fn apply_all(shard: &Shard, entries: &[Bytes]) {
     let from = shard.applied().map_or(0, |position| position.index + 1);
     for (index, entry) in (from..).zip(entries) {
@@ -65,7 +65,7 @@ fn apply_all(shard: &Shard, entries: &[Bytes]) {
     }
 }
 
-/// The first brings the labels.
+/// The first entry carries the labels.
 fn entries() -> Vec<Bytes> {
     let batches = Requests::new(HOSTS)
         .take(SCRAPES)
@@ -77,7 +77,7 @@ fn entries() -> Vec<Bytes> {
     batches.enumerate().map(entry).collect()
 }
 
-/// Series that are new, and samples of known ones.
+/// Applies new series, and samples of known ones.
 pub(crate) fn apply(c: &mut Criterion) {
     let (shards, entries) = (Shards::new(), entries());
     let series = shards.with(&entries[..1]).stats().series;
@@ -101,7 +101,7 @@ pub(crate) fn apply(c: &mut Criterion) {
     });
 }
 
-/// Half an hour of samples, from the head to slabs.
+/// Flushes half an hour of samples from the head to slabs.
 pub(crate) fn flush(c: &mut Criterion) {
     let (shards, entries) = (Shards::new(), entries());
     let samples = shards.with(&entries).stats().head_samples;
@@ -120,7 +120,7 @@ pub(crate) fn flush(c: &mut Criterion) {
     });
 }
 
-/// Which series matchers mean, of 100,000; only the name of each is taken along.
+/// Selects among 100,000 series by matchers, and reads only the name of each.
 pub(crate) fn look_up(c: &mut Criterion) {
     let batch = decoded(&Requests::new(HOSTS_OF_INDEX).next().expect("a request"));
     let shards = Shards::new();
@@ -132,7 +132,7 @@ pub(crate) fn look_up(c: &mut Criterion) {
         labels: Some(&name),
         count_only: false,
     };
-    // As a dashboard sends what was selected: the dots are any character.
+    // A dashboard sends the selected values like this, with dots that match any character.
     let selected: Vec<String> = (0..30_000)
         .map(|host| format!("node-{host:05}.eu-central.example.com:9100"))
         .collect();

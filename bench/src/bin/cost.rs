@@ -11,11 +11,11 @@ use quorate_bench::servers::{DataArgs, Product, Running, measure_each};
 use quorate_bench::{measure, table};
 use serde::Serialize;
 
-/// For how long requests are sent at half of what a server took.
+/// How long requests are sent at half of a server's highest rate.
 const AT_HALF: Duration = Duration::from_secs(10);
-/// Scrapes that this takes at most.
+/// The most scrapes that are sent at half of the rate.
 const AT_HALF_SCRAPES: u32 = 60;
-/// For how long nothing is asked of a server, after some time to calm down, to see what it uses then.
+/// How long a server that has settled gets no requests, to measure its idle CPU time.
 const IDLE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(10));
 
 /// What is sent.
@@ -43,10 +43,10 @@ struct Args {
         default_value = "steady,stamps,many,churn"
     )]
     loads: Vec<Kind>,
-    /// Active series, instead of what the load says.
+    /// Active series, instead of the load's default.
     #[arg(long)]
     series: Option<usize>,
-    /// Samples of each series, instead of what the load says.
+    /// Samples of each series, instead of the load's default.
     #[arg(long)]
     scrapes: Option<u32>,
     /// Samples of a request.
@@ -66,7 +66,7 @@ struct Args {
     /// How often each load is run. Ratios of medians follow.
     #[arg(long, default_value_t = 1)]
     runs: usize,
-    /// Measure neither idle servers nor half of the speed.
+    /// Skip the measurements of idle servers and at half of the rate.
     #[arg(long)]
     quick: bool,
     #[command(flatten)]
@@ -99,12 +99,12 @@ struct Cost {
     samples_per_second: f64,
     p50_ms: f64,
     p99_ms: f64,
-    /// Of requests sent at half of `samples_per_second`.
+    /// The 99th percentile of the latency at half of `samples_per_second`.
     p99_at_half_ms: Option<f64>,
     peak_memory_bytes: u64,
     /// Resident memory of a process at the end, less that of an empty one, for each active series.
     memory_bytes_per_series: f64,
-    /// What a copy of a sample had the disk write, logs included.
+    /// Bytes written to disk for each copy of a sample, logs included.
     written_bytes_per_sample: f64,
     disk_bytes: u64,
     wire_bytes_per_sample: f64,
@@ -234,14 +234,14 @@ fn measure_product(product: Product, load: LoadOptions, args: &Args) -> Result<C
             / processes
             / load.series as f64,
         written_bytes_per_sample: written as f64 / acked / f64::from(product.copies()),
-        // After an orderly end, when nothing waits in memory for its way to the disk.
+        // Measured after a graceful shutdown, when nothing is left to flush.
         disk_bytes: measure::disk_bytes(&data),
         wire_bytes_per_sample: sent.sent_bytes as f64 / acked,
         idle_percent: idle_s.map(|idle_s| idle_s / IDLE.1.as_secs_f64() / processes * 100.0),
     })
 }
 
-/// The scrapes that follow those of `load`, at half of the speed at which the server took these.
+/// Sends the scrapes that follow those of `load`, at half of the rate that the server reached for those.
 fn at_half(load: &LoadOptions, sent: &Sent) -> LoadOptions {
     let rate = sent.acked as f64 / sent.wall.as_secs_f64() / 2.0;
     let scrapes = (rate * AT_HALF.as_secs_f64() / load.series as f64).ceil();

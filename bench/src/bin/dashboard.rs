@@ -1,5 +1,5 @@
-//! How long the panels of a dashboard over a day take, and how much memory each asks for; and how long it takes to refresh
-//! them a step later, with and without answers that the server has kept.
+//! The latency and memory of a dashboard's panels over a day, and the time to refresh them a step later, with and
+//! without the query cache.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
@@ -13,14 +13,14 @@ use quorate_bench::servers::{DataArgs, Product, Running, ask, measure_each};
 use quorate_bench::{measure, table};
 use serde::Serialize;
 
-/// Servers take samples that lie this far ahead.
+/// Servers accept samples this far in the future.
 const AHEAD_S: i64 = 600;
 /// Scrapes of a request while the past is loaded.
 const SCRAPES_PER_REQUEST: u32 = 240;
-/// Requests that browsers have under way to one server.
+/// How many concurrent requests a browser sends to one server.
 const AT_A_TIME: usize = 6;
 
-/// Panels of one host, `$host` stands for it, and of the fleet.
+/// Panels of the fleet, and of one host, which `$host` stands for.
 const PANELS: [(&str, &str); 30] = [
     (
         "CPU by mode",
@@ -135,19 +135,19 @@ struct Args {
     /// Series, 500 for each host. 96,000 are loaded in about ten minutes and take 4 GB of memory.
     #[arg(long, default_value_t = 24_000)]
     series: usize,
-    /// How much time there is, and is shown.
+    /// Hours of samples that are loaded and shown.
     #[arg(long, default_value_t = 24)]
     hours: u32,
-    /// Distance of the scrapes, seconds.
+    /// The scrape interval, in seconds.
     #[arg(long, default_value_t = 15)]
     interval: u32,
-    /// Distance of the points shown, seconds.
+    /// The query step, in seconds.
     #[arg(long, default_value_t = 60)]
     step: u32,
-    /// How often a panel is asked for, after once to warm up.
+    /// How often each panel is queried, after one query to warm up.
     #[arg(long, default_value_t = 20)]
     times: usize,
-    /// How often the dashboard is refreshed, a step later each time: both ways.
+    /// How often the dashboard is refreshed, a step later each time, with and without the cache.
     #[arg(long, default_value_t = 8)]
     refreshes: u32,
     /// What to measure, in this order.
@@ -172,10 +172,10 @@ struct Run {
 struct Timing {
     product: &'static str,
     load_s: f64,
-    /// Of each panel in order, milliseconds.
+    /// The median latency of each panel, in milliseconds.
     p50_ms: Vec<f64>,
     p95_ms: Vec<f64>,
-    /// The most that the evaluation of each panel held, as far as the server says.
+    /// The peak memory of each panel's evaluation, if the server reports it.
     peak_memory_bytes: Vec<Option<u64>>,
     /// All panels at once, as browsers ask for them.
     dashboard_ms: f64,
@@ -183,7 +183,7 @@ struct Timing {
     refresh_ms: f64,
     /// The same if nothing may come from a cache.
     refresh_uncached_ms: f64,
-    /// The most memory of the server that answers, with all that it stores.
+    /// The peak memory of the queried server, including its stored data.
     server_memory_bytes: u64,
 }
 
@@ -278,7 +278,7 @@ fn load(running: &Running, args: &Args, end_s: i64) -> Result<()> {
     running.await_samples(&load)
 }
 
-/// What the server answers for a panel, maybe by what it has kept.
+/// Queries a panel. The result may come from the query cache.
 fn ask_panel(target: &str, query: &str, args: &Args, end_s: i64, cached: bool) -> Result<String> {
     let query = query.replace("$host", &fleet::names(0).1);
     let start_s = end_s - i64::from(args.hours) * 3_600;
@@ -293,7 +293,7 @@ fn ask_panel(target: &str, query: &str, args: &Args, end_s: i64, cached: bool) -
     ask(target, "query_range", &parameters)
 }
 
-/// What the server says that the evaluation held.
+/// The peak memory of the evaluation, as the server reports it.
 fn peak_of(answer: &str) -> Result<Option<u64>> {
     let json: serde_json::Value = serde_json::from_str(answer)?;
     Ok(json["data"]["stats"]["samples"]["peakMemoryBytes"].as_u64())
@@ -317,13 +317,13 @@ fn ask_all(target: &str, args: &Args, end_s: i64) -> Result<f64> {
     Ok(began.elapsed().as_secs_f64() * 1e3)
 }
 
-/// How long all panels take, one after another, each time that some scrapes have come and the range has moved on by a step: the
-/// medians with what the server has kept, and without, milliseconds.
+/// Queries all panels in sequence, each time that new scrapes have moved the range by a step. Returns the median time
+/// with and without the query cache, in milliseconds.
 fn refresh(running: &Running, args: &Args, mut end_s: i64) -> Result<(f64, f64)> {
     let target = running.targets.first().context("no target")?;
     let scrapes_each = (args.step / args.interval).max(1);
     let (mut cached_ms, mut uncached_ms) = (Vec::new(), Vec::new());
-    // The first one has nothing to go by.
+    // The first round finds an empty cache.
     for refresh in 0..=args.refreshes {
         for cached in [false, true] {
             let began = Instant::now();

@@ -1,4 +1,4 @@
-//! Asks random queries of a cluster and of a real Prometheus, and prints what they answer differently.
+//! Sends random queries to a cluster and to a real Prometheus, and prints the results that differ.
 
 use anyhow::{Result, ensure};
 use clap::Parser;
@@ -11,13 +11,13 @@ struct Args {
     /// How many queries.
     #[arg(long, default_value_t = 10_000)]
     queries: u64,
-    /// What data and queries follow from.
+    /// The seed of data and queries.
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Differences printed in full.
     #[arg(long, default_value_t = 50)]
     show: usize,
-    /// Let the servers run until Enter is pressed, to ask them more.
+    /// Keep the servers running until Enter is pressed, for further queries.
     #[arg(long)]
     hold: bool,
     #[command(flatten)]

@@ -13,9 +13,9 @@ use quorate_bench::webhook::{Webhook, instance_number};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-/// Prometheus posts at most so many in a request.
+/// Prometheus posts at most this many alerts in a request.
 const ALERTS_PER_REQUEST: usize = 256;
-const PATIENCE: Duration = Duration::from_secs(300);
+const WAIT_LIMIT: Duration = Duration::from_secs(300);
 const PATH: &str = "/hook";
 const NAMES: [&str; 7] = [
     "KubePodCrashLooping",
@@ -64,7 +64,7 @@ struct Cost {
 fn main() -> Result<()> {
     let args = Args::parse();
     ensure!(args.alerts > 0 && args.flushes > 0, "nothing to do");
-    // Alertmanager comes first and says which alerts are to be expected.
+    // Alertmanager runs first, and determines which alerts to expect.
     let theirs = measure(Product::Alertmanager, &args, None)?;
     let ours = measure(Product::QuorateAlone, &args, Some(&theirs.notified))?;
     let head = [
@@ -107,7 +107,7 @@ fn measure(product: Product, args: &Args, expected: Option<&BTreeSet<u64>>) -> R
     let mut target = running.targets.first().context("no target")?.clone();
     if product != Product::Alertmanager {
         let tenant = Tenant::new("bench", running.targets.clone());
-        until(PATIENCE, || tenant.configure_notifications(&config))?;
+        until(WAIT_LIMIT, || tenant.configure_notifications(&config))?;
         target.push_str("/alertmanager");
     }
     let api = Tenant::new("bench", vec![target]);
@@ -187,7 +187,7 @@ fn list_active(api: &Tenant, posted: u64) -> Result<BTreeSet<u64>> {
 }
 
 fn await_flush(webhook: &Webhook, active: &BTreeSet<u64>, flush: u32) -> Result<()> {
-    until(PATIENCE, || {
+    until(WAIT_LIMIT, || {
         let late = webhook.notified(PATH, |all| {
             active
                 .iter()

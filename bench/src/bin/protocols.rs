@@ -17,7 +17,7 @@ const INTERVAL_S: u64 = 10;
 /// 5,000 samples.
 const HOSTS_PER_REQUEST: u64 = 10;
 const OTLP_PATH: &str = "/opentelemetry/v1/metrics";
-const PATIENCE: Duration = Duration::from_secs(120);
+const WAIT_LIMIT: Duration = Duration::from_secs(120);
 
 /// Measure the CPU time of a sample by protocol. Series are registered before the clock starts.
 #[derive(Debug, Parser)]
@@ -37,7 +37,7 @@ struct Args {
     history: HistoryArgs,
 }
 
-/// Of the history. CPU times are in nanoseconds a sample.
+/// A line of the history. CPU times are in nanoseconds per sample.
 #[derive(Debug, Serialize)]
 struct Row {
     protocol: Protocol,
@@ -89,7 +89,7 @@ fn measure(args: &Args, product: Product, protocol: Protocol) -> Result<Option<f
         (Protocol::Graphite, _) => running
             .targets
             .iter()
-            .map(|http| until(PATIENCE, || graphite_address(http)))
+            .map(|http| until(WAIT_LIMIT, || graphite_address(http)))
             .collect::<Result<_>>()?,
         (Protocol::Otlp, _) if post(&ureq::agent(), &running.targets[0], protocol, &[]).is_err() => {
             return Ok(None);
@@ -172,7 +172,7 @@ impl Load<'_> {
             let body = self.protocol.body(hosts, self.start_s + round * INTERVAL_S)?;
             match &mut stream {
                 Some(stream) => stream.write_all(&body)?,
-                None => until(PATIENCE, || post(&agent, target, self.protocol, &body))?,
+                None => until(WAIT_LIMIT, || post(&agent, target, self.protocol, &body))?,
             }
         }
         Ok(())
@@ -185,8 +185,8 @@ impl Load<'_> {
             (rounds + 1) * INTERVAL_S
         );
         let expected = (self.senders * HOSTS_PER_REQUEST * rounds) as f64;
-        until(PATIENCE, || {
-            // Seldom, since asking costs CPU time too.
+        until(WAIT_LIMIT, || {
+            // Poll seldom, because queries cost CPU time too.
             std::thread::sleep(Duration::from_millis(500));
             let found = self
                 .running

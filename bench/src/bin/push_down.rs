@@ -9,12 +9,12 @@ use quorate_bench::load::LoadOptions;
 use quorate_bench::servers::{DataArgs, Product, Running, ask};
 use quorate_bench::table;
 
-/// Between scrapes, seconds.
+/// The scrape interval, in seconds.
 const INTERVAL_S: i64 = 15;
 /// Counts the bytes that nodes sent each other for queries.
 const RECEIVED: &str = "quorate_read_received_bytes_total";
 
-/// A query, and whether it is asked of every minute of the hour or of the end alone.
+/// Each query, and whether it is a range query over the hour or an instant query.
 const QUERIES: [(&str, bool, &str); 8] = [
     (
         "sum of rates of one metric",
@@ -56,14 +56,14 @@ struct Args {
     /// Series, each with an hour of samples, 15 s apart.
     #[arg(long, default_value_t = 20_000)]
     series: usize,
-    /// How often each node is asked a query, after once to warm up.
+    /// How often a query runs on each node, after one run to warm up.
     #[arg(long, default_value_t = 3)]
     times: usize,
     #[command(flatten)]
     data: DataArgs,
 }
 
-/// What one way to ask takes: medians, and means for each query.
+/// The cost with or without push-down: medians, and means per query.
 struct Cost {
     median_ms: f64,
     cpu_ms: f64,
@@ -99,7 +99,7 @@ fn main() -> Result<()> {
     running.stop()
 }
 
-/// Asks each node in turn.
+/// Queries each node in turn.
 fn measure(
     running: &Running,
     times: usize,

@@ -1,4 +1,4 @@
-//! How long queries take: the same ones over the same hour of samples, asked of each product by itself.
+//! Query latency: the same queries over the same hour of samples, on one product at a time.
 
 use std::path::Path;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
@@ -13,10 +13,10 @@ use quorate_bench::servers::{DataArgs, Product, Running, ask, measure_each};
 use quorate_bench::table;
 use serde::Serialize;
 
-/// Between scrapes, and between the steps of a range.
+/// The scrape interval, which is also the step of range queries.
 const INTERVAL_S: i64 = 15;
 
-/// A query, and whether it is asked of every step or of the end alone.
+/// Each query, and whether it is a range query or an instant query.
 const QUERIES: [(&str, bool, &str); 9] = [
     (
         "one series, raw",
@@ -63,7 +63,7 @@ struct Args {
     /// Series, each with an hour of samples, 15 s apart.
     #[arg(long, default_value_t = 48_000)]
     series: usize,
-    /// How often a query is asked, after once to warm up. Some take a millisecond, of which a few say little.
+    /// How often a query runs, after one run to warm up. Queries of a millisecond need many runs.
     #[arg(long, default_value_t = 25)]
     times: usize,
     /// What to measure, in this order.
@@ -90,7 +90,7 @@ struct Run {
 #[derive(Debug, Serialize)]
 struct Timing {
     product: &'static str,
-    /// Of each query in order, milliseconds.
+    /// The median latency of each query, in milliseconds.
     median_ms: Vec<f64>,
     /// User and system time of all server processes for each query.
     cpu_ms: Vec<f64>,
@@ -129,7 +129,7 @@ fn measure_product(product: Product, args: &Args, end_s: i64) -> Result<Timing> 
                     ("start", &start),
                     ("end", &end),
                     ("step", &step),
-                    // The same is asked again and again: servers are to work it out.
+                    // The same query is repeated, so caches must be off.
                     ("nocache", "1"),
                 ],
             ),
@@ -181,7 +181,7 @@ fn load(product: Product, series: usize, end_s: i64, directory: &Path) -> Result
     Ok(running)
 }
 
-/// Medians beside one another, those of the first with their ratio to the best of the others.
+/// Prints the medians side by side, and the ratio of the first product to the best of the others.
 fn show(results: &[Timing]) -> String {
     let mut head = vec!["median ms (CPU ms)".to_owned()];
     head.extend(results.iter().map(|timing| timing.product.to_owned()));

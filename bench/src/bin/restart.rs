@@ -35,7 +35,7 @@ struct Args {
 struct Run {
     series: usize,
     samples: u64,
-    /// Entries of all groups, of one node.
+    /// The size of one node's log, with the entries of all groups.
     log_bytes: f64,
     /// From the kill of one node until it is ready.
     one_ready_s: f64,

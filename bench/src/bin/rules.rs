@@ -12,10 +12,10 @@ use quorate_bench::table;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-/// Of scrapes and of rules.
+/// The interval of scrapes and of rule evaluations.
 const INTERVAL: Duration = Duration::from_secs(15);
 const INTERVAL_MS: i64 = INTERVAL.as_millis() as i64;
-/// Scrapes before there are rules: as far as these look back.
+/// Scrapes before the rules are applied, enough to fill their ranges.
 const HISTORY: u32 = 20;
 
 /// The rules of a group. Each group has its own `NUMBER`, and looks at one `HOST` and its `CLUSTER`.
@@ -88,10 +88,10 @@ struct Args {
 #[derive(Debug, Serialize)]
 struct Cost {
     product: &'static str,
-    /// Of all its processes, with the scrapes.
+    /// Cores that all its processes used, ingestion included.
     cores: f64,
     cores_without_rules: f64,
-    /// Below the number of rules, it doesn't keep up.
+    /// Evaluations per interval. Fewer than there are rules means that the server falls behind.
     rules_per_interval: f64,
     alerts: f64,
 }

@@ -1,4 +1,4 @@
-//! Whether two servers' answers say the same.
+//! Comparing the query results of two servers.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ const TOLERANCE: f64 = 1e-9;
 /// What a server answered.
 #[derive(Debug)]
 pub(super) enum Answer {
-    /// It can't be evaluated: type of error, and the text.
+    /// The query failed, with this error type and message.
     Refused(String, String),
     /// Values by label set, as JSON has it, and time; a scalar has no labels.
     Values(BTreeMap<String, BTreeMap<i64, f64>>),
@@ -46,7 +46,8 @@ impl Answer {
         Ok(Answer::Values(values))
     }
 
-    /// The values alone, by time, sorted: what is left to compare where ties decide who is in.
+    /// The sorted values at each time, without labels. Only these can be compared when ties decide which series are
+    /// selected.
     fn values_by_time(&self) -> BTreeMap<i64, Vec<f64>> {
         let mut by_time: BTreeMap<i64, Vec<f64>> = BTreeMap::new();
         if let Answer::Values(values) = self {

@@ -1,4 +1,4 @@
-//! What the queries are asked of: an hour of a few dozen series with all that makes series hard.
+//! The data for the queries: an hour of a few dozen series, with gaps, resets and stale markers.
 
 use anyhow::{Context as _, Result};
 

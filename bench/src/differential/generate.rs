@@ -93,9 +93,9 @@ const COMPARISONS: [&str; 6] = ["==", "!=", ">", "<", ">=", "<="];
 #[derive(Debug)]
 pub(super) struct Generator {
     random: Random,
-    /// How many units were taken.
+    /// How many units have been used.
     units: usize,
-    /// A time that is asked about, seconds since the Unix epoch.
+    /// A time within the queried range, in seconds since the Unix epoch.
     at_s: i64,
 }
 
@@ -128,7 +128,8 @@ impl Generator {
         self.random.pick::<&'static str>(from)
     }
 
-    /// Another one each time: averages of multiples may lie in the middle.
+    /// Returns another unit each time, because an average of rounded values may lie halfway between two multiples of
+    /// their unit.
     fn unit(&mut self) -> &'static str {
         self.units += 1;
         UNITS[self.units % UNITS.len()]
@@ -227,7 +228,7 @@ impl Generator {
         self.moved(out)
     }
 
-    /// With an offset or another time, now and then.
+    /// Sometimes adds an `offset` or an `@` modifier.
     fn moved(&mut self, mut out: String) -> String {
         if self.random.percent(10) {
             let at_s = self.at_s;
@@ -244,7 +245,7 @@ impl Generator {
         out
     }
 
-    /// What counters are asked.
+    /// A function of a counter.
     fn counted(&mut self) -> String {
         let function = self.pick(&["rate", "increase", "irate", "rate", "resets", "changes"]);
         let range = self.pick(&RANGES);

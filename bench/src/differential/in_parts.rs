@@ -11,12 +11,12 @@ use super::data;
 use super::generate::Generator;
 use crate::random::Random;
 
-/// Queries that are asked, if `QUORATE_TEST_QUERIES` says nothing else.
+/// The number of queries, unless `QUORATE_TEST_QUERIES` sets another.
 const QUERIES: u64 = 4_000;
 /// Queries of one seed, and of one set of series.
 const QUERIES_PER_SEED: u64 = 500;
 const PLACES: usize = 5;
-/// Between results, compared with the larger one or with 1: sums are added up in another order.
+/// The difference that results may have, relative to the larger one or to 1, because sums are added in another order.
 const TOLERANCE: f64 = 1e-12;
 
 /// Native histograms, with a number among them now and then, labelled as `temperature` is.

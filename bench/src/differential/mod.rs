@@ -1,4 +1,4 @@
-//! The same random queries over the same random data, asked of a cluster and of a real Prometheus.
+//! Sends the same random queries over the same random data to a cluster and to a real Prometheus.
 
 mod compare;
 mod data;
@@ -24,11 +24,11 @@ const VISIBLE: Duration = Duration::from_secs(60);
 pub struct Report {
     /// Queries asked.
     pub queries: u64,
-    /// Those that both servers refused.
+    /// Queries that both servers refused.
     pub refused: u64,
-    /// Those that both answered with nothing.
+    /// Queries that both answered with an empty result.
     pub empty: u64,
-    /// Those that were answered differently.
+    /// Queries whose results differ.
     pub differences: Vec<Difference>,
 }
 
@@ -43,7 +43,7 @@ pub struct Difference {
     pub what: String,
 }
 
-/// Starts both servers below `directory` and asks them `queries` queries of a seed. At the end `look` gets the
+/// Starts both servers below `directory` and sends them `queries` queries of a seed. At the end, `look` gets the
 /// addresses of both, which still run.
 pub fn run(seed: u64, queries: u64, directory: &Path, look: impl FnOnce(&str, &str)) -> Result<Report> {
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() as i64;

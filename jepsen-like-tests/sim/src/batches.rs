@@ -21,7 +21,7 @@ const FAMILIES: u64 = 7;
 /// Where the timestamps of a part lie.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Times {
-    /// Behind all before.
+    /// After all earlier ones.
     InOrder,
     /// A little in the past.
     Late,
@@ -31,19 +31,19 @@ enum Times {
     Taken,
 }
 
-/// Makes up the batches of one client.
+/// Generates the batches of one client.
 pub struct Batches {
     random: Random,
-    /// What deltas follow from, in the third of all runs that has them.
+    /// The random numbers for deltas, which a third of all runs have.
     deltas: Option<Random>,
-    /// What decides whether a part is a backfill.
+    /// The random numbers that decide whether a part is a backfill.
     backfills: Random,
     client: u64,
     /// Series that there are at first.
     series: u32,
-    /// Milliseconds of the clocks in one of the run's.
+    /// Milliseconds on the nodes' clocks per millisecond of virtual time.
     pace: i64,
-    /// Ids that outcomes gave, both ways.
+    /// The ids that outcomes have assigned, in both directions.
     ids: BTreeMap<Series, u64>,
     by_id: BTreeMap<u64, Series>,
     sent: VecDeque<Vec<Part>>,
@@ -55,7 +55,7 @@ pub struct Batches {
 }
 
 impl Batches {
-    /// Those of a client that has written nothing yet.
+    /// The batches of a client that has written nothing yet.
     pub fn new(plan: &Plan, client: u64) -> Self {
         Self {
             random: Random::new(plan.seed).fork("batches", client),
@@ -103,7 +103,7 @@ impl Batches {
         all
     }
 
-    /// Takes in what came of a batch.
+    /// Records the outcome of a batch.
     pub fn learn(&mut self, parts: &[Part], outcomes: &[Expected], samples: &[(Series, i64, Value)]) {
         for (part, outcome) in parts.iter().zip(outcomes) {
             for (series, id) in part.series.iter().zip(outcome.new_ids()) {
@@ -232,7 +232,7 @@ impl Batches {
         }
     }
 
-    /// Milliseconds of the clocks, up to so many of the run's.
+    /// A random span on the nodes' clocks, up to this many milliseconds of virtual time.
     fn within(&mut self, ms: u64) -> i64 {
         self.random.below(ms) as i64 * self.pace
     }

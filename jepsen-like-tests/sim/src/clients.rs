@@ -1,4 +1,4 @@
-//! Clients: they write what [`Batches`] makes up, also to several nodes at once, and read; operators order.
+//! Clients write what [`Batches`] generates, also to several nodes at once, and read. Operators send commands.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::runtime::NodeRuntime as R;
 use crate::world::World;
 use crate::world::node::{self, Query, Running, WriteAnswer};
 
-/// How long a node may take over a request.
+/// How long a node may take for a request.
 const NODE_LIMIT: Duration = Duration::from_millis(1_000);
 /// How long a client waits for an answer.
 const CALL_LIMIT: Duration = Duration::from_millis(1_300);
@@ -27,7 +27,7 @@ const TRY_LIMIT: Duration = Duration::from_secs(6);
 /// How long a healed node may take until it answers a linearizable read.
 const SERVE_LIMIT: Duration = Duration::from_secs(10);
 
-/// A client at work.
+/// A running client.
 pub struct Worker {
     world: Arc<World>,
     client: Client,
@@ -36,8 +36,8 @@ pub struct Worker {
     requests: u64,
     target: Place,
     /// How long it waits for an answer.
-    patience: Duration,
-    /// Whether it sometimes lets a write be whose outcome it doesn't know.
+    wait_limit: Duration,
+    /// Whether it sometimes abandons a write whose outcome is unknown.
     gives_up: bool,
 }
 
@@ -53,12 +53,12 @@ impl Worker {
             batches,
             requests: 0,
             target: 1,
-            patience: CALL_LIMIT,
+            wait_limit: CALL_LIMIT,
             gives_up: true,
         }
     }
 
-    /// Works until then.
+    /// Sends requests until that time.
     pub async fn work(mut self, until: Duration) {
         while R::now() < until {
             let pause = self.random.between(1, self.client.pause.as_millis() as u64);
@@ -76,25 +76,25 @@ impl Worker {
         }
     }
 
-    /// Asks again soon when no answer comes.
+    /// Makes it retry soon when no response comes.
     pub fn impatient(mut self) -> Self {
-        self.patience = Duration::from_millis(120);
+        self.wait_limit = Duration::from_millis(120);
         self
     }
 
-    /// Writes at this node and no other, until then.
+    /// Writes only to this node, until that time.
     pub async fn write_at(mut self, node: Place, until: Duration) {
         while R::now() < until {
             self.target = node;
             R::sleep(self.client.pause).await;
             let order = self.order();
-            // One try: whoever isn't the leader yet may be it the next time.
+            // One attempt is enough: a node that is not the leader yet may be at the next write.
             let once = R::now() + Duration::from_nanos(1);
             self.write_until(order, once).await;
         }
     }
 
-    /// Reads at this node, until then, always linearizable.
+    /// Makes linearizable reads at this node, until that time.
     pub async fn read_at(mut self, node: Place, until: Duration) {
         while R::now() < until {
             R::sleep(self.client.pause).await;
@@ -141,7 +141,7 @@ impl Worker {
         self.write_until(order, R::now() + TRY_LIMIT).await
     }
 
-    /// Sends an order until it is acknowledged or time is up; says whether it was.
+    /// Sends a command until it is acknowledged or time is up, and returns whether it was.
     async fn write_until(&mut self, order: Order, until: Duration) -> bool {
         self.requests += 1;
         let name = format!("client {} write {}", self.client.number, self.requests);
@@ -153,7 +153,7 @@ impl Worker {
         }
         while R::now() < until {
             let (world, asked, node) = (self.world.clone(), order.clone(), self.target);
-            let answer = call(&self.world, node, self.patience, move |running| {
+            let answer = call(&self.world, node, self.wait_limit, move |running| {
                 node::write(world, node, running.group.clone(), asked, NODE_LIMIT)
             })
             .await;
@@ -193,7 +193,7 @@ impl Worker {
         false
     }
 
-    /// Somebody else sends the same at the same time, and never looks at the answer.
+    /// Sends the same command from a second task, which ignores the response.
     fn send_aside(&mut self, order: Order) {
         let (world, node) = (self.world.clone(), self.random.between(1, self.world.plan.nodes));
         self.world.spawn(async move {
@@ -235,7 +235,7 @@ impl Worker {
         );
         let (acked, shown) = self.world.observer().floor();
         let (world, asked) = (self.world.clone(), query.clone());
-        let answer = call(&self.world, node, self.patience, move |running| {
+        let answer = call(&self.world, node, self.wait_limit, move |running| {
             node::read(
                 world,
                 running.group.clone(),
@@ -281,7 +281,7 @@ impl Worker {
 async fn call<T, F>(
     world: &Arc<World>,
     node: Place,
-    patience: Duration,
+    wait_limit: Duration,
     ask: impl FnOnce(&Running) -> F + Send,
 ) -> Option<T>
 where
@@ -306,5 +306,5 @@ where
         Some(answer)
     };
     // Boxed so that it can be sent: what `ask` borrows ends before the first wait.
-    R::timeout(patience, Box::pin(calling)).await.ok().flatten()
+    R::timeout(wait_limit, Box::pin(calling)).await.ok().flatten()
 }

@@ -1,4 +1,4 @@
-//! What entries of the log carry, as it was meant, and its bytes.
+//! The content of log entries, and its encoding.
 
 use std::collections::BTreeMap;
 
@@ -36,14 +36,14 @@ pub struct Part {
     pub deltas: Vec<([Named; 2], i64, u32)>,
     /// Series, timestamp, and the number that is both value and trace.
     pub exemplars: Vec<(Named, i64, u32)>,
-    /// Metric families, by number, with the revision of what is said of them.
+    /// Metric families, by number, with the revision of their metadata.
     pub families: Vec<(u32, u32)>,
 }
 
 /// Samples to be deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Erasure {
-    /// Of which series.
+    /// The series.
     pub selector: Selector,
     /// The first timestamp.
     pub start_ms: i64,
@@ -52,7 +52,7 @@ pub struct Erasure {
 }
 
 impl Erasure {
-    /// Whether it means a sample.
+    /// Whether it deletes a sample.
     pub fn takes(&self, series: Series, t: i64) -> bool {
         (self.start_ms..=self.end_ms).contains(&t) && self.selector.takes(series)
     }
@@ -80,7 +80,7 @@ pub enum Order {
 pub struct Content {
     /// The leader's clock.
     pub now_ms: i64,
-    /// What it says.
+    /// Its command.
     pub order: Order,
 }
 
@@ -168,7 +168,7 @@ pub fn family_name(family: u32) -> String {
     format!("metric_{family}")
 }
 
-/// What a revision says of its family.
+/// The metadata of a revision.
 pub fn metadata(revision: u32) -> Metadata {
     Metadata {
         kind: MetricType::ALL[revision as usize % MetricType::ALL.len()],

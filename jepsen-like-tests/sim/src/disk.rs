@@ -31,10 +31,10 @@ pub type Db = DBWithThreadMode<MultiThreaded>;
 
 /// How the disk misbehaves now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct DiskMood {
-    /// A sync takes at least so long.
+pub struct DiskBehaviour {
+    /// The shortest time that a sync takes.
     pub sync_min: Duration,
-    /// And at most so long.
+    /// The longest time that a sync takes.
     pub sync_max: Duration,
     /// The next sync fails, and what it should have synced is lost from the page cache.
     pub fail_next_sync: bool,
@@ -58,7 +58,7 @@ pub struct Disk {
 struct DiskState {
     /// Number of the directory in use.
     image: u64,
-    mood: DiskMood,
+    behaviour: DiskBehaviour,
     random: Random,
     /// The write-ahead log in use and how much of it is synced.
     synced: Option<(PathBuf, u64)>,
@@ -80,11 +80,11 @@ pub struct Mounted {
 
 impl Disk {
     /// An empty disk below `root`.
-    pub fn new(root: PathBuf, random: Random, mood: DiskMood) -> io::Result<Arc<Self>> {
+    pub fn new(root: PathBuf, random: Random, behaviour: DiskBehaviour) -> io::Result<Arc<Self>> {
         fs::create_dir_all(&root)?;
         let state = DiskState {
             image: 0,
-            mood,
+            behaviour,
             random,
             synced: None,
             wal_may_be_new: true,
@@ -99,8 +99,8 @@ impl Disk {
     }
 
     /// Changes how the disk behaves from the next sync on.
-    pub fn set_mood(&self, change: impl FnOnce(&mut DiskMood)) {
-        change(&mut self.state.lock().mood);
+    pub fn set_behaviour(&self, change: impl FnOnce(&mut DiskBehaviour)) {
+        change(&mut self.state.lock().behaviour);
     }
 
     /// Syncs done, and syncs that failed.
@@ -156,8 +156,8 @@ impl Disk {
         self.state.lock().wal_may_be_new = true;
     }
 
-    /// The crash of a process that has `db` open: from here on the disk has what survives, and that process
-    /// can't change it any more. Tells how many bytes that were written and not synced are lost.
+    /// Crashes the process that has `db` open. From here on the disk has only what survives, and that process can't
+    /// change it. Returns how many unsynced bytes were lost.
     pub fn crash(&self, db: &Db, survival: Survival) -> anyhow::Result<u64> {
         let mut state = self.state.lock();
         let (old, new) = (self.image(state.image), self.image(state.image + 1));
@@ -179,7 +179,7 @@ impl Disk {
             Survival::Synced => state.lose_unsynced(&new.join("db"))?,
         };
         state.image += 1;
-        state.mood.fail_next_sync = false;
+        state.behaviour.fail_next_sync = false;
         Ok(lost)
     }
 
@@ -284,7 +284,7 @@ fn families() -> Vec<ColumnFamilyDescriptor> {
     families
 }
 
-/// Sees what is written before it is.
+/// Observes each write before it happens.
 pub trait Watcher: Send + Sync {
     /// The operations about to be written.
     fn writing(&self, device: &dyn LogDevice, ops: &[DeviceOp]);
@@ -308,10 +308,10 @@ impl FaultyDevice {
         Ok(Arc::new(Self { inner, disk, watcher }))
     }
 
-    /// The failure of a sync: it says so once, and what was dirty is gone from the page cache.
+    /// Fails a sync: the error is reported once, and the dirty pages are dropped from the page cache.
     fn fail_sync(&self) -> io::Result<()> {
         let mut state = self.disk.state.lock();
-        state.mood.fail_next_sync = false;
+        state.behaviour.fail_next_sync = false;
         state.failed_syncs += 1;
         let dir = self.disk.image(state.image).join("db");
         if let Some((wal, written)) = newest_wal(&dir)? {
@@ -328,7 +328,7 @@ impl FaultyDevice {
 impl LogDevice for FaultyDevice {
     fn write(&self, ops: &[DeviceOp], sync: bool) -> io::Result<()> {
         self.watcher.writing(&self.inner, ops);
-        if sync && self.disk.state.lock().mood.fail_next_sync {
+        if sync && self.disk.state.lock().behaviour.fail_next_sync {
             self.inner.write(ops, false)?;
             return self.fail_sync();
         }
@@ -363,9 +363,9 @@ impl LogDevice for FaultyDevice {
 
     fn simulated_sync(&self) -> Duration {
         let mut state = self.disk.state.lock();
-        let DiskMood {
+        let DiskBehaviour {
             sync_min, sync_max, ..
-        } = state.mood;
+        } = state.behaviour;
         let spread = sync_max.saturating_sub(sync_min).as_micros() as u64;
         sync_min + Duration::from_micros(state.random.between(0, spread))
     }

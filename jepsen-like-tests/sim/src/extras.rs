@@ -1,5 +1,5 @@
-//! The exemplars and the metadata that a shard must keep: the last so many exemplars and the first so many metric
-//! families of a tenant.
+//! The exemplars and the metadata that a shard must keep: a tenant's newest exemplars and first metric families, up to
+//! their limits.
 
 use std::collections::BTreeMap;
 
@@ -56,20 +56,20 @@ pub struct Exemplar {
     pub series: Series,
     /// Its timestamp.
     pub t: i64,
-    /// What it is.
+    /// Its value, which is also its trace id.
     pub number: u32,
 }
 
 /// What is kept at one position of the log.
 #[derive(Debug, Clone, Default)]
 pub struct Kept {
-    /// Of each tenant, oldest first.
+    /// The exemplars of each tenant, oldest first.
     exemplars: BTreeMap<usize, Vec<Exemplar>>,
     families: BTreeMap<(usize, u32), u32>,
 }
 
 impl Kept {
-    /// Takes an exemplar that follows the last one of its series, and lets go of the oldest ones.
+    /// Adds an exemplar that follows the last one of its series, and drops the oldest ones.
     pub fn push(&mut self, tenant: usize, exemplar: Exemplar, most: u64) {
         let ring = self.exemplars.entry(tenant).or_default();
         let last = ring.iter().rev().find(|other| other.id == exemplar.id);
@@ -80,7 +80,7 @@ impl Kept {
         self.trim(most);
     }
 
-    /// Lets go of each tenant's oldest exemplars beyond `most`.
+    /// Drops each tenant's oldest exemplars beyond `most`.
     pub fn trim(&mut self, most: u64) {
         for ring in self.exemplars.values_mut() {
             let surplus = (ring.len() as u64).saturating_sub(most);
@@ -88,7 +88,7 @@ impl Kept {
         }
     }
 
-    /// Lets go of exemplars of a tenant.
+    /// Drops exemplars of a tenant.
     pub fn remove(&mut self, tenant: usize, meant: impl Fn(&Exemplar) -> bool) {
         if let Some(ring) = self.exemplars.get_mut(&tenant) {
             ring.retain(|exemplar| !meant(exemplar));
@@ -108,7 +108,7 @@ impl Kept {
         self.families.contains_key(&(tenant, family))
     }
 
-    /// Takes what is said of a family, if it is known or there is room.
+    /// Stores the metadata of a family, if the family is known or there is room.
     pub fn describe(&mut self, tenant: usize, family: u32, revision: u32, most: u64) {
         let known = self.families.keys().filter(|(of, _)| *of == tenant).count() as u64;
         if known < most || self.has_family(tenant, family) {

@@ -121,9 +121,9 @@ impl Share {
 struct Tenant {
     own: Cut,
     quota: Option<Share>,
-    /// Samples before it are not read and not taken.
+    /// Samples before this time are neither read nor accepted.
     cut_ms: i64,
-    /// From which index on which retention cut counts.
+    /// Each retention cut, with the index from which it applies.
     cuts: Vec<(u64, i64)>,
 }
 
@@ -207,7 +207,7 @@ impl Model {
                 self.change_cuts(index, &own);
             }
             Order::Quota(tenant, quota) if self.is_epoch(quota.epoch) => {
-                // What there is counts, and grants of an epoch only grow.
+                // Existing series count, and the grants of an epoch only grow.
                 let first = Share::of(self.registered()[*tenant], false);
                 let share = self.tenants[*tenant].quota.get_or_insert(first);
                 share.is_inherited &= quota.series <= share.granted;
@@ -242,14 +242,14 @@ impl Model {
         for ordinal in 0..part.series.len() {
             expected.new_ids.push(self.register(part, ordinal));
         }
-        // Of a part, numbers count as sent before histograms.
+        // Within a part, floats count as sent before histograms.
         let of_kind = |histograms: bool| {
             let samples = part.samples.iter();
             samples.filter(move |(_, _, value)| value.is_histogram() == histograms)
         };
         for (named, t, value) in of_kind(false).chain(of_kind(true)) {
             if let Some(series) = self.series_of(part, *named, *t, &mut expected) {
-                // A number that follows another in the same span is no news for the rule that ends series.
+                // A float that follows another in the same span changes nothing for the rule that ends series.
                 let follows = self
                     .newest_ms(series)
                     .is_some_and(|ms| ms < *t && span_of(ms) == span_of(*t));
@@ -404,7 +404,7 @@ impl Model {
                 continue;
             };
             meant.insert(live.id);
-            // A series without samples goes if all that it could have would.
+            // A series without samples is removed if the deletion covers all times at which it could have any.
             if self.limits.active_series && takes_all(live.ends_ms.unwrap_or((cut_ms, now_ms))) {
                 self.retired.insert(live.id, index);
                 history.live = None;

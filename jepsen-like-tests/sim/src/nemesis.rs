@@ -1,4 +1,4 @@
-//! Carries out the faults of a plan, and keeps the group's members to the replicas that the nodes have.
+//! Injects the faults of a plan, and keeps the group's membership in line with the replicas that the nodes have.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,7 +40,7 @@ fn place(world: &World, victim: Victim) -> Option<Place> {
     }
 }
 
-/// Does one fault and takes it back; returns when it is over.
+/// Injects one fault and heals it. Returns when it is over.
 pub async fn inflict(world: Arc<World>, at: Duration, fault: Fault) {
     R::sleep(at).await;
     world.trace(format_args!("fault {fault:?}"));
@@ -83,7 +83,7 @@ pub async fn inflict(world: Arc<World>, at: Duration, fault: Fault) {
             }
             cut(&world, &links, lasts).await;
         }
-        Fault::Weather { conditions, lasts } => {
+        Fault::BadLinks { conditions, lasts } => {
             world.counts().others += 1;
             world.hub.set_conditions(conditions);
             R::sleep(lasts).await;
@@ -93,9 +93,9 @@ pub async fn inflict(world: Arc<World>, at: Duration, fault: Fault) {
             let Some(node) = place(&world, victim) else { return };
             world.counts().others += 1;
             let disk = world.with_slot(node, |slot| slot.disk.clone());
-            disk.set_mood(|mood| mood.sync_max = sync);
+            disk.set_behaviour(|behaviour| behaviour.sync_max = sync);
             R::sleep(lasts).await;
-            disk.set_mood(|mood| mood.sync_max = world.plan.mood.sync_max);
+            disk.set_behaviour(|behaviour| behaviour.sync_max = world.plan.behaviour.sync_max);
         }
         Fault::FailSync { victim, down } => {
             let Some(node) = place(&world, victim) else { return };
@@ -168,14 +168,14 @@ async fn lease_trap(world: &Arc<World>, first: Duration) {
     let candidate = others.remove(0);
     let both = |a: Place, b: Place| [(a, b), (b, a)];
     world.counts().others += 1;
-    // Whoever stands for election must have the whole log.
+    // The candidate must have the whole log.
     world.hold_writes(true);
     R::sleep(LOOK * 8).await;
     let to_candidate = both(leader, candidate);
     world.hub.cut(&to_candidate);
     R::sleep(first).await;
     world.hub.set_conditions(QUICK);
-    // Its next question reaches them just after their restart. Later, the leader's lease would be over.
+    // Its next vote request reaches them just after their restart. Later, the leader's lease would be over.
     let _ = R::timeout(ASKS_WITHIN, world.hub.until_control(candidate, others[0])).await;
     let to_others: Vec<_> = others.iter().flat_map(|other| both(leader, *other)).collect();
     world.hub.cut(&to_others);
@@ -245,7 +245,7 @@ async fn rolling_restart(world: &Arc<World>) {
     for node in world.nodes() {
         if let Some(Running { life, log, .. }) = world.running(node) {
             let stopping = life.spawn(async move { log.shutdown().await });
-            // A node that is killed meanwhile doesn't stop, and is started by whoever killed it.
+            // A node that is killed meanwhile doesn't shut down, and the fault that killed it starts it again.
             let _ = R::timeout(RESTART_LIMIT, stopping).await;
             life.kill(Death::Stopped);
         }

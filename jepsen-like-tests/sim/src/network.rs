@@ -22,7 +22,7 @@ use tokio::sync::{OwnedMutexGuard, oneshot};
 use crate::random::Random;
 use crate::runtime::{Life, NodeRuntime as R};
 
-/// A place in the network: a node, or [`CLIENTS`].
+/// An address in the network: a node, or [`CLIENTS`].
 pub type Place = u64;
 
 /// Where the clients are.
@@ -37,7 +37,7 @@ const WINDOW: usize = 64;
 /// Frames of a snapshot in flight at most.
 const SNAPSHOT_WINDOW: usize = 2;
 /// How long a connection waits for a link that is cut.
-const PATIENCE: Duration = Duration::from_secs(4);
+const WAIT_LIMIT: Duration = Duration::from_secs(4);
 const LOOK: Duration = Duration::from_millis(40);
 
 /// What links do to messages.
@@ -53,7 +53,7 @@ pub struct Conditions {
     pub duplicate_permille: u64,
 }
 
-/// What a place in the network answers with.
+/// The process that serves an address.
 #[derive(Clone)]
 pub struct Attached {
     /// The node's log.
@@ -86,14 +86,14 @@ struct HubState {
     homes: BTreeMap<ReplicaId, Place>,
     /// How many faults cut a link.
     cuts: BTreeMap<(Place, Place), u32>,
-    /// Who waits for the next control message of a link.
+    /// Tasks that wait for the next control message of a link.
     listeners: BTreeMap<(Place, Place), Vec<oneshot::Sender<()>>>,
     conditions: Conditions,
     random: Random,
 }
 
-/// What becomes of one message.
-enum Fate {
+/// How one message is delivered.
+enum Delivery {
     Arrives(Duration),
     Lost,
 }
@@ -138,7 +138,7 @@ impl Hub {
         }
     }
 
-    /// Takes cuts back.
+    /// Heals cuts.
     pub fn heal(&self, links: &[(Place, Place)]) {
         let mut state = self.state.lock();
         for link in links {
@@ -173,7 +173,7 @@ impl Hub {
         self.state.lock().conditions = conditions;
     }
 
-    /// The process at a place, if it answers.
+    /// The process at an address, if one is attached.
     pub fn at(&self, place: Place) -> Option<Attached> {
         self.state.lock().attached.get(&place).cloned()
     }
@@ -187,13 +187,13 @@ impl Hub {
         self.state.lock().cuts.contains_key(&(from, to))
     }
 
-    fn fate(&self) -> Fate {
+    fn delivery(&self) -> Delivery {
         let mut state = self.state.lock();
         let conditions = state.conditions;
         if state.random.permille(conditions.loss_permille) {
-            return Fate::Lost;
+            return Delivery::Lost;
         }
-        Fate::Arrives(state.delay())
+        Delivery::Arrives(state.delay())
     }
 
     fn chance(&self, permille: u64) -> bool {
@@ -206,9 +206,9 @@ impl Hub {
 
     /// Carries one message; false if it got lost.
     pub async fn carry(&self, from: Place, to: Place) -> bool {
-        match self.fate() {
-            Fate::Lost => false,
-            Fate::Arrives(delay) => {
+        match self.delivery() {
+            Delivery::Lost => false,
+            Delivery::Arrives(delay) => {
                 R::sleep(delay).await;
                 !self.is_cut(from, to)
             }
@@ -273,10 +273,10 @@ fn pipe<T: Send + 'static>(hub: &Arc<Hub>, from: Place, to: Place, window: usize
 impl<T: Send + 'static> Outlet<T> {
     /// Sends in order; false when nobody receives any more.
     async fn send(&mut self, message: T) -> bool {
-        let delay = match self.hub.fate() {
-            Fate::Arrives(delay) => delay,
+        let delay = match self.hub.delivery() {
+            Delivery::Arrives(delay) => delay,
             // Sent again by TCP.
-            Fate::Lost => self.hub.delay() + Duration::from_millis(200),
+            Delivery::Lost => self.hub.delay() + Duration::from_millis(200),
         };
         let at = (R::now() + delay).max(self.last);
         self.last = at;
@@ -295,7 +295,7 @@ impl<T: Send + 'static> Inlet<T> {
         }
         let mut waited = Duration::ZERO;
         while self.hub.is_cut(self.from, self.to) {
-            if waited >= PATIENCE || self.hub.chance(30) {
+            if waited >= WAIT_LIMIT || self.hub.chance(30) {
                 return Some(Err(NetworkError::Unreachable("the connection broke".into())));
             }
             R::sleep(LOOK).await;
@@ -462,14 +462,14 @@ impl Network for Link {
             }));
             drop(peer);
             let sending = async move {
-                // Only the answer, or the caller's patience, ends it.
+                // Only the response, or the caller's timeout, ends the call.
                 let mut frames = frames;
                 while let Some(frame) = frames.next().await {
                     if !out.send(Some(frame)).await {
                         return std::future::pending::<Infallible>().await;
                     }
                 }
-                // The end, as opposed to a stream that broke off.
+                // This marks a proper end, as opposed to a broken stream.
                 out.send(None).await;
                 std::future::pending().await
             };

@@ -1,4 +1,4 @@
-//! Invariants, checked as things happen: what is applied, written, voted, acknowledged and read.
+//! Checks invariants at each apply, write, vote, acknowledgement and read.
 
 use std::collections::BTreeMap;
 
@@ -71,7 +71,7 @@ pub struct Observer {
     votes: BTreeMap<(ReplicaId, u64), ReplicaId>,
     entries: BTreeMap<(u64, u64), u64>,
     sent: BTreeMap<(Series, i64), Sent>,
-    /// Nodes that take in a snapshot, and the last committed entry that each has cut off meanwhile.
+    /// Nodes that are installing a snapshot, and the last committed entry that each has truncated meanwhile.
     installing: BTreeMap<Place, Option<u64>>,
     /// The highest index that was acknowledged.
     floor: Option<u64>,
@@ -115,7 +115,7 @@ impl Observer {
         }
     }
 
-    /// A replica's state machine stands at `index` when its process begins, or after a snapshot.
+    /// Records that a replica's state machine is at `index`, when its process starts or after a snapshot.
     pub fn stands(&mut self, node: Place, index: Option<u64>) {
         self.last.insert(node, index);
         if let Some(index) = index
@@ -223,7 +223,7 @@ impl Observer {
         }
     }
 
-    /// A replica's log is as it was found when its process began: no vote that somebody learned of is missing.
+    /// Checks the log that a replica recovered: no vote that a peer has seen may be missing.
     pub fn recovered(&mut self, node: Place, replica: ReplicaId, log: &RecoveredLog) {
         let given = self.votes.range((replica, 0)..=(replica, u64::MAX)).next_back();
         let Some(((_, term), candidate)) = given else {
@@ -278,12 +278,12 @@ impl Observer {
         }
     }
 
-    /// A node begins to take in a snapshot.
+    /// A node begins to install a snapshot.
     pub fn begins_install(&mut self, node: Place) {
         self.installing.insert(node, None);
     }
 
-    /// The snapshot that a node took in is durable and ends at `index`.
+    /// The snapshot that a node installed is durable and ends at `index`.
     pub fn installed(&mut self, node: Place, index: u64) {
         if let Some(Some(cut)) = self.installing.get(&node)
             && *cut > index
@@ -294,15 +294,15 @@ impl Observer {
         }
     }
 
-    /// A node is done with taking in a snapshot, or gave up.
+    /// A node has finished or abandoned the installation of a snapshot.
     pub fn ends_install(&mut self, node: Place) {
         self.installing.remove(&node);
     }
 
-    /// Entries that some replica applied are committed: nobody who has them may cut them off. But for a snapshot that
-    /// covers them: where its last entry contradicts the log, openraft drops all that it doesn't know as committed,
-    /// some of it perhaps committed, while it installs. That is safe even if the installation is cut short: those who
-    /// committed the snapshot's last entry, a majority without this replica, have everything before it.
+    /// An entry that some replica applied is committed, so no replica may truncate it, except for a snapshot that
+    /// covers it. Where the snapshot's last entry contradicts the log, openraft drops all entries that it doesn't know
+    /// to be committed while it installs. That is safe even if the installation is interrupted: the majority that
+    /// committed the snapshot's last entry doesn't include this replica, and has everything before that entry.
     fn truncating(
         &mut self,
         node: Place,
@@ -329,7 +329,7 @@ impl Observer {
         }
     }
 
-    /// Up to where a linearizable read that begins now has to see: what was acknowledged, and what answers showed.
+    /// The index that a linearizable read must reach if it begins now: the highest that was acknowledged or read.
     pub fn floor(&self) -> (Option<u64>, Option<u64>) {
         (self.floor, self.shown)
     }
@@ -339,7 +339,7 @@ impl Observer {
         self.shown = self.shown.max(index);
     }
 
-    /// A client was told that its command is committed at a position; `samples` are those it carried.
+    /// Records that a command was acknowledged at a position, with the `samples` that it carried.
     pub fn acknowledged(
         &mut self,
         at: LogPosition,

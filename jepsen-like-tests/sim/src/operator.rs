@@ -1,4 +1,4 @@
-//! What an operator orders while faults go on: deletions, quotas of series, retentions, other limits.
+//! The commands that an operator sends during faults: deletions, quotas of series, retentions and other limits.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,13 @@ use crate::plan::Plan;
 use crate::random::Random;
 use crate::series::{Selector, TENANTS, labels};
 
-/// The next order.
+/// The next command.
 pub fn order(random: &mut Random, plan: &Plan, now_ms: i64) -> Order {
     let limited = plan.limits.quota_epoch > 0;
     match random.below(100) {
         0..40 if limited => {
             let tenant = random.below(TENANTS.len() as u64) as usize;
-            // Some of an epoch that is over, or that is still to come.
+            // Some grants belong to a past or a future epoch.
             let epoch = plan.limits.quota_epoch + u64::from(random.permille(100));
             let series = random.below(60);
             if plan.limits.active_series && random.permille(250) {

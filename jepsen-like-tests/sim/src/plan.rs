@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use quorate_storage::Limits;
 
-use crate::disk::DiskMood;
+use crate::disk::DiskBehaviour;
 use crate::network::{Conditions, Place};
 use crate::random::Random;
 
-/// Whom a fault hits.
+/// The node that a fault hits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Victim {
-    /// Whoever leads at that moment.
+    /// The leader at that moment.
     Leader,
     /// This node.
     Node(Place),
@@ -47,9 +47,9 @@ pub enum Point {
 pub enum Fault {
     /// A process ends at its `polls`-th poll from then on.
     CrashAt {
-        /// Whose.
+        /// The node.
         victim: Victim,
-        /// How.
+        /// How it crashes.
         crash: Crash,
         /// At which poll.
         polls: u64,
@@ -58,27 +58,27 @@ pub enum Fault {
     },
     /// Several processes end at once.
     CrashTogether {
-        /// Whose.
+        /// The nodes.
         nodes: Vec<Place>,
-        /// How.
+        /// How they crash.
         crash: Crash,
         /// How long each stays down.
         down: Duration,
     },
     /// Links are cut, each one way.
     Cut {
-        /// From whom to whom.
+        /// The source and destination of each link.
         links: Vec<(Place, Place)>,
         /// For how long.
         lasts: Duration,
     },
-    /// Whoever leads then is cut off from the others.
+    /// The current leader is partitioned from the others.
     CutLeader {
         /// For how long.
         lasts: Duration,
         /// Only what it sends is lost.
         one_way: bool,
-        /// Clients don't hear from it either. Otherwise they go on asking a leader that is none any more.
+        /// Clients are cut off from it too. Otherwise they keep calling a deposed leader.
         clients: bool,
     },
     /// While nothing is written, a follower is cut off until it stands for election; then the others restart,
@@ -89,27 +89,27 @@ pub enum Fault {
     },
     /// A process ends soon after it reaches a point of its work.
     CrashNear {
-        /// Whose.
+        /// The node.
         victim: Victim,
         /// The point.
         point: Point,
         /// At which poll after it.
         polls: u64,
-        /// How.
+        /// How it crashes.
         crash: Crash,
         /// How long it stays down.
         down: Duration,
     },
     /// Links are worse for a while.
-    Weather {
-        /// How.
+    BadLinks {
+        /// The conditions meanwhile.
         conditions: Conditions,
         /// For how long.
         lasts: Duration,
     },
     /// Syncs of a node take long.
     SlowDisk {
-        /// Whose.
+        /// The node.
         victim: Victim,
         /// How long each takes at most.
         sync: Duration,
@@ -118,26 +118,26 @@ pub enum Fault {
     },
     /// A sync of a node fails.
     FailSync {
-        /// Whose.
+        /// The node.
         victim: Victim,
         /// How long the node stays down.
         down: Duration,
     },
-    /// A process stands still.
+    /// A process is paused.
     Pause {
-        /// Whose.
+        /// The node.
         victim: Victim,
         /// For how long.
         lasts: Duration,
     },
     /// A node's clock is off from then on.
     Clock {
-        /// Whose.
+        /// The node.
         node: Place,
         /// By how much.
         offset_ms: i64,
     },
-    /// Leadership is handed on, again and again.
+    /// Leadership is transferred repeatedly.
     Transfers {
         /// How often.
         times: u64,
@@ -146,7 +146,7 @@ pub enum Fault {
     RollingRestart,
     /// A node is down for long, then crashes again while it receives a snapshot.
     CrashInSnapshot {
-        /// Which.
+        /// The node.
         node: Place,
         /// How long it is down first.
         down: Duration,
@@ -157,12 +157,12 @@ pub enum Fault {
     },
     /// A node's disk is replaced by an empty one; the node comes back under a new replica id.
     Wipe {
-        /// Which.
+        /// The node.
         node: Place,
     },
 }
 
-/// What a client is there for.
+/// What a client does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Duty {
     /// It writes samples.
@@ -171,10 +171,10 @@ pub enum Duty {
     Operate,
 }
 
-/// What a client does.
+/// A client in a plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Client {
-    /// What for.
+    /// What it does.
     pub duty: Duty,
     /// Its stream of random numbers.
     pub number: u64,
@@ -191,17 +191,18 @@ pub struct Plan {
     pub nodes: u64,
     /// How long faults and clients go on.
     pub lasts: Duration,
-    /// Links between faults.
+    /// The state of links while there is no fault.
     pub conditions: Conditions,
-    /// Disks between faults.
-    pub mood: DiskMood,
+    /// The state of disks while there is no fault.
+    pub behaviour: DiskBehaviour,
     /// Time between flushes of a node.
     pub flush_every: Duration,
     /// Entries kept by a purge.
     pub keep_entries: u64,
     /// How long the log is kept for the receiver of a snapshot.
     pub purge_hold: Duration,
-    /// So many milliseconds pass on the clocks of the nodes in one of the run's: retention and retirement take days.
+    /// Milliseconds on the nodes' clocks per millisecond of virtual time. It is large because retention and retirement
+    /// take days.
     pub pace: i64,
     /// Limits of the shard.
     pub limits: Limits,
@@ -239,7 +240,7 @@ impl Plan {
             duplicate_permille: *r.pick(&[0, 5, 30]),
         };
         let sync_min = Duration::from_micros(r.between(100, 2_000));
-        let mood = DiskMood {
+        let behaviour = DiskBehaviour {
             sync_min,
             sync_max: sync_min + Duration::from_micros(r.between(0, 15_000)),
             fail_next_sync: false,
@@ -252,7 +253,7 @@ impl Plan {
             })
             .collect();
         faults.sort_by_key(|(at, _)| *at);
-        // What a majority had may be lost with two disks: one is replaced at most.
+        // Losing two disks may lose what a majority had, so at most one is replaced.
         let mut wiped = false;
         faults.retain(|(_, fault)| {
             !matches!(fault, Fault::Wipe { .. }) || !std::mem::replace(&mut wiped, true)
@@ -275,7 +276,7 @@ impl Plan {
             nodes,
             lasts,
             conditions,
-            mood,
+            behaviour,
             flush_every: Duration::from_millis(*r.pick(&[500, 1_500, 4_000])),
             keep_entries: *r.pick(&[0, 5, 50, 512]),
             purge_hold: Duration::from_millis(*r.pick(&[0, 1_000, 60_000])),
@@ -370,7 +371,7 @@ fn fault(r: &mut Random, nodes: u64, calm: Conditions) -> Fault {
             links: links(r, nodes),
             lasts: millis(r, 200, 4_000),
         },
-        46..51 => Fault::Weather {
+        46..51 => Fault::BadLinks {
             conditions: Conditions {
                 delay_min: calm.delay_min,
                 delay_max: millis(r, 20, 150),

@@ -124,7 +124,7 @@ async fn history(world: Arc<World>) -> Outcome {
     }
 }
 
-/// Everything that happens, in order.
+/// Runs all phases in order.
 async fn act(world: &Arc<World>) {
     for node in world.nodes() {
         world.start(node).await;

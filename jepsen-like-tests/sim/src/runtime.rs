@@ -38,7 +38,7 @@ pub enum Death {
     Stopped,
 }
 
-/// The unwinding of a process that aborts. It never meets a panic hook, like the real thing.
+/// The panic payload of a process that aborts. Like a real abort, it runs no panic hook.
 struct Abort(String);
 
 /// Ends the life whose task runs now, as `std::process::abort` would.
@@ -75,7 +75,7 @@ trait Discard: Send + Sync {
 }
 
 impl Life {
-    /// A life that `on_death` is told the end of.
+    /// Creates a life that calls `on_death` when it ends.
     pub fn new(on_death: impl FnOnce(Death) -> Box<dyn Any + Send> + Send + 'static) -> Arc<Self> {
         let state = LifeState {
             on_death: Some(Box::new(on_death)),
@@ -118,7 +118,7 @@ impl Life {
         state.kill_at = Some((state.polls + polls, death));
     }
 
-    /// Takes [`kill_after`](Self::kill_after) back.
+    /// Cancels [`kill_after`](Self::kill_after).
     pub fn spare(&self) {
         self.state.lock().kill_at = None;
     }

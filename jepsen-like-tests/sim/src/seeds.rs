@@ -12,7 +12,7 @@ use crate::plan::Plan;
 use crate::run::{Outcome, RunOptions, run};
 use crate::series::Catalogue;
 
-/// What many runs came to.
+/// The totals of many runs.
 #[derive(Debug, Default)]
 pub struct Summary {
     /// Runs that ended.

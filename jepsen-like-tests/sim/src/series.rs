@@ -98,7 +98,7 @@ pub struct Selector {
 }
 
 impl Selector {
-    /// Whether a series is meant, decided without an index.
+    /// Whether a series matches, decided without an index.
     pub fn takes(&self, series: Series) -> bool {
         let (name, job, instance) = labels(series);
         tenant_of(series) == self.tenant

@@ -9,7 +9,7 @@ use crate::plan::{Plan, Selection};
 pub struct Shrunk {
     /// What is left of the plan.
     pub selection: Selection,
-    /// What the smaller run says.
+    /// The violation of the smaller run.
     pub detail: String,
     /// Runs tried.
     pub runs: u64,
@@ -17,7 +17,7 @@ pub struct Shrunk {
 
 struct Search<F> {
     seed: u64,
-    /// What a plan's run says if it still breaks the rule.
+    /// The violation of a plan's run, if it still breaks the rule.
     fails: F,
     deadline: Instant,
     best: Shrunk,

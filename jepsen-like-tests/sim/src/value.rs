@@ -1,4 +1,4 @@
-//! What samples say, as it is sent and compared: numbers by their bits, native histograms by what they are made of.
+//! Sample values, as they are sent and compared: floats by their bits, native histograms by their seeds.
 
 use quorate_series::{CounterResetHint, Histogram, histogram::Span};
 use xxhash_rust::xxh3::xxh3_64;
@@ -10,7 +10,7 @@ pub enum Value {
     Float(u64),
     /// What [`histogram_of`] makes of this seed.
     Histogram(u64),
-    /// A histogram that it makes of no seed, by the digest of its bytes.
+    /// A histogram that belongs to no seed, by the digest of its bytes.
     Strange(u64),
 }
 

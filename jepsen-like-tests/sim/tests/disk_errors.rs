@@ -1,5 +1,5 @@
-//! One call to the disk fails, each in turn, while a node flushes, merges, purges and takes a snapshot in. After
-//! that it starts again, with everything that it had acknowledged.
+//! Fails each disk call in turn while a node flushes, compacts, purges and installs a snapshot. The node must then
+//! restart with everything that it had acknowledged.
 //!
 //! The node is a process of its own, without groups and frontends: the log's device, the store, and the steps of
 //! `node/replica/src`. `jepsen-like-tests/shim/faults.c` is preloaded into it and makes the call fail.
@@ -28,7 +28,7 @@ use quorate_storage::{
 use rocksdb::{ColumnFamilyDescriptor, DBWithThreadMode, MultiThreaded, Options};
 
 const CHILD: &str = "disk_errors::child_node_at_work";
-/// The replica that flushes and merges, and the one that takes its snapshot in.
+/// The replica that flushes and compacts, and the one that installs its snapshot.
 const FROM: u64 = 1;
 const TO: u64 = 2;
 const ENTRIES: u64 = 9;
@@ -89,14 +89,14 @@ impl Node {
     }
 
     fn write(&self, ops: &[DeviceOp]) {
-        // As the log's writer: after a failed write nothing can be trusted.
+        // The log's writer does the same: after a failed write nothing can be trusted.
         if let Err(error) = self.device.write(ops, true) {
             println!("a write failed: {error}");
             std::process::abort();
         }
     }
 
-    /// Stores entries, says so, and applies them.
+    /// Stores entries, prints their acknowledgement, and applies them.
     fn append(&self, shard: &Shard, entries: std::ops::RangeInclusive<u64>) {
         let record = |index| Record {
             position: LogPosition::new(1, index),
@@ -115,7 +115,7 @@ impl Node {
         let flushed = shard
             .begin_flush()
             .and_then(|pending| pending.map_or(Ok(()), |pending| self.commit(shard, pending)));
-        // As `node/replica/src/flush.rs`.
+        // These are the steps of `node/replica/src/flush.rs`.
         if let Err(error) = flushed {
             println!("a flush failed: {error}");
             std::process::abort();
@@ -132,7 +132,7 @@ impl Node {
         shard.commit_flush(pending)
     }
 
-    /// As `node/replica/src/merge.rs`: a merge that fails leaves everything as it is.
+    /// Compacts as a replica does: a failed compaction changes nothing.
     fn merge(&self, shard: &Arc<Shard>) -> Result<(), quorate_storage::StorageError> {
         let merged = shard.merge(Merge::All, &mut |_| ControlFlow::Continue(()))?;
         match merged
@@ -191,7 +191,7 @@ fn child_node_at_work() {
     node.purge(6);
     match install(&from, &to) {
         Ok(()) => println!("installed"),
-        // As a group that fails: the process ends in order.
+        // The process exits cleanly, as it does when a group fails.
         Err(error) => return println!("a snapshot was not taken in: {error}"),
     }
     // What RocksDB does in the background when its buffers are full.
@@ -237,7 +237,7 @@ impl Bench {
         }
     }
 
-    /// Lets a node work, and one of its calls fail. Gives what it said and how many calls there were.
+    /// Runs a node with one failing call. Returns its output and the number of calls.
     fn run(&self, name: &str, fail_at: u64, error: u64) -> (PathBuf, Output, u64) {
         let dir = self.dir.path().join(name);
         copy(&self.dir.path().join("before"), &dir).unwrap();

@@ -1,5 +1,5 @@
-//! Seeds of the simulation, as many as fit into `QUORATE_SIM_SECONDS` (20 by default; 60 in `make test`), from
-//! `QUORATE_SIM_FROM` on.
+//! Runs as many seeds of the simulation as fit into `QUORATE_SIM_SECONDS` (20 by default; 300 in `make test-long`),
+//! from `QUORATE_SIM_FROM` on.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! The kernel's bridge: fast, and cut by packet filters at its ports. What is cut is lost without a word, on
-//! connections that exist as well.
+//! The kernel's bridge. It is fast, and packet filters at its ports cut links. Packets on a cut link are dropped
+//! silently, also those of open connections.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -118,7 +118,7 @@ impl Bridge {
         self.nft(&script)
     }
 
-    /// All of it or nothing.
+    /// Applies the rules atomically.
     fn nft(&self, script: &str) -> Result<()> {
         if script.is_empty() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! How much of a processor a node gets, by the control groups of either version.
+//! Limits a node's CPU time with control groups of either version.
 
 use std::path::{Path, PathBuf};
 
@@ -18,7 +18,7 @@ pub(super) struct CpuGroup {
 }
 
 impl CpuGroup {
-    /// Of the node, in the group of its bed, which is called `base`.
+    /// The group of a node, within the group of its bed, which is called `base`.
     pub(super) fn new(base: &str, node: u64) -> CpuGroup {
         let [v1, v2] = ROOTS;
         let is_v2 =

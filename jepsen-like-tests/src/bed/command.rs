@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 
-/// Runs a tool and returns what it printed. Anything but success is an error with what it complained of.
+/// Runs a tool and returns its output. A failure is an error with the tool's message.
 pub(super) fn run(program: &str, arguments: &[impl AsRef<OsStr>]) -> Result<String> {
     feed(program, arguments, "")
 }
@@ -21,7 +21,7 @@ pub(super) fn feed(program: &str, arguments: &[impl AsRef<OsStr>], input: &str) 
         .stderr(Stdio::piped());
     let mut child = command.spawn().with_context(|| format!("can't run {program}"))?;
     if let Some(mut stdin) = child.stdin.take() {
-        // A tool that reads nothing has closed it; what it thinks of that is in its status.
+        // A tool that reads nothing has closed its input. Its exit status shows whether that is a failure.
         let _closed = stdin.write_all(input.as_bytes());
     }
     let output = child.wait_with_output()?;

@@ -15,13 +15,13 @@ const SECTOR: u64 = 512;
 /// Bytes of a block of a log, and those before each part of a record.
 pub(crate) const BLOCK: usize = 32 << 10;
 pub(crate) const HEADER: usize = 7;
-/// What a record takes that gets a hole: some sectors.
+/// The size of a record that gets a hole: several sectors.
 const HOLED_BYTES: u64 = 8 << 10;
 /// Bits that rot flips.
 const FLIPS: usize = 8;
 
-/// Writes a record behind the newest log of the database in `data` and loses a part of it, and says what was done.
-/// What was there may have been synced: a power cut takes none of that.
+/// Appends a record to the newest log of the database in `data`, removes a part of it, and describes what was done.
+/// Earlier records stay, because they may have been synced.
 pub(super) fn tear_log_tail(data: &Path, wal: Wal, tear: Tear) -> Result<String> {
     let (path, length) = newest_log(data, wal)?;
     let payload_bytes = match tear {
@@ -82,7 +82,7 @@ pub(super) fn rot(data: &Path, what: Rot, seed: u64) -> Result<String> {
     let mut random = StdRng::seed_from_u64(seed);
     let (path, length) = match what {
         Rot::Wal(wal) => match newest_log(data, wal)? {
-            // That of the database is empty from a start until the next flush.
+            // The database's log is empty from a start until the next flush.
             (_, 0) => newest_log(data, Wal::Journal)?,
             filled => filled,
         },

@@ -82,7 +82,7 @@ impl Disk {
         self.mount()
     }
 
-    /// Mounts it from now on as ext4 is mounted where nobody says anything.
+    /// Mounts it with ext4's default options from now on.
     pub(super) fn mount_by_default(&mut self) -> Result<()> {
         self.unmount()?;
         self.options = c"";
@@ -165,8 +165,8 @@ impl Disk {
         mounted.with_context(|| format!("can't get {what}"))
     }
 
-    /// Returns when the kernel has let go of the file system. It doesn't while any process has a copy of the
-    /// mount, as in a mount namespace made meanwhile; mounted again then, it would be as dead as before.
+    /// Returns when the kernel has released the file system. It doesn't while any process has a copy of the mount, as
+    /// in a mount namespace made meanwhile. Mounted again at that point, it would still be shut down.
     fn unmount(&self) -> Result<()> {
         let what = format!("{} to be unmounted", self.mountpoint.display());
         wait::until(&what, UNMOUNT, || {

@@ -1,4 +1,4 @@
-//! What a bed does to its nodes beside starting and killing them.
+//! The faults that a bed injects, besides killing nodes.
 
 use anyhow::{Context as _, Result};
 use rustix::process::Resource;
@@ -8,7 +8,7 @@ use super::{
     Bed, Clock, DiskFault, Disturbance, Faked, Peer, Rot, Switched, Tear, Wal, at_once, damage, sending,
 };
 
-/// Scarcity.
+/// Resource limits.
 impl Bed {
     /// Leaves a node `percent` of one processor, also after restarts.
     pub fn starve_cpu(&self, id: u64, percent: u32) -> Result<()> {
@@ -18,7 +18,7 @@ impl Bed {
     }
 
     /// Ends [`Bed::starve_cpu`].
-    pub fn feed_cpu(&self, id: u64) -> Result<()> {
+    pub fn restore_cpu(&self, id: u64) -> Result<()> {
         self.host(id)?.lock().cpu.lift()
     }
 
@@ -98,7 +98,7 @@ impl Bed {
         at_once(&hosts, |host| host.lock().disk.power_on()).map(|_| ())
     }
 
-    /// Mounts a disk as ext4 is by default from now on, and not so that it forgives less. The node must be down.
+    /// Mounts a disk with ext4's default options from now on, instead of the stricter ones. The node must be down.
     pub fn mount_by_default(&self, id: u64) -> Result<()> {
         let mut state = self.host(id)?.lock();
         state.ensure_down(id)?;
@@ -138,7 +138,7 @@ impl Bed {
     }
 }
 
-/// The wire.
+/// The network.
 impl Bed {
     /// Drops all that the first of each pair sends to the second, besides what is cut already. Pairs are one-way.
     pub fn cut(&self, pairs: &[(Peer, Peer)]) -> Result<()> {
@@ -185,7 +185,8 @@ impl Bed {
         sending::connect(&self.names, self.host(id)?.id)
     }
 
-    /// Disturbs all links, or one; [`Wire::Switch`](super::Wire::Switch) only. Replaces what was said of the same before.
+    /// Disturbs all links, or one; [`Wire::Switch`](super::Wire::Switch) only. Replaces the earlier disturbance of the
+    /// same links.
     pub fn disturb(&self, links: Disturbance) -> Result<()> {
         self.network()?.disturb(links)
     }
@@ -205,9 +206,9 @@ impl Bed {
     }
 }
 
-/// Lies.
+/// Faked clocks and system calls.
 impl Bed {
-    /// Sets what a node takes for the time, at once, also while it is down and after restarts.
+    /// Sets a node's clock. It takes effect at once, also while the node is down, and lasts across restarts.
     pub fn clock(&self, id: u64, clock: Clock) -> Result<()> {
         self.host(id)?.lock().control.set_clock(clock)
     }

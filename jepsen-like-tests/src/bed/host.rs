@@ -19,7 +19,7 @@ use crate::{process, wait};
 /// How long the kernel may take to stop or end a process.
 const KERNEL: Duration = Duration::from_secs(30);
 
-/// A node of the bed. One thread at a time does something to it.
+/// A node of the bed. Only one thread at a time acts on it.
 #[derive(Debug)]
 pub(super) struct Host {
     pub(super) id: u64,
@@ -38,7 +38,7 @@ pub(super) struct Launch {
     pub(super) environment: Vec<(String, String)>,
 }
 
-/// What changes.
+/// Its mutable state.
 #[derive(Debug)]
 pub(super) struct State {
     pub(super) disk: Disk,
@@ -168,12 +168,12 @@ impl State {
         self.last_exit
     }
 
-    /// Sends a signal; an error if nothing runs.
+    /// Sends a signal. Fails if no process runs.
     pub(super) fn signal(&mut self, id: u64, signal: Signal) -> Result<()> {
         process::send(self.running_pid(id)?, signal)
     }
 
-    /// SIGKILL, and waits for the end. Nothing if it doesn't run.
+    /// Sends SIGKILL, and waits for the process to exit. Does nothing if it doesn't run.
     pub(super) fn kill(&mut self) -> Result<()> {
         self.look();
         if let Some(mut child) = self.running.take() {
@@ -211,7 +211,7 @@ impl State {
         }
     }
 
-    /// An error if the process runs: what follows is for a disk that nobody uses.
+    /// Fails if the process runs. Callers are about to change its disk.
     pub(super) fn ensure_down(&mut self, id: u64) -> Result<()> {
         self.look();
         ensure!(self.running.is_none(), "node {id} runs: stop it first");

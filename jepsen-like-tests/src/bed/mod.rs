@@ -1,9 +1,9 @@
-//! The bed on which clusters suffer: real nodes, each in a network namespace of its own, with its data on a disk
-//! of its own that can lose power, and a clock and `fsync` that can lie.
+//! The test bed: real nodes, each in its own network namespace, with its data on its own disk that can lose power, and
+//! with a clock and an `fsync` that can be faked.
 //!
-//! The orchestrator, which is the test's process, stays outside of the namespaces and reaches the nodes through
-//! the wire ([`Peer::Clients`]). Whatever it made is removed when the [`Bed`] is dropped, and also when the
-//! orchestrator is killed: a shell that outlives it cleans up. Two beds can be in use side by side.
+//! The orchestrator, which is the test's process, stays outside of the namespaces and reaches the nodes as
+//! [`Peer::Clients`]. Whatever it made is removed when the [`Bed`] is dropped, and also when the orchestrator is
+//! killed: a shell that outlives it cleans up. Two beds can be in use side by side.
 
 mod bridge;
 mod capability;
@@ -48,7 +48,7 @@ pub use self::options::{
 /// Every node has an address of its own, so all use the same ports.
 const HTTP_PORT: u16 = 7400;
 const GRPC_PORT: u16 = 7401;
-/// How long an orderly end of all nodes may take.
+/// How long a graceful shutdown of all nodes may take.
 const STOP: Duration = Duration::from_secs(60);
 
 /// A cluster on its bed.
@@ -109,11 +109,11 @@ impl Bed {
         Ok(bed)
     }
 
-    /// Ends all nodes that run in order, which must succeed, and removes everything.
+    /// Shuts down all running nodes gracefully, which must succeed, and removes everything.
     pub fn stop(mut self) -> Result<()> {
         let running = self.hosts.iter().filter(|host| self.is_running(host.id));
         let running: Vec<&Host> = running.collect();
-        // All at once: one after another, the last would be without a majority.
+        // Stop them at once, or the last one would be left without a majority.
         at_once(&running, |host| host.stop(STOP))?;
         self.remove()
     }
@@ -150,7 +150,7 @@ impl Bed {
         self.hosts.iter().map(log).collect()
     }
 
-    /// The file with all that a node has said.
+    /// The path of a node's log.
     pub fn log(&self, id: u64) -> Result<PathBuf> {
         Ok(self.host(id)?.log.clone())
     }
@@ -189,9 +189,9 @@ impl Bed {
     }
 }
 
-/// Deaths and starts.
+/// Stopping and starting nodes.
 impl Bed {
-    /// SIGKILL. Returns when the process is gone. Nothing if it is already.
+    /// Sends SIGKILL, and returns when the process is gone. Does nothing if it is gone already.
     pub fn kill(&self, id: u64) -> Result<()> {
         self.host(id)?.lock().kill()
     }

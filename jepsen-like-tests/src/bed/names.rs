@@ -89,12 +89,12 @@ impl Names {
         [0x02, b'q', b'b', high, low, last]
     }
 
-    /// A directory of tests that need memory, not disk.
+    /// The directory of beds whose disks are in memory.
     pub(super) fn in_memory(&self) -> PathBuf {
         Path::new("/dev/shm").join(self.base())
     }
 
-    /// `/tmp` may be memory; this is not.
+    /// The directory of beds on a real disk. `/tmp` may be in memory.
     pub(super) fn on_disk(&self) -> PathBuf {
         Path::new("/var/tmp").join(self.base())
     }
@@ -114,7 +114,7 @@ impl Names {
     }
 }
 
-/// As tools want it.
+/// A hardware address in the form that tools expect.
 pub(super) fn in_hex(hardware_address: [u8; 6]) -> String {
     hardware_address.map(|byte| format!("{byte:02x}")).join(":")
 }

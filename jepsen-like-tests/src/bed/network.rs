@@ -1,4 +1,4 @@
-//! The wire between nodes and clients, in either form.
+//! The network between nodes and clients: a bridge or a switch.
 
 use anyhow::{Result, bail};
 

@@ -25,7 +25,7 @@ pub struct BedOptions {
     pub environment: Vec<(String, String)>,
     /// Leaves logs and the images of the disks behind.
     pub keep: bool,
-    /// What the switch's chances follow from.
+    /// The seed of the switch's random choices.
     pub seed: u64,
 }
 
@@ -72,11 +72,11 @@ pub enum Wire {
 pub enum Medium {
     /// In memory, where syncing takes no time.
     Memory,
-    /// On the machine's disk, and syncing means it.
+    /// On the machine's disk, with real syncs.
     Disk,
 }
 
-/// An end of a wire.
+/// An end of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Peer {
     /// A node.
@@ -88,9 +88,9 @@ pub enum Peer {
 /// Disturbances of frames on a link. Those of one link replace those of all links.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Disturbance {
-    /// Added to the way in this direction.
+    /// The delay in this direction.
     pub delay_ms: u64,
-    /// At most this is added besides. It doesn't change the order.
+    /// The most random delay on top of that. It doesn't reorder frames.
     pub jitter_ms: u64,
     /// Share of frames that never arrive.
     pub loss_percent: f64,
@@ -98,14 +98,14 @@ pub struct Disturbance {
     pub duplicate_percent: f64,
     /// Share of frames that are overtaken by later ones.
     pub reorder_percent: f64,
-    /// The one link meant, in this direction. `None`: all, clients' included.
+    /// The one link to disturb, in this direction. `None` means all links, including those of clients.
     pub only: Option<(Peer, Peer)>,
 }
 
 /// What the switch has done to frames.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Switched {
-    /// Lost by chance or for want of space.
+    /// Lost at random, or because the buffer was full.
     pub lost: u64,
     /// Lost in a cut.
     pub cut: u64,
@@ -117,7 +117,7 @@ pub struct Switched {
     pub reordered: u64,
 }
 
-/// What a node takes for the time.
+/// A node's clock.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Clock {
     /// How far the wall clock is ahead of the true one from now on; negative: behind.
@@ -148,13 +148,12 @@ pub enum DiskFault {
     FsyncEioOnce,
     /// Every sync takes longer by this time.
     Slow {
-        /// Longer by this.
+        /// The added time, in milliseconds.
         ms: u64,
     },
     /// No sync returns until another fault, or none, is set.
     Hang,
-    /// Every sync succeeds at once, and syncs nothing: what the disk of a careless machine does, and what a
-    /// program without syncs would look like.
+    /// Every sync succeeds at once without syncing, like a disk that ignores flushes or a program that doesn't sync.
     FsyncLies,
     /// Every write fails with ENOSPC.
     WriteNoSpace,
@@ -162,7 +161,7 @@ pub enum DiskFault {
     WriteEio,
     /// Every write takes longer by this time.
     SlowWrites {
-        /// Longer by this.
+        /// The added time, in milliseconds.
         ms: u64,
     },
 }
@@ -202,7 +201,7 @@ pub enum Tear {
 /// One of the two write-ahead logs of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wal {
-    /// That of entries and votes. Until the journal begins, it is the database's.
+    /// The log of entries and votes. Until the journal begins, that is the database's log.
     Journal,
     /// RocksDB's own, which takes the rows of flushes.
     Database,

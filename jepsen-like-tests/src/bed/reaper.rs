@@ -39,7 +39,7 @@ impl Reaper {
     /// Has everything cleaned up and waits for it.
     pub(super) fn finish(&mut self) -> Result<()> {
         if let Some(mut pipe) = self.shell.stdin.take() {
-            // Without this word, it is as if this process had been killed: that only takes longer.
+            // Without this line the shell cleans up as after a kill, which only takes longer.
             let _sent = pipe.write_all(b"done");
         }
         let status = self.shell.wait()?;
@@ -51,7 +51,7 @@ impl Reaper {
     }
 }
 
-/// The script removes what there is and goes on over what there isn't. Its status is 0 if nothing is left.
+/// The script removes what exists and skips what doesn't. Its status is 0 if nothing is left.
 fn cleanup(names: &Names, nodes: &[u64], images: &Path, keep: bool) -> String {
     let mut script = String::from(PREAMBLE);
     let mut line = |text: String| {

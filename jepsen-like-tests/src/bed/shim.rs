@@ -1,4 +1,4 @@
-//! The library that is preloaded into nodes (`shim/faults.c`), and the file by which it is told what to fake.
+//! The library that is preloaded into nodes (`shim/faults.c`), and the file that controls what it fakes.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -214,7 +214,7 @@ mod tests {
     #[test]
     #[ignore = "a child of the other tests"]
     fn child_prints_what_it_sees() {
-        // The kernel's own word, past the shim.
+        // Read the kernel's clock, bypassing the shim.
         let uptime_s = || -> f64 {
             let text = std::fs::read_to_string("/proc/uptime").unwrap();
             text.split_once(' ').unwrap().0.parse().unwrap()

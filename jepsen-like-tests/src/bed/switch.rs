@@ -21,7 +21,7 @@ use super::{Disturbance, Peer, Switched, command, tap};
 
 /// How soon the thread notices that it should end.
 const LOOK: Duration = Duration::from_millis(50);
-/// How much later than its turn a frame comes that is reordered.
+/// By how much a reordered frame is delayed.
 const REORDERED: Duration = Duration::from_millis(5);
 /// Frames held at a time. A real switch has buffers, too, and drops what doesn't fit.
 const MOST_HELD: usize = 50_000;
@@ -35,7 +35,7 @@ pub(super) struct Switch {
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
-/// What the thread goes by.
+/// The settings of the forwarding thread.
 #[derive(Debug, Default)]
 struct Rules {
     links: Mutex<Links>,
@@ -60,7 +60,7 @@ impl Links {
         self.down.contains(&from) || self.down.contains(&to) || self.cut.contains(&(from, to))
     }
 
-    /// What is said of the link itself beats what is said of all.
+    /// The disturbance of a link itself overrides that of all links.
     fn disturbance(&self, from: Peer, to: Peer) -> Option<Disturbance> {
         self.single.get(&(from, to)).copied().or(self.all)
     }
@@ -173,7 +173,7 @@ struct Port {
     peer: Peer,
     hardware_address: [u8; 6],
     tap: File,
-    /// Not once its device is gone.
+    /// False once its device is gone.
     alive: bool,
 }
 
@@ -192,7 +192,7 @@ impl Port {
     }
 }
 
-/// What the thread has to itself.
+/// The private state of the forwarding thread.
 struct Forwarding {
     ports: Vec<Port>,
     by_address: HashMap<[u8; 6], usize>,

@@ -1,4 +1,4 @@
-//! The long tier: mixes of faults in turn, for as long as asked, with figures that add up.
+//! Runs mixes of faults in turn, for as long as asked, and adds up their results.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -15,18 +15,18 @@ use quorate_jepsen_like_tests::run::{CRASH_FILE, RunOptions, Totals, run};
 use quorate_jepsen_like_tests::{process, turn};
 use serde_json::{Value, json};
 
-/// Of each mix's share, what healing, reading back and judging take.
+/// The part of each mix's time that is reserved for healing, reading back and checking.
 const AFTERMATH: Duration = Duration::from_secs(60);
 /// Shortest time for faults: every kind has its turn in any case.
 const MIN_FAULTS: Duration = Duration::from_secs(45);
 
-/// Torments clusters of real processes and says whether an acknowledged sample was lost.
+/// Injects faults into clusters of real processes, and reports whether an acknowledged sample was lost.
 #[derive(Debug, Parser)]
 struct Args {
     /// For how long in all.
     #[arg(long, default_value_t = 90)]
     minutes: u64,
-    /// Everything random comes from it. Random if left out; printed in any case.
+    /// The seed of all random choices. Default: a random one. It is always printed.
     #[arg(long)]
     seed: Option<u64>,
     /// `all`, or names separated by commas. `operator` is the mix of an operator's mistakes.
@@ -82,7 +82,7 @@ enum Chosen {
 }
 
 fn main() -> ExitCode {
-    match torment(&Args::parse()) {
+    match run_faults(&Args::parse()) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
@@ -92,8 +92,8 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs it all. False if something was wrong.
-fn torment(args: &Args) -> Result<bool> {
+/// Runs everything. Returns false if a run failed.
+fn run_faults(args: &Args) -> Result<bool> {
     if let Some(missing) = Bed::missing() {
         bail!("this machine can't: {missing}");
     }
@@ -132,7 +132,7 @@ fn torment(args: &Args) -> Result<bool> {
         let out_dir =
             |name| anyhow::Ok(std::path::absolute(&args.out)?.join(format!("{seed}-{number:03}-{name}")));
         let Chosen::Faults(mix) = mix else {
-            // Alone, it has all the time.
+            // If it is the only mix, it gets all the time.
             let end = if mixes.len() == 1 {
                 started + total
             } else {
@@ -156,7 +156,7 @@ fn torment(args: &Args) -> Result<bool> {
             medium: args.medium.into(),
             rate: args.rate,
             certificates: args.certificates,
-            // Only that one has places to crash at.
+            // Only that binary has crash points.
             binary: if crashes {
                 binary.with_file_name("quorate-mutant")
             } else {

@@ -14,8 +14,8 @@ const USAGE: &str = "mutants [--only NAME]... [--repeat N] [--clean N] [--seed N
   --only NAME   only this mutant, in the simulation too; with --clean, only the scenario of this mutant
   --repeat N    run each N times (1)
   --clean N     instead, play every scenario without a mutant, N times
-  --seed N      what moments and damage follow from (1)
-  --list        print the table and end";
+  --seed N      the seed of times and damage (1)
+  --list        print the table and exit";
 
 struct Arguments {
     only: Vec<&'static Mutant>,
@@ -51,9 +51,9 @@ async fn main() -> Result<ExitCode> {
     println!(
         "{}",
         if wrong == 0 {
-            "all as it should be".into()
+            "all runs passed".into()
         } else {
-            format!("{wrong} WRONG")
+            format!("{wrong} runs FAILED")
         }
     );
     Ok(ExitCode::from(u8::from(wrong > 0)))
@@ -241,7 +241,7 @@ fn judge_clean(name: &str, trial: &Result<Trial>) -> u64 {
     u64::from(alarm.is_some())
 }
 
-/// A line: the second of `words` if there is a reason why something is wrong.
+/// Prints a line with the first of `words`, or with the second if `why` names a failure.
 fn print(name: &str, place: &str, trial: &Result<Trial>, words: (&str, &str), why: Option<&str>) {
     let word = why.map_or(words.0, |_| words.1);
     match trial {

@@ -19,7 +19,7 @@ struct Args {
     /// Power cuts, and as many kills.
     #[arg(long, default_value_t = 10)]
     strikes: usize,
-    /// Orderly stops, after which nothing may be missing.
+    /// Graceful shutdowns, after which nothing may be missing.
     #[arg(long, default_value_t = 2)]
     controls: usize,
     /// Samples a second that each server is sent.
@@ -40,7 +40,7 @@ struct Args {
     /// Keep the disks in memory, where syncing takes no time.
     #[arg(long)]
     in_memory: bool,
-    /// The moments of strikes follow from it.
+    /// The seed of the times of faults.
     #[arg(long, default_value_t = 1)]
     seed: u64,
 }
@@ -116,7 +116,7 @@ fn compare(args: &Args) -> Result<()> {
     Ok(())
 }
 
-/// All servers under the same load at the same time, so that the machine's mood is the same for all.
+/// Runs all servers under the same load at the same time, so that changes in the machine's speed affect all of them.
 fn side_by_side(args: &Args, strike: Strike, strikes: usize) -> Result<Vec<Row>> {
     let options = Options {
         strike,

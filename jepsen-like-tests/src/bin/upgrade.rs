@@ -1,4 +1,4 @@
-//! Replaces the program of a running cluster, node by node, and judges what became of its samples.
+//! Upgrades a running cluster node by node, and checks that it keeps its samples.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -27,7 +27,7 @@ struct Args {
     /// Where data, logs and the history are kept. Default: nowhere, when all went well.
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// What the load is made from. Default: a random one.
+    /// The seed of the load. Default: a random one.
     #[arg(long)]
     seed: Option<u64>,
 }

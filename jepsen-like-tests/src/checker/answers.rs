@@ -1,5 +1,5 @@
-//! The contents of answers: whatever is asked, raw or by PromQL, the answer is one that the samples of the model
-//! can give: with all that the read must see, and nothing that it may not.
+//! Checks the content of results. A raw read or a PromQL query must return what the model's samples can give:
+//! everything that the read must see, and nothing that it may not.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Whether a run is worth anything: every fault that it was about happened and was healed, something was written
-//! and something was read; and no process ended by itself.
+//! Checks that a run proves something: every planned fault happened and was healed, something was written and read, and
+//! no process ended by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -54,7 +54,7 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// Whether a question is about a series.
+    /// Whether a query selects a series.
     pub(super) fn takes(&mut self, question: &Question, series: SeriesId) -> bool {
         let labels = self.labels.entry(series).or_insert_with(|| series.labels());
         question.matchers.iter().all(|matcher| {

@@ -1,4 +1,4 @@
-//! The highest of something in each shard's log that was known by a given time.
+//! High-water marks of each shard's log over time.
 
 use std::collections::BTreeMap;
 

@@ -57,7 +57,7 @@ pub struct Allowance {
     pub needs_report: bool,
 }
 
-/// What no mistake excuses.
+/// A violation that no mistake excuses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Breach {
     /// A series has a sample that nobody sent to it.
@@ -135,7 +135,7 @@ impl fmt::Display for Breach {
     }
 }
 
-/// The judgement of some readings.
+/// The verdict on some reads.
 #[derive(Debug, Default)]
 pub struct Aftermath {
     /// What is wrong. A sample counts once for each rule.

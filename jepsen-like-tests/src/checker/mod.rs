@@ -1,9 +1,9 @@
-//! Judgement of a history against what the cluster holds in the end. Every rule is a sort and a merge, one rule a
-//! file, each with a history that it accepts and one that it must reject.
+//! Checks a history against what the cluster holds in the end. Every rule is a sort and a merge. Each has its own file,
+//! with a history that it accepts and one that it must reject.
 //!
-//! A rule may only blame what no correct cluster can do. Outcomes that are not known allow everything: such a
-//! write may be stored in part, and may be stored late. Clocks of nodes are never compared with times of a
-//! history, which are those of one monotonic clock.
+//! A rule may only blame what no correct cluster can do. An unknown outcome allows everything: such a write may be
+//! stored in part, and may be stored late. Clocks of nodes are never compared with times of a history, which come from
+//! one monotonic clock.
 
 mod answers;
 mod coverage;
@@ -44,7 +44,7 @@ pub use terms::check_terms;
 pub use verdict::Verdict;
 pub use violation::{CHECKERS, Violation};
 
-/// Judges a history by its own lines alone. If the cluster was read back into it, that is judged too.
+/// Checks a history alone. If the cluster was read back into it, that is checked too.
 pub fn check_history(history: &[Operation]) -> Verdict {
     let outcomes = Outcomes::of(history);
     let (placement, split) = Placement::of(history);
@@ -66,12 +66,12 @@ pub fn check_history(history: &[Operation]) -> Verdict {
     verdict
 }
 
-/// Judges a file of a recorder.
+/// Checks the history in a recorder's file.
 pub fn check_file(path: &Path) -> anyhow::Result<Verdict> {
     Ok(check_history(&read_file(path)?.operations))
 }
 
-/// Judges what every node holds in the end. What several nodes do wrong alike counts once.
+/// Checks what every node holds in the end. The same violation on several nodes counts once.
 fn check_content(history: &[Operation], outcomes: &Outcomes, seen: &SeenSamples) -> Verdict {
     let mut verdict = Verdict {
         acked: outcomes.samples(State::Acked),

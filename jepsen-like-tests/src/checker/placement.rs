@@ -111,7 +111,7 @@ fn check_splits(history: &[Operation]) -> Vec<Violation> {
     violations
 }
 
-/// Whether the question is about one metric of one job and instance, which one shard owns.
+/// Whether the query selects one metric of one job and instance, which one shard owns.
 fn names_one_target(question: &Question) -> bool {
     ["__name__", "job", "instance"].iter().all(|label| {
         question.matchers.iter().any(|matcher| {

@@ -50,7 +50,7 @@ pub fn check_replicas(history: &[Operation]) -> Vec<Violation> {
 fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Option<Violation> {
     let mut last: BTreeMap<u32, &Found> = BTreeMap::new();
     let (mut node, mut strangers, mut kept) = (None, 0, None);
-    // The last node's answer stands for all: others are held against the same samples.
+    // The last node's result stands for all, because the others are compared with the same samples.
     for operation in history {
         match &operation.action {
             Action::Found(found) => {

@@ -1,5 +1,5 @@
-//! Sending again changes nothing and is answered the same: all attempts of a batch together store each sample
-//! once, none that was acknowledged is refused later, and what is refused could not be stored.
+//! Retries are idempotent: all attempts of a batch together store each sample once, no acknowledged sample is refused
+//! later, and only what can't be stored is refused.
 
 use std::collections::HashMap;
 
@@ -44,7 +44,7 @@ pub fn check_resends(history: &[Operation]) -> Vec<Violation> {
             });
         }
     }
-    // Acknowledged is stored, and what is stored is a duplicate when it comes again.
+    // An acknowledged sample is stored, so it is a duplicate when it comes again.
     for batch in overruled {
         if stored.get(&batch).is_some_and(|(_, acked)| *acked) {
             violations.push(Violation::RefusedRetryable {

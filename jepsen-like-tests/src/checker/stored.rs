@@ -38,7 +38,7 @@ pub fn check_samples(outcomes: &Outcomes, found: &mut [Entry]) -> Verdict {
     verdict
 }
 
-/// What a read once returned is committed, so that it stays, whether a client was told or not.
+/// A sample that a read once returned is committed, so it must stay, whether it was acknowledged or not.
 pub fn check_seen(outcomes: &Outcomes, found: &[&Found], seen: &SeenSamples, verdict: &mut Verdict) {
     let by_writer: BTreeMap<u32, &Found> = found.iter().map(|found| (found.writer, *found)).collect();
     for entry in seen.entries() {
@@ -192,7 +192,7 @@ impl Judge<'_> {
         }
     }
 
-    /// Several batches at one timestamp of a series, or something there that is of none of them.
+    /// Checks a timestamp of a series that several batches wrote, or whose sample comes from none of them.
     fn contended(&mut self, series: u32, contenders: &[&BatchOutcome], group: &Group, others: &[u64]) {
         let of_series = contenders
             .iter()
@@ -221,7 +221,7 @@ impl Judge<'_> {
                 sent.push(bits);
             }
         }
-        // What is there of no contender: the same bits again, or bits that nobody sent.
+        // A sample from no contender has either the same bits again, or bits that nobody sent.
         for bits in others {
             let entry = self.entry(series, timestamp_ms, *bits);
             let violation = match (there.is_empty(), sent.first()) {

@@ -1,4 +1,4 @@
-//! The result of a judgement.
+//! The result of checking a history.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -52,7 +52,7 @@ impl Verdict {
         violations.into_iter().for_each(|violation| self.blame(violation));
     }
 
-    /// Takes over what another judgement of the same found wrong, rule by rule where it is worse.
+    /// Merges another verdict on the same history, and keeps the worse result for each rule.
     pub fn merge_worst(&mut self, other: Verdict) {
         for (checker, count) in other.by_checker {
             let own = self.by_checker.entry(checker).or_default();

@@ -22,9 +22,9 @@ pub enum Violation {
     Repeated(Entry),
     /// Attempts of one batch stored more samples than it has.
     StoredTwice {
-        /// Whose batch.
+        /// The batch's writer.
         writer: u32,
-        /// Which.
+        /// The batch's number.
         number: u64,
         /// Samples that its attempts say they stored.
         stored: u64,
@@ -55,9 +55,9 @@ pub enum Violation {
     Stale {
         /// The node that answered.
         node: u64,
-        /// The promise.
+        /// The read level.
         level: Level,
-        /// Whose probe.
+        /// The probe's writer.
         writer: u32,
         /// The newest batch seen.
         seen: Option<u64>,
@@ -68,7 +68,7 @@ pub enum Violation {
     Behind {
         /// The node that answered.
         node: u64,
-        /// The promise.
+        /// The read level.
         level: Level,
         /// The shard.
         shard: u32,
@@ -94,7 +94,7 @@ pub enum Violation {
     ProbeWentBack {
         /// The node that answered.
         node: u64,
-        /// Whose probe.
+        /// The probe's writer.
         writer: u32,
         /// The newest batch seen.
         seen: Option<u64>,
@@ -105,7 +105,7 @@ pub enum Violation {
     Missing {
         /// The node that answered.
         node: u64,
-        /// The promise.
+        /// The read level.
         level: Level,
         /// The sample.
         entry: Entry,
@@ -140,7 +140,7 @@ pub enum Violation {
     WrongAnswer {
         /// The node that answered.
         node: u64,
-        /// The promise.
+        /// The read level.
         level: Level,
         /// What was asked.
         question: Question,
@@ -153,7 +153,7 @@ pub enum Violation {
     Diverged {
         /// The shard.
         shard: u32,
-        /// For people.
+        /// A description of the difference.
         detail: String,
     },
     /// A series has two owners in one ring epoch.
@@ -163,9 +163,9 @@ pub enum Violation {
     },
     /// A request was refused for good though sending it again would store it.
     RefusedRetryable {
-        /// Whose batch.
+        /// The batch's writer.
         writer: u32,
-        /// Which.
+        /// The batch's number.
         number: u64,
         /// What the answer said.
         reason: String,
@@ -188,7 +188,7 @@ pub enum Violation {
         /// The sample.
         sample: Sample,
     },
-    /// A sample of the tenant whose samples are deleted is none that was written.
+    /// A tenant whose samples are deleted has a sample that was never written.
     Strange {
         /// The node that returned it.
         node: u64,
@@ -224,7 +224,7 @@ pub enum Violation {
     Crashed {
         /// The node.
         node: u64,
-        /// How.
+        /// How it ended.
         detail: String,
     },
 }

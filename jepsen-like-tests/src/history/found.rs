@@ -207,7 +207,7 @@ mod tests {
             let mut points: Vec<_> = [9, 2, 3, 4].map(|number| sample(number, series)).to_vec();
             sorter.add(series, &mut points);
         }
-        // One twice, one altered, one of nobody.
+        // One sample is repeated, one is altered, and one was never sent.
         let mut points = vec![sample(1, 2), sample(1, 2), (2, 77), (100, 78), sample(4, 2)];
         sorter.add(2, &mut points);
         let found = sorter.finish(3, None, 1);

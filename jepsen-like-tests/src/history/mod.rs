@@ -51,11 +51,11 @@ pub enum Stage {
     Ok,
     /// It was refused for good, and nothing of it may be stored.
     Fail,
-    /// What became of it is not known: a timeout, a 5xx, a lost connection.
+    /// Its outcome is unknown: a timeout, a 5xx, a lost connection.
     Info,
 }
 
-/// An operation of a client or of the tormentor.
+/// An operation of a client or of the nemesis.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "snake_case")]
 pub enum Action {
@@ -88,13 +88,13 @@ pub enum Action {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<String>,
     },
-    /// A question to the model's answer; recorded when it ended.
+    /// A read that is compared with the model. It is recorded when it ends.
     Read(Box<Read>),
     /// Samples are written to be deleted again, or a tenant's limits change.
     Keep {
-        /// The same at its begin and its end.
+        /// Its id, which is the same at its start and its end.
         id: u64,
-        /// What.
+        /// The request.
         order: Order,
         /// How many samples the answer to a write refused. It doesn't say which.
         #[serde(default)]
@@ -105,31 +105,31 @@ pub enum Action {
     },
     /// What a node returned of the tenants to whom that is done; recorded when the read ended.
     Kept(Box<Kept>),
-    /// What a run set out to do. A run in which a wished fault never happened proves nothing.
+    /// The plan of a run. A run in which a planned fault never happened proves nothing.
     Plan {
-        /// What everything random in the run comes from.
+        /// The seed of all random choices in the run.
         seed: u64,
         /// Kinds of faults that must happen.
         wished: Vec<FaultKind>,
     },
     /// A fault; written to disk before it is injected, and after it is healed.
     Fault {
-        /// The same at its begin and its end.
+        /// Its id, which is the same at its start and its end.
         id: u64,
-        /// Which.
+        /// The kind of fault.
         kind: FaultKind,
         /// Begin or end.
         phase: Phase,
         /// Nodes that it hits.
         victims: Vec<u64>,
-        /// For people.
+        /// A description of the fault.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         detail: String,
         /// Shards that lose their leader by it.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         orphaned: Vec<Orphan>,
     },
-    /// Who leads, looked at about once a second.
+    /// The leaders, polled about once a second.
     Leaders {
         /// Shard, the node that leads it if any is known, and the term.
         leaders: Vec<(u32, Option<u64>, u64)>,
@@ -138,7 +138,7 @@ pub enum Action {
     Crash {
         /// Which node.
         node: u64,
-        /// How, with the end of its log.
+        /// How it ended, with the end of its log.
         detail: String,
     },
     /// What a node says of its replicas after healing, once all have applied the same.
@@ -176,9 +176,9 @@ pub enum Action {
 pub struct Kept {
     /// The node.
     pub node: u64,
-    /// How it was asked.
+    /// The read level.
     pub level: Level,
-    /// For what.
+    /// What was read.
     pub extent: Extent,
     /// When it was asked, since the history's start.
     pub began_us: u64,

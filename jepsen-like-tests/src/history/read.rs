@@ -1,4 +1,4 @@
-//! Questions to the cluster and their answers, in a form that a model can answer too.
+//! Queries and their results, in a form that a model can answer too.
 
 use std::fmt;
 
@@ -22,7 +22,7 @@ pub const BOUND_US: u64 = 10_000_000;
 /// A read from its sending to its answer.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Read {
-    /// The session that asks. It asks one question after another, always the same node.
+    /// The session. It sends one query at a time, always to the same node.
     pub session: u64,
     /// The node asked.
     pub node: u64,
@@ -59,12 +59,12 @@ pub struct ShardRead {
     pub staleness_ms: Option<u64>,
 }
 
-/// What is asked: a form of question over the series that all matchers take.
+/// A query: one [`Form`] over the series that all matchers select.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Question {
     /// What of the samples is wanted.
     pub form: Form,
-    /// All of them hold.
+    /// The matchers, all of which must hold.
     pub matchers: Vec<Matcher>,
     /// Samples later than this count, in milliseconds since the Unix epoch.
     pub after_ms: i64,
@@ -72,7 +72,7 @@ pub struct Question {
     pub until_ms: i64,
 }
 
-/// The forms of questions.
+/// The forms of queries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Form {
@@ -137,9 +137,9 @@ pub struct Answer {
 /// Points of a series in an answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeriesPoints {
-    /// Whose series.
+    /// The series' writer.
     pub writer: u32,
-    /// Which of them.
+    /// The series' number.
     pub number: u32,
     /// Times in milliseconds since the Unix epoch, with bits of the value. The time of a computed value is
     /// that of its evaluation.

@@ -26,14 +26,14 @@ pub use verdict::Findings;
 /// nothing else.
 pub const LIMIT: Duration = Duration::from_secs(60);
 
-/// What became of one mutant in one run.
+/// The outcome of one run of a mutant.
 #[derive(Debug)]
 pub struct Trial {
     /// Broken rules, and how often.
     pub findings: Findings,
     /// From its start to its verdict.
     pub took: Duration,
-    /// What it looked like, for people.
+    /// A description of what was found.
     pub detail: String,
 }
 
@@ -60,8 +60,8 @@ pub const NODE: &str = "quorate-mutant";
 /// The simulation with planted bugs.
 pub const SIMULATION: &str = "sim-mutant";
 
-/// [`NODE`] or [`SIMULATION`], beside the running program. Building them is for `make`: it has to be the right call of
-/// Cargo, or RocksDB is built twice.
+/// The path of [`NODE`] or [`SIMULATION`], beside the running program. Only `make` builds them, because any other call
+/// of Cargo would build RocksDB twice.
 pub fn program(name: &str) -> Result<PathBuf> {
     let own = std::env::current_exe()?;
     let directories = own.ancestors().skip(1).take(2);

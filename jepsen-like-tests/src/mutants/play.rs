@@ -1,5 +1,5 @@
-//! What each scenario does to its cluster. Nothing in here judges; what a clean cluster does at any step is as
-//! good as what a broken one does, unless the cluster cannot be brought to the step at all.
+//! What each scenario does to its cluster. Nothing is checked here: a scenario fails only if the cluster can't be
+//! brought to its next step.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::wait;
 use crate::workload::probes;
 use crate::workload::{Keeping, conclude, now_ms, read_kept, series_of};
 
-/// How long something may take that happens only to some clusters.
+/// How long to wait for an event that happens only in some clusters.
 const PERHAPS: Duration = Duration::from_secs(8);
 /// Writers of the scenarios themselves; the load's are lower.
 const OWN_WRITER: u32 = 900;
@@ -63,7 +63,7 @@ pub(super) async fn play(stage: &Stage) -> Result<Extra> {
     Ok(extra)
 }
 
-/// Waits for what happens only to some clusters. Whether it did is no matter.
+/// Waits for an event that happens only in some clusters. It is no error if it doesn't.
 async fn perhaps(what: &str, check: impl AsyncFnMut() -> Result<()>) {
     let _either = wait::until_async(what, PERHAPS, check).await;
 }
@@ -115,7 +115,7 @@ async fn sync_fails(stage: &Stage) -> Result<()> {
     for id in &ids {
         stage.bed.disk_fault(*id, DiskFault::FsyncEio)?;
     }
-    // A node that takes its disk seriously ends. Others go on to acknowledge. The last node alone is asked for no sync.
+    // A correct node exits, while a mutant keeps acknowledging. The last node left has no reason to sync.
     let from = stage.recorder.len();
     wait::until("a majority to end, or to go on", READY, || {
         let running = ids.iter().filter(|id| stage.bed.is_running(**id)).count();
@@ -186,7 +186,7 @@ async fn reads_in_turn(stage: &Stage) -> Result<()> {
     Ok(())
 }
 
-/// Waits until one of `asked` says that shard 1 is led by somebody else than `than`.
+/// Waits until one of `asked` names a leader of shard 1 other than `than`.
 async fn led_by_another(stage: &Stage, asked: &[u64], than: u64) -> Result<()> {
     wait::until_async(format_args!("another leader than {than}"), READY, async || {
         for id in asked {
@@ -196,7 +196,7 @@ async fn led_by_another(stage: &Stage, asked: &[u64], than: u64) -> Result<()> {
                 .iter()
                 .find(|group| group.group == 1)
                 .context("no shard 1")?;
-            let leader = shard.leader_node.context("nobody leads")?;
+            let leader = shard.leader_node.context("there is no leader")?;
             if leader != than {
                 return Ok(());
             }
@@ -265,7 +265,7 @@ async fn probe(stage: &Stage, at: u64, number: u64) -> Result<()> {
     Ok(())
 }
 
-/// Looks for the newest probe, as a linearizable read of one node.
+/// Reads the newest probe from one node, at the linearizable level.
 async fn look(stage: &Stage, node: u64) {
     let began_us = stage.recorder.now_us();
     let answer = match stage.node(node).and_then(|node| client_of(&node)) {

@@ -47,7 +47,7 @@ pub const SIMULATED: [Simulated; 25] = [
     bug("ids_from_hash_order", &["wrong_outcome", "diverged"]),
     bug("index_misses_two_matchers", &["lost"]),
     bug("last_sample_of_chunk", &["lost", "diverged", "wrong_outcome"]),
-    // STO-13: a merge deletes its inputs before the row that replaces them is synced.
+    // STO-13: a compaction deletes its inputs before the row that replaces them is synced.
     bug(
         "merge_drops_inputs_early",
         &["crashed", "lost", "diverged", "wrong_outcome"],
@@ -61,7 +61,7 @@ pub const SIMULATED: [Simulated; 25] = [
     bug("read_without_read_index", &["stale_linearizable"]),
     // STO-1: the node's clock decides what is too old, not the log's time.
     bug("retention_by_local_clock", &["wrong_outcome", "lost", "diverged"]),
-    // STO-3: a merge leaves out the newest sample of each series.
+    // STO-3: a compaction leaves out the newest sample of each series.
     bug("sample_dropped_at_merge", &["lost", "diverged", "wrong_outcome"]),
     // RFT-13: a segment of the journal is removed before its entries are in the database.
     bug(
@@ -70,7 +70,7 @@ pub const SIMULATED: [Simulated; 25] = [
     ),
     bug("slab_lost", &["lost", "wrong_outcome", "diverged"]),
     bug("snapshot_drops_range", &["lost"]),
-    // STO-12: deleted samples come back when generations are merged.
+    // STO-12: deleted samples come back when generations are compacted.
     bug(
         "tombstone_forgotten_at_merge",
         &["undeleted", "diverged", "wrong_outcome"],
@@ -91,7 +91,7 @@ pub const RULER_BUGS: [Simulated; 6] = [
     bug("tick_waits_for_alerts", &["untold"]),
     // A notification is sent before it is in the log.
     bug("told_before_commit", &["told_twice", "untold"]),
-    // A leader that was deposed meanwhile gets its change in.
+    // A leader that was deposed meanwhile still commits its change.
     bug("table_takes_old_changes", &["told_twice", "untold"]),
 ];
 

@@ -115,7 +115,7 @@ impl Stage {
         Ok(client.status().await?)
     }
 
-    /// The node that leads a shard, as it says itself: what others say may be over.
+    /// The node that leads a shard, by its own status. The view of other nodes may be stale.
     pub(super) async fn leader_of(&self, shard: u32) -> Result<u64> {
         let leader_at = |status: StatusResponse| {
             let group = status.groups.into_iter().find(|group| group.group == shard);
@@ -128,7 +128,7 @@ impl Stage {
                     return Ok(id);
                 }
             }
-            anyhow::bail!("nobody leads")
+            anyhow::bail!("there is no leader")
         })
         .await
     }

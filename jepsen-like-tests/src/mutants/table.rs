@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use crate::workload::MONTHS_SETTINGS;
 
-/// How long followers of [`Scenario::ForgottenLease`] believe in a leader: its longest election timeout.
+/// How long followers in [`Scenario::ForgottenLease`] wait for their leader: the longest election timeout.
 pub(super) const LEASE: Duration = Duration::from_secs(5);
 
-/// A planted bug and who has to catch it.
+/// A planted bug, and the checker that has to catch it.
 #[derive(Debug, Clone, Copy)]
 pub struct Mutant {
     /// The value of `QUORATE_MUTANT`.
@@ -19,7 +19,7 @@ pub struct Mutant {
     pub expected: &'static str,
 }
 
-/// What happens to a cluster of real nodes. Each is short and sharp: it goes straight to where a bug shows.
+/// What happens to a cluster of real nodes. Each scenario is short, and goes straight to where a bug shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scenario {
     /// Nothing but load.
@@ -155,7 +155,7 @@ pub const MUTANTS: [Mutant; 32] = [
     mutant("reply_before_apply", Scenario::Overwrites, "altered"),
     // STO-15: the meta group forgets what it gave a shard of a tenant's limit, and gives it to another one.
     mutant("quota_given_twice", Scenario::ManySeries, "over_limit"),
-    // RDS-5: a shard doesn't note that a late sample has changed its minute, so kept answers lack it.
+    // RDS-5: a shard doesn't note that a late sample has changed its minute, so the query cache lacks it.
     mutant("late_sample_unmarked", Scenario::LateSamples, "outdated"),
     // STO-22: a flush drops ended series without writing their index block.
     mutant("ended_series_not_flushed", Scenario::Months, "vanished"),
@@ -230,7 +230,7 @@ impl Scenario {
         )
     }
 
-    /// Whether probes look how fresh reads are.
+    /// Whether probes check how fresh reads are.
     pub(super) fn has_probes(self) -> bool {
         self == Scenario::DeafLeader
     }

@@ -57,7 +57,7 @@ pub async fn run_test(&(name, file, test): &Tested, node: &Path) -> Result<Trial
     })
 }
 
-/// How Cargo is told the test program that a file is a part of. Crates are named after their folders.
+/// Cargo's arguments for the test program that a file is part of. Crates are named after their folders.
 fn target_of(file: &str) -> Option<[String; 2]> {
     let (folder, target) = match file.split_once("/src/") {
         Some((folder, _)) => (folder, "--lib".into()),

@@ -1,4 +1,4 @@
-//! The judgement at the end of a scenario: what each replica holds, against all that was acknowledged.
+//! The check at the end of a scenario: it compares what each replica holds with all that was acknowledged.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,12 +24,12 @@ const CONVERGE: Duration = Duration::from_secs(10);
 /// How long it may take to read a node.
 const READ: Duration = Duration::from_secs(12);
 
-/// Broken rules by the name of the checker, with how often at most one look saw each broken.
+/// Broken rules by the name of their checker, each with the most violations that a single read found.
 #[derive(Debug, Default, Clone)]
 pub struct Findings(BTreeMap<String, u64>);
 
 impl Findings {
-    /// Notes that a look found a rule broken so often.
+    /// Records that a read found this many violations of a rule.
     pub fn add(&mut self, checker: impl Into<String>, times: u64) {
         if times > 0 {
             let known = self.0.entry(checker.into()).or_default();
@@ -59,9 +59,9 @@ impl std::fmt::Display for Findings {
     }
 }
 
-/// Heals everything, lets load go on for a moment, stops it, and looks at every node. An error means that there
-/// is no verdict. A node that died by itself is a finding, and the others are looked at all the same; so they are
-/// where the scenario could not be played to its end, because a node did not come back, say.
+/// Heals everything, lets the load continue for a moment, stops it, and reads every node. An error means that there is
+/// no verdict. The nodes are read even if one of them crashed, which is a finding, or if the scenario could not be
+/// completed.
 pub(super) async fn judge(stage: &Stage, played: Result<Extra>) -> Result<(Findings, String)> {
     let mut findings = Findings::default();
     let mut trouble = Vec::new();
@@ -99,7 +99,7 @@ pub(super) async fn judge(stage: &Stage, played: Result<Extra>) -> Result<(Findi
         match compare(&nodes).await {
             Ok(diverged) => {
                 findings.add("diverged", diverged);
-                // What all have applied, each must have.
+                // Each replica must hold what all of them have applied.
                 levels.push(ReadLevel::Local);
             }
             Err(error) => trouble.push(format!("{error:#}")),

@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 pub enum Claim {
     /// The process of a node: it dies, stops, or stands still.
     Process(u64),
-    /// One of the places that leave a majority of processes running.
+    /// One of the permits to stop a process. There are so few that a majority keeps running.
     Majority,
-    /// What a majority has agreed on must not depend on anybody else's disk: data of one node is destroyed.
+    /// Destroying the data of one node. Only one fault may do so at a time, or a majority could lose what it agreed on.
     Data,
     /// The wall clock of some node.
     Clocks,
@@ -151,7 +151,7 @@ mod tests {
             while queued() < 2 {
                 std::thread::yield_now();
             }
-            // Node 2 is free, and yet promised to the one that waits.
+            // Node 2 is free, but reserved for the fault that waits.
             assert!(claims.take(vec![Claim::Process(2)], NOW).is_none());
             drop(one);
             assert!(waiting.join().unwrap());

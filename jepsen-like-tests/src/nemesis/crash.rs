@@ -1,5 +1,5 @@
-//! Processes that die at a named place of the code: between a write and its sync, a flush and its meta row, and
-//! so on. Only a binary with such places has them, see `docs/internals/planted-bugs.md`.
+//! Crashes at named points in the code: between a write and its sync, a flush and its meta row, and so on. Only a
+//! binary with planted bugs has these points, see `docs/internals/planted-bugs.md`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -40,16 +40,16 @@ const WHILE_FILLED: [&str; 3] = [
 ];
 /// Places that are passed when a node has lost its identity alone: what its old replicas stored is deleted.
 const WHILE_ERASED: [&str; 3] = ["erase_before_rows", "erase_after_meta", "erase_before_log"];
-/// How long it may take until somebody gets there.
+/// How long it may take until a node reaches the point.
 const PASSED: Duration = Duration::from_secs(60);
 
 /// The node that reaches the place first dies there.
 pub(super) struct CrashPoint {
     point: &'static str,
-    /// The file that names the place where to die.
+    /// The file that names the crash point.
     file: PathBuf,
     ids: Vec<u64>,
-    /// The node that comes back without its data, if the place is one of that.
+    /// The node that comes back without its data, if the crash point needs one.
     filled: Option<u64>,
     died: Vec<u64>,
 }
@@ -105,7 +105,7 @@ impl Fault for CrashPoint {
             }
             scene.bed.start_node(id)?;
         }
-        // Renamed into place: nobody may see half a name.
+        // Rename it into place, so that no node reads half a name.
         let draft = self.file.with_extension("draft");
         std::fs::write(&draft, self.point)?;
         Ok(std::fs::rename(&draft, &self.file)?)
@@ -120,7 +120,7 @@ impl Fault for CrashPoint {
         self.died = dead();
         ensure!(
             !self.died.is_empty(),
-            "nobody got to {} within {PASSED:?}",
+            "no node reached {} within {PASSED:?}",
             self.point
         );
         scene.hold(hold, || false);
@@ -128,7 +128,7 @@ impl Fault for CrashPoint {
     }
 
     fn end(&mut self, scene: &Scene<'_>) -> Result<()> {
-        // Gone already, unless nobody got there.
+        // The file is gone already, unless no node reached the point.
         let _gone = std::fs::remove_file(&self.file);
         for id in &self.ids {
             scene.revive(*id)?;

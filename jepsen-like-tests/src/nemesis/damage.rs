@@ -1,7 +1,7 @@
-//! Data that is destroyed: a torn log, rotten bits, a new disk.
+//! Faults that destroy data: a torn log, flipped bits, a new disk.
 //!
-//! With three nodes, one may lose its data, and nobody else until it has everything again. So the victim
-//! goes down first, the others have to be complete then, and the claim on data is held until the victim is.
+//! Of three nodes, only one may lose its data until it has caught up again. So the victim goes down first, the others
+//! must be complete at that point, and the claim on data is held until the victim is complete too.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -30,7 +30,7 @@ enum Harm {
     Wipe,
 }
 
-/// A node goes down, loses data, and comes back: as if nothing had been, or by way of its operator.
+/// A node goes down, loses data, and comes back, by itself or after an operator's repair.
 pub(super) struct Damage {
     victim: u64,
     harm: Harm,
@@ -65,7 +65,7 @@ impl Damage {
         }
     }
 
-    /// Does it, and says what it did.
+    /// Damages the data, and describes the damage.
     fn harm(&self, scene: &Scene<'_>) -> Result<String> {
         match self.harm {
             Harm::TornTail(wal, tear) => scene.bed.tear_log_tail(self.victim, wal, tear),
@@ -94,7 +94,7 @@ impl Fault for Damage {
     fn begin(&mut self, scene: &Scene<'_>) -> Result<()> {
         scene.will_be_down(&[self.victim]);
         scene.bed.kill(self.victim)?;
-        // From now on nothing is acknowledged that the victim has and only one of the others.
+        // From now on, no write is acknowledged that only the victim and one other node have.
         scene.await_complete(&scene.others(&[self.victim]))?;
         if !matches!(self.harm, Harm::Wipe) {
             scene.note_damage(self.victim);
@@ -166,7 +166,7 @@ pub(super) fn data_of(victim: u64) -> Vec<Claim> {
         Claim::Process(victim),
         Claim::Majority,
         Claim::Disk(victim),
-        // The others have to be complete, so they have to reach each other; and whoever comes back, them.
+        // The other nodes have to catch up, so they must reach each other, and the returning node must reach them.
         Claim::Cuts,
     ]
 }
@@ -183,7 +183,7 @@ fn replica_ids(scene: &Scene<'_>, node: u64) -> Vec<u64> {
         .collect()
 }
 
-/// Has a node read everything that it stores.
+/// Makes a node read everything that it stores.
 fn rescan(scene: &Scene<'_>, id: u64) -> &'static str {
     match scene.rescan(id) {
         Ok(()) => "not met when everything was read, new disk",
@@ -255,7 +255,7 @@ impl Fault for InterruptedSnapshot {
         scene.hold(hold, || false);
         self.half_filled(scene)?;
         let leads = |id: &&u64| !scene.led(**id).is_empty();
-        let sender = *self.others.iter().find(leads).context("nobody leads")?;
+        let sender = *self.others.iter().find(leads).context("there is no leader")?;
         scene.will_be_down(&[sender]);
         scene.bed.kill(sender)?;
         self.seen.push(format!("sender {sender} killed"));

@@ -11,8 +11,7 @@ use super::fault::{Fault, processes};
 use super::scene::Scene;
 use crate::bed::DiskFault;
 
-/// A process that is told that its sync failed has to end within this time: while there is load, it syncs
-/// many times a second.
+/// A process whose sync failed has to exit within this time. Under load, it syncs many times a second.
 const ABORT: Duration = Duration::from_secs(20);
 
 /// A write that found no space ends the process within this time.
@@ -127,7 +126,7 @@ impl Fault for SlowSync {
         scene.bed.disk_fault(self.victim, self.fault)
     }
 
-    fn was_felt(&self) -> bool {
+    fn had_effect(&self) -> bool {
         self.delayed > 0
     }
 

@@ -1,4 +1,4 @@
-//! What a kind of fault has to tell and to do.
+//! The interface of a fault.
 
 use std::time::Duration;
 
@@ -14,12 +14,12 @@ pub(super) trait Fault: Send {
     /// The nodes it hits.
     fn victims(&self) -> Vec<u64>;
 
-    /// What the kind and the victims don't say.
+    /// Details besides the kind and the victims.
     fn detail(&self) -> String {
         String::new()
     }
 
-    /// What nobody else may break meanwhile.
+    /// What no other fault may break meanwhile.
     fn claims(&self) -> Vec<Claim>;
 
     /// Whether the victims are still what they were chosen for, once the claims are granted.
@@ -36,8 +36,8 @@ pub(super) trait Fault: Send {
         Ok(())
     }
 
-    /// Whether anything was felt of it, as far as that can be counted. If not, it did not fire.
-    fn was_felt(&self) -> bool {
+    /// Whether it had a measurable effect. If not, it doesn't count as fired.
+    fn had_effect(&self) -> bool {
         true
     }
 
@@ -45,8 +45,8 @@ pub(super) trait Fault: Send {
     fn end(&mut self, scene: &Scene<'_>) -> Result<()>;
 }
 
-/// The claims of a fault that takes the processes of some nodes away. Three times of four a majority of the
-/// cluster is left running; else such faults may meet.
+/// The claims of a fault that stops the processes of some nodes. Three times out of four they leave a majority running;
+/// otherwise such faults may overlap.
 pub(super) fn processes(victims: &[u64], rng: &mut StdRng) -> Vec<Claim> {
     let mut claims: Vec<Claim> = victims.iter().map(|id| Claim::Process(*id)).collect();
     if rng.random_ratio(3, 4) {

@@ -1,4 +1,4 @@
-//! Processes that die, all of a sudden or in order, and stand still.
+//! Faults that kill, restart and pause processes.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::claims::Claim;
 use super::fault::{Fault, processes};
 use super::scene::Scene;
 
-/// How long an orderly stop may take: the configured bound of 20 s, and some for a starved machine.
+/// How long a graceful shutdown may take: the configured 20 s, and a margin for a busy machine.
 const STOP: Duration = Duration::from_secs(40);
 
 /// SIGKILL of one node.
@@ -21,7 +21,7 @@ pub(super) struct Kill {
 }
 
 impl Kill {
-    /// Of a node that leads shards.
+    /// Kills a node that leads shards.
     pub(super) fn leader(scene: &Scene<'_>, rng: &mut StdRng) -> Kill {
         let victim = scene.some_leader(rng);
         Kill {
@@ -31,7 +31,7 @@ impl Kill {
         }
     }
 
-    /// Of any node.
+    /// Kills any node.
     pub(super) fn any(scene: &Scene<'_>, rng: &mut StdRng) -> Kill {
         let victim = scene.some_node(rng);
         Kill {
@@ -67,7 +67,7 @@ impl Fault for Kill {
 
 /// SIGKILL of all nodes at once.
 pub(super) struct KillAll {
-    /// In the order in which they come back.
+    /// The nodes, in the order in which they come back.
     ids: Vec<u64>,
 }
 
@@ -102,7 +102,7 @@ impl Fault for KillAll {
 pub(super) struct RollingRestart {
     ids: Vec<u64>,
     /// Nodes whose requests could not all be answered in time, as when they can't reach the others.
-    in_haste: Vec<u64>,
+    timed_out: Vec<u64>,
 }
 
 impl RollingRestart {
@@ -111,7 +111,7 @@ impl RollingRestart {
         ids.shuffle(rng);
         RollingRestart {
             ids,
-            in_haste: Vec::new(),
+            timed_out: Vec::new(),
         }
     }
 }
@@ -122,9 +122,9 @@ impl Fault for RollingRestart {
     }
 
     fn detail(&self) -> String {
-        match self.in_haste.is_empty() {
+        match self.timed_out.is_empty() {
             true => String::new(),
-            false => format!("requests were left unanswered by {:?}", self.in_haste),
+            false => format!("requests were left unanswered by {:?}", self.timed_out),
         }
     }
 
@@ -140,11 +140,11 @@ impl Fault for RollingRestart {
         for id in &self.ids {
             scene.will_be_down(&[*id]);
             if let Err(error) = scene.bed.stop_node(*id, STOP) {
-                // It says so with its status, and ends all the same.
+                // Its exit status reports that, and it stops all the same.
                 let ended = !scene.bed.is_running(*id);
                 let exit = scene.bed.exit_of(*id).unwrap_or_default();
                 ensure!(ended && exit == "exit status: 1", "{exit}: {error:#}");
-                self.in_haste.push(*id);
+                self.timed_out.push(*id);
             }
             scene.start_sound(*id)?;
             scene.hold(hold, || false);
@@ -162,7 +162,7 @@ impl Fault for RollingRestart {
     }
 }
 
-/// A process that stands still, longer than its lease, and then goes on as if nothing had been.
+/// A process is paused for longer than its lease, and then resumes.
 pub(super) struct Pause {
     victim: u64,
     claims: Vec<Claim>,
@@ -201,7 +201,7 @@ impl Fault for Pause {
     fn end(&mut self, scene: &Scene<'_>) -> Result<()> {
         match scene.bed.is_running(self.victim) {
             true => scene.bed.resume(self.victim),
-            // The watch over processes has seen it.
+            // The process monitor has recorded it.
             false => Ok(()),
         }
     }

@@ -57,7 +57,7 @@ impl Fault for TransferStorm {
             let to = scene.others(&[from]).choose(&mut rng).copied().unwrap_or(from);
             if let Some(led) = scene.led(from).choose(&mut rng) {
                 self.asked += 1;
-                // A node that is down, or a leader that has moved: part of the storm.
+                // Errors are expected here, because nodes are down and leaders move.
                 self.done += u64::from(scene.transfer_leader(from, led.shard, to).is_ok());
             }
             scene.hold(PACE, || false);
@@ -66,7 +66,7 @@ impl Fault for TransferStorm {
         Ok(())
     }
 
-    fn was_felt(&self) -> bool {
+    fn had_effect(&self) -> bool {
         self.done > 0
     }
 

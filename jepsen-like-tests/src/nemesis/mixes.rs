@@ -1,11 +1,11 @@
-//! Which kinds of faults are thrown together.
+//! Which kinds of faults run together.
 
 use std::time::Duration;
 
 use crate::bed::Wire;
 use crate::history::FaultKind::{self, *};
 
-/// A set of faults for one run, and the cluster that gives them a subject.
+/// A set of faults for one run, and the configuration of the cluster that they need.
 #[derive(Debug, Clone, Copy)]
 pub struct Mix {
     /// For `--mixes` and for the record.
@@ -25,7 +25,7 @@ pub struct Mix {
     pub months: bool,
 }
 
-/// Faults one at a time, of a kind, without others beside them: for clean figures.
+/// One fault at a time, all of one kind, for undisturbed measurements.
 const ALONE: usize = 1;
 const OVERLAP: usize = 3;
 const GAP: Duration = Duration::from_millis(2_500);
@@ -44,7 +44,7 @@ const fn mix(name: &'static str, kinds: &'static [FaultKind]) -> Mix {
     }
 }
 
-/// The mixes that the long tier takes turns with.
+/// The mixes that `make jepsen` runs in turn.
 pub const ROTATION: [Mix; 13] = [
     Mix {
         lanes: ALONE,
@@ -228,7 +228,7 @@ pub const POWER_CUTS: Mix = Mix {
     ..mix("power-cuts", &[PowerCutAll])
 };
 
-/// What fits into a minute of the tier that every change has to pass.
+/// The faults that fit into a test of one minute.
 pub const CHAOS: Mix = Mix {
     small_logs: true,
     max_gap: SHORT_GAP,

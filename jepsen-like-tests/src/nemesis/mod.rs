@@ -1,8 +1,8 @@
-//! Breaks things: a seeded plan of faults that overlap, each noted before it is injected and after it is healed.
+//! Injects a seeded plan of overlapping faults, and records each before it is injected and after it is healed.
 //!
-//! A [`plan`] says what comes next; a [`Nemesis`] has several lanes, each of which takes the next fault of the
-//! plan, chooses its victims, waits until nothing that it needs is broken by another one ([`claims`]), and
-//! sees it through. Which faults go together is a [`mixes::Mix`]. A fault that ends brings back what it broke.
+//! A [`plan`] says what comes next. A [`Nemesis`] has several lanes, each of which takes the next fault of the plan,
+//! chooses its victims, waits until no other fault holds what it needs ([`claims`]), and runs it to its end. A
+//! [`mixes::Mix`] says which faults go together. A fault repairs what it broke when it ends.
 
 pub mod claims;
 pub mod mixes;
@@ -39,11 +39,11 @@ use scene::Scene;
 use crate::history::{Action, FaultKind, Phase, Stage};
 
 /// How long a fault may wait for others to end.
-const PATIENCE: Duration = Duration::from_secs(120);
+const WAIT_LIMIT: Duration = Duration::from_secs(120);
 /// How often victims are chosen again because they changed while the fault waited.
 const CHOICES: usize = 5;
 
-/// Throws the faults of a mix until it is told to stop.
+/// Injects the faults of a mix until it is stopped.
 #[derive(Debug)]
 pub struct Nemesis<'a> {
     scene: &'a Scene<'a>,
@@ -57,8 +57,8 @@ pub struct Nemesis<'a> {
 
 /// What a nemesis did.
 #[derive(Debug, Clone, Default)]
-pub struct Deeds {
-    /// How often each kind was begun, felt and ended.
+pub struct Injected {
+    /// How often each kind was injected, had an effect, and was healed.
     pub fired: BTreeMap<FaultKind, u64>,
     /// Faults that could not be injected, or from which the cluster did not come back in time.
     pub troubles: Vec<String>,
@@ -86,13 +86,13 @@ impl<'a> Nemesis<'a> {
     }
 
     /// Runs until the time is up and every fault is undone. Each lane has a thread.
-    pub fn run(self) -> Deeds {
+    pub fn run(self) -> Injected {
         std::thread::scope(|scope| {
             for _ in 0..self.mix.lanes {
                 scope.spawn(|| self.lane());
             }
         });
-        Deeds {
+        Injected {
             fired: self.fired.into_inner().unwrap_or_else(PoisonError::into_inner),
             troubles: self.troubles.into_inner().unwrap_or_else(PoisonError::into_inner),
         }
@@ -108,13 +108,13 @@ impl<'a> Nemesis<'a> {
             if self.is_over_before(&planned) {
                 return;
             }
-            if let Err(error) = self.see_through(&planned) {
+            if let Err(error) = self.run_fault(&planned) {
                 let trouble = format!("fault {} {}: {error:#}", planned.number, planned.kind.name());
                 self.troubles
                     .lock()
                     .unwrap_or_else(PoisonError::into_inner)
                     .push(trouble);
-                // The cluster is not what the plan takes it for.
+                // The cluster is no longer in the state that the plan assumes.
                 self.stop.store(true, Ordering::Relaxed);
             }
         }
@@ -126,13 +126,13 @@ impl<'a> Nemesis<'a> {
         self.stop.load(Ordering::Relaxed) || (Instant::now() >= self.deadline && !first_round)
     }
 
-    /// Chooses victims, waits until they are free, and does it.
-    fn see_through(&self, planned: &Planned) -> Result<()> {
+    /// Chooses victims, waits until they are free, and injects the fault.
+    fn run_fault(&self, planned: &Planned) -> Result<()> {
         let mut rng = StdRng::seed_from_u64(planned.seed);
         for choice in 1..=CHOICES {
             let mut fault = choose(planned.kind, self.scene, &mut rng)?;
-            let Some(_held) = self.scene.claims.take(fault.claims(), PATIENCE) else {
-                bail!("what it needs was not free for {PATIENCE:?}");
+            let Some(_held) = self.scene.claims.take(fault.claims(), WAIT_LIMIT) else {
+                bail!("what it needs was not free for {WAIT_LIMIT:?}");
             };
             if self.is_over_before(planned) {
                 return Ok(());
@@ -172,7 +172,7 @@ impl<'a> Nemesis<'a> {
             Err(error) => format!("{}; {error:#}", fault.detail()),
         };
         note(Phase::End, detail, Vec::new());
-        if fault.was_felt() {
+        if fault.had_effect() {
             let mut fired = self.fired.lock().unwrap_or_else(PoisonError::into_inner);
             *fired.entry(planned.kind).or_default() += 1;
         }
@@ -180,7 +180,7 @@ impl<'a> Nemesis<'a> {
     }
 }
 
-/// Whether the victims of a kind stop to lead at its very beginning, all at once.
+/// Whether the victims of this kind all stop leading as soon as it begins.
 fn ends_processes(kind: FaultKind) -> bool {
     matches!(
         kind,

@@ -91,7 +91,7 @@ impl Partition {
         }
     }
 
-    /// Clients can't reach a node that leads, which the other nodes see as ever.
+    /// Clients can't reach a leader, although the other nodes can.
     pub(super) fn from_clients(scene: &Scene<'_>, rng: &mut StdRng) -> Partition {
         let victim = scene.some_leader(rng);
         Partition {

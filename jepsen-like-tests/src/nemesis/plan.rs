@@ -15,13 +15,13 @@ use crate::history::FaultKind;
 pub struct Planned {
     /// Counts from 1.
     pub number: u64,
-    /// What.
+    /// The kind of fault.
     pub kind: FaultKind,
     /// The pause before it, in its lane.
     pub gap: Duration,
     /// How long it lasts.
     pub hold: Duration,
-    /// Of everything else that is left to chance: victims, sides, sizes.
+    /// The seed of its other random choices: victims, sides and sizes.
     pub seed: u64,
 }
 

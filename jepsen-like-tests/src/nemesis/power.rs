@@ -16,14 +16,14 @@ pub(super) struct PowerCut {
 }
 
 impl PowerCut {
-    /// Of one node.
+    /// Cuts the power of one node.
     pub(super) fn one(scene: &Scene<'_>, rng: &mut StdRng) -> PowerCut {
         let ids = vec![scene.some_node(rng)];
         let claims = processes(&ids, rng);
         PowerCut { ids, claims }
     }
 
-    /// Of all.
+    /// Cuts the power of all nodes.
     pub(super) fn all(scene: &Scene<'_>, rng: &mut StdRng) -> PowerCut {
         let mut ids = scene.ids();
         ids.shuffle(rng);
@@ -38,7 +38,7 @@ impl Fault for PowerCut {
     }
 
     fn claims(&self) -> Vec<Claim> {
-        // The disk too: one that hangs can't be unmounted.
+        // It claims the disk too, because a disk that hangs can't be unmounted.
         let disks = self.ids.iter().map(|id| Claim::Disk(*id));
         self.claims.iter().copied().chain(disks).collect()
     }

@@ -152,6 +152,6 @@ impl Fault for Starved {
     }
 
     fn end(&mut self, scene: &Scene<'_>) -> Result<()> {
-        scene.bed.feed_cpu(self.victim)
+        scene.bed.restore_cpu(self.victim)
     }
 }

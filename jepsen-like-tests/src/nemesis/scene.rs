@@ -18,7 +18,7 @@ use crate::cluster::{Node, led_by};
 use crate::history::{Action, Orphan, Recorder, Stage};
 use crate::wait;
 
-/// How long a node may take to answer how it stands.
+/// How long a node may take to return its status.
 const STATUS: Duration = Duration::from_secs(1);
 /// How long a node may take from its start until it is ready, while other faults go on.
 pub const BACK: Duration = Duration::from_secs(90);
@@ -36,9 +36,9 @@ pub struct Scene<'a> {
     pub bed: &'a Bed,
     /// Where faults are noted.
     pub recorder: Recorder,
-    /// Claims of the faults at work.
+    /// The claims of the running faults.
     pub claims: Claims,
-    /// The file by which a node is told to crash at a named place, if the binary has such places.
+    /// The file that names the next crash point, if the binary has crash points.
     pub crash_file: Option<PathBuf>,
     runtime: Handle,
     clients: BTreeMap<u64, Client>,
@@ -48,7 +48,7 @@ pub struct Scene<'a> {
     damaged: Mutex<BTreeSet<u64>>,
 }
 
-/// How a start went.
+/// The outcome of starting a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Started {
     /// The node is ready.
@@ -112,7 +112,7 @@ impl<'a> Scene<'a> {
         Ok(self.runtime.block_on(client.transfer_leader(group, to))?)
     }
 
-    /// What a node leads by its own word. Nothing if it does not answer.
+    /// The shards that a node leads, by its own status. There are none if it does not respond.
     pub fn led(&self, id: u64) -> Vec<Orphan> {
         self.status(id)
             .map_or_else(|_| Vec::new(), |status| led_by(&status, id))
@@ -123,7 +123,7 @@ impl<'a> Scene<'a> {
         ids.iter().flat_map(|id| self.led(*id)).collect()
     }
 
-    /// A node that leads some shard, by its own word. If none answers, any.
+    /// A node that leads some shard, by its own status, or any node if none responds.
     pub fn some_leader(&self, rng: &mut StdRng) -> u64 {
         let mut ids = self.ids();
         ids.shuffle(rng);
@@ -272,7 +272,7 @@ impl<'a> Scene<'a> {
         self.start_sound(id)
     }
 
-    /// Has a node read all that its replicas store.
+    /// Makes a node read all that its replicas store.
     pub fn rescan(&self, id: u64) -> Result<()> {
         let client = self.clients.get(&id).with_context(|| format!("no node {id}"))?;
         let client = client.with_timeout(RESCAN);
@@ -300,7 +300,7 @@ impl<'a> Scene<'a> {
         })
     }
 
-    /// Waits for a moment that passes fast.
+    /// Polls fast, for a state that doesn't last long.
     pub fn until_quickly(&self, what: &str, mut check: impl FnMut() -> Result<()>) -> Result<()> {
         let deadline = Instant::now() + BACK;
         loop {
@@ -314,9 +314,9 @@ impl<'a> Scene<'a> {
         }
     }
 
-    /// Waits until these nodes have applied everything that any of them knew to be committed, each group has one leader
-    /// among them that all name, and all its replicas have a vote. With every other disk lost, nothing would be; and
-    /// with one more node down, each group still has a majority.
+    /// Waits until these nodes have applied everything that any of them knew to be committed, all name the same leader
+    /// among them for each group, and all replicas are voters. Then losing every other disk loses no data, and each
+    /// group keeps a majority with one more node down.
     pub fn await_complete(&self, ids: &[u64]) -> Result<()> {
         let goal = wait::until(format_args!("nodes {ids:?} to answer"), COMPLETE, || {
             committed(&self.statuses(ids)?)

@@ -29,7 +29,7 @@ fn link(scene: &Scene<'_>, rng: &mut StdRng) -> (u64, Vec<Peer>) {
     (victim, others)
 }
 
-/// A node can send little to some.
+/// The bandwidth from a node to some peers is limited.
 pub(super) struct SlowLink {
     victim: u64,
     to: Vec<Peer>,
@@ -69,7 +69,7 @@ impl Fault for SlowLink {
         scene.bed.cap_rate(self.victim, &self.to, self.kbit_per_s)
     }
 
-    fn was_felt(&self) -> bool {
+    fn had_effect(&self) -> bool {
         self.waited > 0
     }
 
@@ -79,7 +79,7 @@ impl Fault for SlowLink {
     }
 }
 
-/// The connections of a node to some are reset, again and again.
+/// The connections from a node to some peers are reset repeatedly.
 pub(super) struct Resets {
     victim: u64,
     to: Vec<Peer>,
@@ -128,7 +128,7 @@ impl Fault for Resets {
         Ok(())
     }
 
-    fn was_felt(&self) -> bool {
+    fn had_effect(&self) -> bool {
         self.packets > 0
     }
 

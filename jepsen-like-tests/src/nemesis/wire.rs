@@ -14,7 +14,7 @@ pub(super) struct Disturb {
     victims: Vec<u64>,
     disturbance: Disturbance,
     what: String,
-    /// Which of the switch's figures it moves.
+    /// The switch's counter that shows its effect.
     figure: fn(&Switched) -> u64,
     frames: u64,
 }
@@ -137,7 +137,7 @@ impl Fault for Disturb {
         scene.bed.disturb(self.disturbance)
     }
 
-    fn was_felt(&self) -> bool {
+    fn had_effect(&self) -> bool {
         self.frames > 0
     }
 

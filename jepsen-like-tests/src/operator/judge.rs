@@ -1,4 +1,4 @@
-//! After a mistake: what the nodes say and answer, the operator's repair, and what they answer then.
+//! Checks the nodes' reports and results after a mistake, makes the operator's repair, and checks again.
 
 use std::time::Duration;
 
@@ -6,15 +6,15 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::SceneResult;
 use super::mistakes::Mistake;
-use super::stage::{NODES, PATIENCE, Stage};
+use super::stage::{NODES, Stage, WAIT_LIMIT};
 use crate::checker::{Allowance, Breach, Reading, Span, check_mistake};
 use crate::history::{Outcomes, State};
 use crate::values::Kind;
 use crate::{process, readback, wait};
 
-/// How a node ends that refuses to go on. Any other end is a crash.
+/// The exit status of a node that refuses to continue. Any other exit is a crash.
 const REFUSAL: &str = "exit status: 1";
-/// What a node says that the others have left behind.
+/// The message of a node that has the only copy of some samples.
 const ONLY_COPY: &str = "acknowledged writes: node";
 /// Characters of a report that are kept.
 const REPORT_CHARS: usize = 300;
@@ -96,7 +96,7 @@ fn serving(stage: &Stage, waiting: &[(u64, String)]) -> Vec<u64> {
 /// Waits until each node has ended, or is ready and answers. Returns those that do neither in time, with the reason.
 fn settle(stage: &Stage) -> Vec<(u64, String)> {
     let mut waiting = Vec::new();
-    let _late = wait::until("the nodes to settle", PATIENCE, || {
+    let _late = wait::until("the nodes to settle", WAIT_LIMIT, || {
         waiting.clear();
         for id in NODES.into_iter().filter(|id| stage.bed.is_running(*id)) {
             let serves = stage.node(id)?.await_ready(Duration::ZERO);
@@ -187,7 +187,7 @@ fn judge_repaired(stage: &mut Stage, mut allowance: Allowance, result: &mut Scen
     stage.write_for_a_while()?;
     stage.stop_workload()?;
     let read = |id| {
-        wait::until(format_args!("node {id} to answer"), PATIENCE, || {
+        wait::until(format_args!("node {id} to answer"), WAIT_LIMIT, || {
             stage.read(id, None)
         })
     };
@@ -198,7 +198,7 @@ fn judge_repaired(stage: &mut Stage, mut allowance: Allowance, result: &mut Scen
         // Nothing may be lost, so all the usual rules hold too.
         let verdict = stage
             .runtime
-            .block_on(readback::final_check(&nodes, &stage.recorder, PATIENCE))?;
+            .block_on(readback::final_check(&nodes, &stage.recorder, WAIT_LIMIT))?;
         for violation in verdict.shown {
             let times = verdict.by_checker.get(violation.checker()).copied();
             result.blame_times(
@@ -209,7 +209,7 @@ fn judge_repaired(stage: &mut Stage, mut allowance: Allowance, result: &mut Scen
         }
     } else if let Err(error) = stage
         .runtime
-        .block_on(readback::compare_replicas(&nodes, PATIENCE))
+        .block_on(readback::compare_replicas(&nodes, WAIT_LIMIT))
     {
         result.blame("diverged", format_args!("{error:#}"));
     }

@@ -7,7 +7,7 @@ use rand::RngExt as _;
 
 use super::files;
 use super::scenes::{CleanUp, Images, Moments, Newest, Reach, Scene, Taken};
-use super::stage::{NODES, PATIENCE, Stage};
+use super::stage::{NODES, Stage, WAIT_LIMIT};
 use crate::bed::Peer;
 use crate::checker::{Allowance, Span};
 use crate::wait;
@@ -248,7 +248,7 @@ fn disks_in_turn(stage: &mut Stage) -> Result<Mistake> {
     stage.lengthen_logs(LONG_LOG)?;
     stage.observe()?;
     for (turn, id) in stage.shuffled().into_iter().enumerate() {
-        // An orchestrator doesn't wait for an orderly end of a machine that it replaces.
+        // An orchestrator doesn't wait for the graceful shutdown of a machine that it replaces.
         stage.bed.kill(id)?;
         for other in NODES {
             stage.bed.uncap_rate(other)?;
@@ -259,7 +259,7 @@ fn disks_in_turn(stage: &mut Stage) -> Result<Mistake> {
         }
         stage.replace_disk(id)?;
         if let Err(error) = stage.await_ready(id) {
-            // The judgement finds out whether the cluster still works.
+            // The final check finds out whether the cluster still works.
             stage.note(format_args!("{error:#}"));
             break;
         }
@@ -353,7 +353,7 @@ fn found_again(stage: &mut Stage, place: Newest) -> Result<Mistake> {
             stage.take_down(&[other, newest])?;
             // A node that reaches no peer can't know that its disk is an old one, and answers `local` reads from it.
             stage.start(&[other])?;
-            wait::until("a node to answer alone", PATIENCE, || stage.shards_at(other))?;
+            wait::until("a node to answer alone", WAIT_LIMIT, || stage.shards_at(other))?;
             stage.observe()?;
             stage.start(&[old])?;
             write_unless_refused(stage, &[old, other]);

@@ -45,12 +45,12 @@ pub struct SceneOptions {
     pub out_dir: PathBuf,
 }
 
-/// What a scene says.
+/// The result of a scene.
 #[derive(Debug, Clone)]
 pub struct SceneResult {
-    /// Which one.
+    /// The scene.
     pub scene: Scene,
-    /// Repeats it.
+    /// The seed that repeats it.
     pub seed: u64,
     /// Where its steps, its history and the nodes' logs are.
     pub out_dir: PathBuf,
@@ -58,15 +58,15 @@ pub struct SceneResult {
     pub took: Duration,
     /// Samples that were acknowledged.
     pub acked: u64,
-    /// Those of them that are gone, as a node reported.
+    /// Acknowledged samples that are gone, and whose loss a node reported.
     pub lost_reported: u64,
-    /// Those of them that are gone where no node can know it.
+    /// Acknowledged samples that are gone, and whose loss no node can detect.
     pub lost_unknowable: u64,
     /// What nodes said of the mistake, by node.
     pub reports: BTreeMap<u64, String>,
     /// Broken rules: how often, and the first case.
     pub violations: BTreeMap<&'static str, (u64, String)>,
-    /// What kept the scene from its verdict.
+    /// The error that kept the scene from its verdict.
     pub trouble: Option<String>,
 }
 
@@ -80,7 +80,7 @@ impl SceneResult {
         self.blame_times(checker, 1, what);
     }
 
-    /// A later judgement sees the same samples again, so the highest count stays.
+    /// A later check sees the same samples again, so the highest count stays.
     fn blame_times(&mut self, checker: &'static str, times: u64, first: impl fmt::Display) {
         let (most, _) = self
             .violations

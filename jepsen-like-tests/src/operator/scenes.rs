@@ -25,11 +25,11 @@ pub enum Scene {
 /// Which images are restored, and how.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Images {
-    /// Of how many nodes.
+    /// How many nodes get an image.
     pub nodes: usize,
     /// In which state the nodes were copied.
     pub taken: Taken,
-    /// Whether at the same time.
+    /// Whether the images were taken at the same time.
     pub moments: Moments,
     /// Where the node with the newest data is when the others start.
     pub newest: Newest,
@@ -47,7 +47,7 @@ pub enum Taken {
 /// When the images of several nodes are taken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Moments {
-    /// All stand still together.
+    /// All nodes are stopped or paused together.
     One,
     /// One after another, with writes between.
     Different,

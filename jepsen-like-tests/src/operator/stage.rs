@@ -29,7 +29,7 @@ use crate::workload::{self, Workload, WorkloadOptions, now_ms};
 /// The nodes of every scene.
 pub(super) const NODES: [u64; 3] = [1, 2, 3];
 /// How long anything may take that a sound cluster does in seconds.
-pub(super) const PATIENCE: Duration = Duration::from_secs(90);
+pub(super) const WAIT_LIMIT: Duration = Duration::from_secs(90);
 /// Samples a second. What matters is the number of entries, not their size.
 const RATE: u64 = 1_200;
 /// The first writers of a scene's own. Those of the workload have lower numbers.
@@ -39,7 +39,7 @@ const OWN_SERIES: u32 = 20;
 /// Concurrent writers that make a log long.
 const FILLERS: u32 = 3;
 
-/// What one scene has.
+/// The cluster and the state of one scene.
 pub(super) struct Stage {
     pub(super) bed: Bed,
     pub(super) recorder: Recorder,
@@ -95,7 +95,7 @@ impl Stage {
         self.await_complete()?;
         for id in NODES {
             let data = self.data(id)?;
-            wait::until("the journal to begin", PATIENCE, || files::segments(&data))?;
+            wait::until("the journal to begin", WAIT_LIMIT, || files::segments(&data))?;
         }
         self.recorder = Recorder::to_file(&self.out_dir.join("history.jsonl.zst"))?;
         self.own_batches.clear();
@@ -157,14 +157,14 @@ impl Stage {
         })
     }
 
-    /// Kills nodes, or stops one in order, as the seed says.
+    /// Kills nodes, or shuts one down gracefully, as the seed decides.
     pub(super) fn take_down(&mut self, ids: &[u64]) -> Result<()> {
         let ended = self.ended();
         ensure!(ended.is_empty(), "{ended:?} ended before the mistake");
         self.down.extend(ids);
         if let ([id], true) = (ids, self.rng.random()) {
             self.note(format_args!("stop {id}"));
-            return self.bed.stop_node(*id, PATIENCE);
+            return self.bed.stop_node(*id, WAIT_LIMIT);
         }
         self.note(format_args!("kill {ids:?}"));
         ids.iter().try_for_each(|id| self.bed.kill(*id))
@@ -227,7 +227,7 @@ impl Stage {
     /// Waits for `/-/ready` alone.
     pub(super) fn await_ready(&self, id: u64) -> Result<()> {
         let node = self.node(id)?;
-        wait::until(format_args!("node {id} to be ready"), PATIENCE, || {
+        wait::until(format_args!("node {id} to be ready"), WAIT_LIMIT, || {
             match self.bed.exit_of(id) {
                 Some(exit) => Ok(Err(anyhow!("node {id} has ended: {exit}"))),
                 None => node.await_ready(Duration::ZERO).map(Ok),
@@ -258,7 +258,7 @@ impl Stage {
         };
         let (wanted, from) = (self.rng.random_range(15..45), self.recorder.len());
         let mut is_acked = false;
-        wait::until("acknowledgements", PATIENCE, || {
+        wait::until("acknowledgements", WAIT_LIMIT, || {
             if gives_up(self) {
                 return Ok(());
             }
@@ -320,7 +320,7 @@ impl Stage {
                 }
             });
         }
-        wait::until("long logs", 4 * PATIENCE, || {
+        wait::until("long logs", 4 * WAIT_LIMIT, || {
             let shortest = self.shards_at(1)?.iter().map(|shard| shard.committed_index).min();
             ensure!(shortest >= Some(entries), "one has {shortest:?} entries");
             Ok(())
@@ -347,7 +347,7 @@ impl Stage {
     pub(super) fn lead_from(&self, id: u64) -> Result<()> {
         self.note(format_args!("{id} is to lead"));
         let observer = self.observer()?;
-        wait::until(format_args!("node {id} to lead"), PATIENCE, || {
+        wait::until(format_args!("node {id} to lead"), WAIT_LIMIT, || {
             let mut shards = self.shards_at(id)?;
             shards.retain(|shard| shard.leader_node != Some(id));
             for shard in &shards {
@@ -364,13 +364,13 @@ impl Stage {
         let running: Vec<u64> = NODES.into_iter().filter(|id| !self.down.contains(id)).collect();
         let mut committed = vec![0; self.shards as usize];
         for id in running {
-            let shards = wait::until("a status", PATIENCE, || self.shards_at(id))?;
+            let shards = wait::until("a status", WAIT_LIMIT, || self.shards_at(id))?;
             for (most, shard) in committed.iter_mut().zip(shards) {
                 *most = shard.committed_index.max(*most);
             }
         }
         for id in ids {
-            wait::until(format_args!("node {id} to catch up"), PATIENCE, || {
+            wait::until(format_args!("node {id} to catch up"), WAIT_LIMIT, || {
                 let applied = observer.applied(*id)?;
                 let is_there = applied.values().zip(&committed).all(|(own, most)| own >= most);
                 ensure!(is_there, "it is at {applied:?} of {committed:?}");

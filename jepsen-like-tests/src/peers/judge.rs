@@ -1,4 +1,4 @@
-//! What is gone of what was acknowledged, strike by strike.
+//! Counts the acknowledged samples that each strike loses.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Instant;

@@ -1,4 +1,4 @@
-//! The same question to other servers: how much of what they acknowledged is gone after a power cut, or a SIGKILL?
+//! Compares durability with other servers: how many acknowledged samples are gone after a power cut or a SIGKILL?
 //!
 //! - **Servers** ([`server`]) run on a [`Bed`](crate::bed::Bed) with their default settings. Each process has an ext4
 //!   file system of its own, on a loop device with direct I/O over the machine's disk.
@@ -41,12 +41,13 @@ pub enum Strike {
     PowerCut,
     /// SIGKILL of all nodes at once. The kernel lives, and keeps what was written.
     Kill,
-    /// SIGTERM to all nodes at once: the control. Whatever is missing after it, the harness has not found.
+    /// SIGTERM to all nodes at once. This is the control: a sample that is missing after it points to a bug in the
+    /// harness.
     Stop,
 }
 
 impl Strike {
-    /// As shown.
+    /// Its name in the table.
     pub fn name(self) -> &'static str {
         match self {
             Strike::PowerCut => "power cut",
@@ -63,13 +64,13 @@ pub struct Options {
     pub strike: Strike,
     /// How often.
     pub strikes: usize,
-    /// How much it is given to keep.
+    /// The load.
     pub load: LoadOptions,
     /// How long it is loaded before each strike, in seconds. The moment is random, and the same for all.
     pub loaded_s: RangeInclusive<f64>,
     /// Where its disks are.
     pub medium: Medium,
-    /// The moments follow from it.
+    /// The seed of the times of strikes.
     pub seed: u64,
 }
 
@@ -88,7 +89,7 @@ pub struct Struck {
     pub wrong: u64,
 }
 
-/// Loads a server and strikes it as often as wanted. Says what it does through `say`.
+/// Loads a server and strikes it repeatedly. Reports progress through `say`.
 pub fn run(subject: Subject, options: &Options, say: impl Fn(String)) -> Result<Vec<Struck>> {
     let mut random = StdRng::seed_from_u64(options.seed);
     let server = Server::start(subject, options.medium)?;

@@ -1,4 +1,4 @@
-//! The servers compared, each on a bed of its own and as somebody runs it who changes nothing.
+//! The compared servers, each on its own bed and with its default settings.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -17,7 +17,7 @@ use crate::{process, wait};
 const VICTORIA_METRICS: &str = "/usr/bin/victoria-metrics";
 /// How long a server may take until it is ready, its log replayed.
 const READY: Duration = Duration::from_secs(120);
-/// How long an orderly stop may take.
+/// How long a graceful shutdown may take.
 const STOP: Duration = Duration::from_secs(60);
 /// Room for the files that peers allocate ahead.
 const DISK_MIB: u64 = 2_048;
@@ -37,7 +37,7 @@ impl Subject {
     /// Everything that is compared.
     pub const ALL: [Subject; 3] = [Subject::Prometheus, Subject::VictoriaMetrics, Subject::Quorate];
 
-    /// As shown.
+    /// Its name in the table.
     pub fn name(self) -> &'static str {
         match self {
             Subject::Prometheus => "Prometheus",
@@ -82,7 +82,7 @@ impl Subject {
         Ok(text.trim().trim_start_matches("quorate ").to_owned())
     }
 
-    /// What it is told beyond where to listen and to keep its data.
+    /// Its flags, besides its address and its data directory.
     pub fn flags(self) -> &'static str {
         match self {
             Subject::Prometheus => "--web.enable-remote-write-receiver",
@@ -120,8 +120,8 @@ impl Subject {
         })
     }
 
-    /// Where it says that it serves all that it has: Prometheus after the replay of its log, VictoriaMetrics once
-    /// its storage is open, since it doesn't listen earlier.
+    /// The path of its readiness check. Prometheus is ready after the replay of its log. VictoriaMetrics is once its
+    /// storage is open, and doesn't listen earlier.
     fn ready_path(self) -> &'static str {
         match self {
             Subject::Prometheus | Subject::Quorate => "/-/ready",
@@ -228,7 +228,7 @@ impl Server {
         self.bed.logs()
     }
 
-    /// Ends it and removes everything. How it takes its end is not the question here.
+    /// Stops it and removes everything. Its exit status doesn't matter here.
     pub fn stop(self) -> Result<()> {
         self.bed.kill_all()?;
         self.bed.stop()

@@ -4,21 +4,21 @@ use std::collections::BTreeSet;
 
 use super::family::{Family, kind_name};
 use super::markup::{Clock, Grouped, Markup, Millis, Px};
-use super::timeline::{Bucket, FaultWindow, Reign, Timeline};
+use super::timeline::{Bucket, FaultWindow, LeaderSpan, Timeline};
 
 const WIDTH: f64 = 1_080.0;
-/// Left of it stand names and scales.
+/// The left edge of the plots. Names and scales are to the left of it.
 const LEFT: f64 = 150.0;
 const RIGHT: f64 = 1_068.0;
 const GAP: f64 = 34.0;
 const FAULT_LANE: f64 = 16.0;
 const LEADER_LANE: f64 = 14.0;
 const PANEL: f64 = 116.0;
-/// A fault is at least so wide, or nobody could point at it.
+/// The least width of a fault, so that the pointer can reach it.
 const MIN_BAR: f64 = 2.5;
 /// The scale of latencies, in powers of ten of a millisecond.
 const LATENCY_DECADES: std::ops::Range<i32> = -1..5;
-/// Colours for nodes there are.
+/// How many colours there are for nodes.
 pub(crate) const NODE_COLOURS: u64 = 7;
 
 struct Chart<'a> {
@@ -241,7 +241,7 @@ impl Chart<'_> {
         buckets.map(move |(at, bucket)| (centre(at), bucket))
     }
 
-    /// Says what a bucket holds to whoever points at it.
+    /// Adds a tooltip with the values of a bucket.
     fn hover(&self, markup: &mut Markup, top: f64) {
         for (at, bucket) in self.timeline.buckets.iter().enumerate() {
             let from_s = at as f64 * self.timeline.bucket_s;
@@ -292,27 +292,27 @@ impl Chart<'_> {
         }
         let top = self.panel(
             markup,
-            "Leader of each shard: the number is the node, a gap is nobody or not known",
+            "Leader of each shard: the number is the node, a gap means none or unknown",
             LEADER_LANE * shards as f64,
         );
-        for (lane, (shard, reigns)) in self.timeline.leaders.iter().enumerate() {
+        for (lane, (shard, spans)) in self.timeline.leaders.iter().enumerate() {
             let y = top + LEADER_LANE * lane as f64;
             let name = match shard {
                 0 => "meta".to_owned(),
                 shard => format!("shard {shard}"),
             };
             self.lane(markup, &name, y, LEADER_LANE);
-            for reign in reigns {
-                self.reign(markup, *shard, reign, y);
+            for span in spans {
+                self.span(markup, *shard, span, y);
             }
             markup.line();
         }
     }
 
-    fn reign(&self, markup: &mut Markup, shard: u32, reign: &Reign, y: f64) {
-        let Some(node) = reign.node else { return };
-        let (from, to) = (self.x(reign.from_s), self.x(reign.to_s));
-        let class = format!("reign node{}", node % NODE_COLOURS);
+    fn span(&self, markup: &mut Markup, shard: u32, span: &LeaderSpan, y: f64) {
+        let Some(node) = span.node else { return };
+        let (from, to) = (self.x(span.from_s), self.x(span.to_s));
+        let class = format!("leader node{}", node % NODE_COLOURS);
         let attributes: &[super::markup::Attribute] = &[
             ("class", &class),
             ("x", &Px(from)),
@@ -321,11 +321,8 @@ impl Chart<'_> {
             ("height", &(LEADER_LANE - 3.0)),
         ];
         markup.element("rect", attributes, |rect| {
-            let (from, to) = (Clock(reign.from_s), Clock(reign.to_s));
-            let text = format_args!(
-                "shard {shard}: node {node} in term {}, {from} to {to}",
-                reign.term
-            );
+            let (from, to) = (Clock(span.from_s), Clock(span.to_s));
+            let text = format_args!("shard {shard}: node {node} in term {}, {from} to {to}", span.term);
             rect.leaf("title", &[], text);
         });
         if to - from > 18.0 {

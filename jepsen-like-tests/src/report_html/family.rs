@@ -42,7 +42,7 @@ impl Family {
         }
     }
 
-    /// As shown.
+    /// Its name on the page.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Family::Power => "power",

@@ -9,7 +9,7 @@ const RIGHT: f64 = 510.0;
 const TOP: f64 = 26.0;
 const BOTTOM: f64 = 176.0;
 const HEIGHT: f64 = 204.0;
-/// Bars there are at most, the one for whatever took longer included.
+/// The most bars, including the one for all longer times.
 const BARS: usize = 31;
 
 /// Bars of equal width from zero on.

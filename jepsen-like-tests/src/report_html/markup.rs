@@ -45,7 +45,7 @@ impl Markup {
         self.out.push_str("</style>");
     }
 
-    /// Markup made apart.
+    /// Appends markup that was built separately.
     pub(crate) fn append(&mut self, other: Markup) {
         self.out.push_str(&other.out);
     }
@@ -103,7 +103,7 @@ pub(crate) struct Px(pub(crate) f64);
 
 impl Display for Px {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Zero added takes the sign off a zero.
+        // Adding zero turns -0 into 0.
         let rounded = (self.0 * 10.0).round() / 10.0 + 0.0;
         write!(f, "{rounded}")
     }

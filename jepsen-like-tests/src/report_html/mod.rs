@@ -1,7 +1,7 @@
-//! A run as one page: self-contained HTML that anybody can open, keep and send on. No scripts, nothing loaded.
+//! The report of a run, as one self-contained HTML page without scripts or external resources.
 //!
-//! A [`RunSummary`] is what a run says of itself. Everything over time is computed from its history (`timeline`) and
-//! drawn (`chart`, `histogram`).
+//! A [`RunSummary`] has the results. Everything over time is computed from the history (`timeline`) and drawn (`chart`,
+//! `histogram`).
 
 mod chart;
 mod family;

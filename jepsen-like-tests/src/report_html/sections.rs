@@ -8,7 +8,7 @@ use super::summary::{CheckerResult, Outcome, RunSummary, watches};
 use super::timeline::Timeline;
 use crate::report::quantile;
 
-/// From so few trials no share is worth saying.
+/// With fewer trials, a bound on the rate of losses would mean nothing.
 const MIN_TRIALS: usize = 10;
 
 /// The verdict, the figures that matter, and how to repeat the run.
@@ -23,7 +23,7 @@ pub(crate) fn head(main: &mut Markup, summary: &RunSummary, timeline: &Timeline)
         ),
         Outcome::Void(reason) => ("void", format!("Void: {reason}")),
         Outcome::Broken(reason) => ("void", format!("The harness failed: {reason}")),
-        Outcome::Unknown => ("void", "Nobody judged this run".to_owned()),
+        Outcome::Unknown => ("void", "This run was not checked".to_owned()),
     };
     main.element("header", &[("class", &class)], |header| {
         let minutes = Clock(summary.duration_ms as f64 / 1e3);
@@ -72,7 +72,7 @@ fn figure(figures: &mut Markup, name: &str, value: impl std::fmt::Display) {
     });
 }
 
-/// What no loss in so many trials says: the rule of three.
+/// The upper bound on the rate of losses after this many trials without one, by the rule of three.
 fn bound(summary: &RunSummary, timeline: &Timeline) -> Option<String> {
     let faults = timeline.faults.len();
     let clean = summary.outcome == Outcome::Passed && summary.violations() == 0;
@@ -117,12 +117,12 @@ fn chip(markup: &mut Markup, family: Family) {
     markup.leaf("span", &[("class", &class)], family.name());
 }
 
-/// What each checker watches over, and what it found.
+/// What each checker verifies, and what it found.
 pub(crate) fn verdicts(columns: &mut Markup, summary: &RunSummary) {
     columns.element("section", &[], |section| {
         section.leaf("h2", &[], "Verdicts");
         section.element("table", &[("class", &"verdicts")], |table| {
-            // What is wrong stands first.
+            // Checkers with violations come first.
             let mut results: Vec<&CheckerResult> = summary.checkers.iter().collect();
             results.sort_by_key(|result| result.violations == 0);
             for result in results {
@@ -188,13 +188,13 @@ pub(crate) fn failovers(columns: &mut Markup, summary: &RunSummary) {
     columns.line();
 }
 
-/// Which faults were wished for, and which came.
+/// Which faults were planned, and which happened.
 pub(crate) fn coverage(columns: &mut Markup, summary: &RunSummary) {
     columns.element("section", &[], |section| {
         section.leaf("h2", &[], "Coverage");
         section.element("table", &[("class", &"coverage")], |table| {
             table.element("tr", &[], |row| {
-                for name in ["", "fault", "wished", "fired"] {
+                for name in ["", "fault", "planned", "fired"] {
                     row.leaf("th", &[], name);
                 }
             });
@@ -215,7 +215,7 @@ pub(crate) fn coverage(columns: &mut Markup, summary: &RunSummary) {
     columns.line();
 }
 
-/// Every fault in words, for searching and for paper.
+/// A list of all faults, for searching and printing.
 pub(crate) fn all_faults(main: &mut Markup, timeline: &Timeline) {
     if timeline.faults.is_empty() {
         return;

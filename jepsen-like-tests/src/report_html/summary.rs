@@ -1,4 +1,4 @@
-//! What a run says of itself on its page. Plain data, filled by whoever ran it.
+//! The results that a run's report shows. The caller fills them in.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -12,11 +12,11 @@ use crate::history::FaultKind;
 pub struct RunSummary {
     /// The mix of faults, or whatever tells this run from others.
     pub name: String,
-    /// When it began, for people.
+    /// When it began, as text.
     pub began: String,
     /// From the first write to the last, in milliseconds.
     pub duration_ms: u64,
-    /// Everything random follows from it.
+    /// The seed of all random choices.
     pub seed: u64,
     /// The command that repeats the run.
     pub command: String,
@@ -32,7 +32,7 @@ pub struct RunSummary {
     pub unknown_absent: u64,
     /// What each checker found.
     pub checkers: Vec<CheckerResult>,
-    /// Which faults were wished for, and which came.
+    /// Which faults were planned, and which happened.
     pub coverage: Vec<Coverage>,
     /// For each shard that lost its leader: until it acknowledged again, in milliseconds, in any order.
     pub failovers_ms: Vec<f64>,
@@ -46,7 +46,7 @@ pub struct RunSummary {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
-    /// No violation, and every wished fault came.
+    /// There was no violation, and every planned fault happened.
     Passed,
     /// There was a violation.
     Failed,
@@ -54,7 +54,7 @@ pub enum Outcome {
     Void(String),
     /// The harness could not finish its work, and why.
     Broken(String),
-    /// Nobody said.
+    /// No outcome was set.
     #[default]
     Unknown,
 }
@@ -64,7 +64,7 @@ pub enum Outcome {
 pub struct CheckerResult {
     /// Its name, as in `Violation::checker()`.
     pub name: String,
-    /// How often what it watches over was broken.
+    /// How often its rule was broken.
     pub violations: u64,
     /// The first few times, in words.
     pub examples: Vec<String>,
@@ -91,7 +91,7 @@ impl CheckerResult {
     }
 }
 
-/// How often a kind of fault was wished for and came.
+/// How often a kind of fault was planned and injected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage {
     /// The kind.
@@ -102,7 +102,7 @@ pub struct Coverage {
     pub fired: u64,
 }
 
-/// Every checker with what it watches over.
+/// Every checker, with what it verifies.
 pub const CHECKERS: [(&str, &str); 21] = [
     ("lost", "Every acknowledged sample is returned by every node."),
     (
@@ -147,7 +147,7 @@ pub const CHECKERS: [(&str, &str); 21] = [
     ("owner", "In each ring epoch a series has one shard."),
     (
         "refused_retryable",
-        "Nothing is refused for good that could be stored later.",
+        "Nothing is refused permanently that could be stored later.",
     ),
     (
         "undeleted",
@@ -165,11 +165,11 @@ pub const CHECKERS: [(&str, &str); 21] = [
         "quota_lost",
         "Quota that a deletion frees can be used on any shard.",
     ),
-    ("crashed", "No node ends unless it is told or made to."),
-    ("void", "Every fault wished for came, and the load ran under it."),
+    ("crashed", "No node exits unless it is stopped or killed."),
+    ("void", "Every planned fault happened, and the load ran under it."),
 ];
 
-/// What a checker watches over.
+/// What a checker verifies.
 pub fn watches(checker: &str) -> &'static str {
     let known = CHECKERS.iter().find(|(name, _)| *name == checker);
     known.map_or("", |(_, watches)| watches)

@@ -9,7 +9,7 @@ use crate::values::Batch;
 
 /// More buckets than this are wider than a second: a long run is no larger a page than a short one.
 const MAX_BUCKETS: u64 = 600;
-/// Who led is sampled about once a second. A silence longer than this is drawn as not known.
+/// Leaders are polled about once a second. A longer gap than this is drawn as unknown.
 const MAX_SILENCE_S: f64 = 5.0;
 
 /// A run over time, in seconds since the history's start.
@@ -19,8 +19,8 @@ pub(crate) struct Timeline {
     pub(crate) bucket_s: f64,
     pub(crate) buckets: Vec<Bucket>,
     pub(crate) faults: Vec<FaultWindow>,
-    /// Of each shard, in order of time.
-    pub(crate) leaders: BTreeMap<u32, Vec<Reign>>,
+    /// The leaders of each shard, in order of time.
+    pub(crate) leaders: BTreeMap<u32, Vec<LeaderSpan>>,
 }
 
 /// What was acknowledged in a piece of time.
@@ -46,7 +46,7 @@ pub(crate) struct FaultWindow {
 
 /// A stretch of time in which a shard had the same leader, or none.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) struct Reign {
+pub(crate) struct LeaderSpan {
     pub(crate) from_s: f64,
     pub(crate) to_s: f64,
     pub(crate) node: Option<u64>,
@@ -154,16 +154,16 @@ fn faults(history: &[Operation]) -> Vec<FaultWindow> {
     windows
 }
 
-fn leaders(history: &[Operation]) -> BTreeMap<u32, Vec<Reign>> {
-    let mut shards: BTreeMap<u32, Vec<Reign>> = BTreeMap::new();
+fn leaders(history: &[Operation]) -> BTreeMap<u32, Vec<LeaderSpan>> {
+    let mut shards: BTreeMap<u32, Vec<LeaderSpan>> = BTreeMap::new();
     for operation in history {
         let Action::Leaders { leaders } = &operation.action else {
             continue;
         };
         let now_s = seconds(operation);
         for (shard, node, term) in leaders {
-            let reigns = shards.entry(*shard).or_default();
-            if let Some(last) = reigns.last_mut()
+            let spans = shards.entry(*shard).or_default();
+            if let Some(last) = spans.last_mut()
                 && now_s - last.to_s <= MAX_SILENCE_S
             {
                 last.to_s = now_s;
@@ -171,7 +171,7 @@ fn leaders(history: &[Operation]) -> BTreeMap<u32, Vec<Reign>> {
                     continue;
                 }
             }
-            reigns.push(Reign {
+            spans.push(LeaderSpan {
                 from_s: now_s,
                 to_s: now_s,
                 node: *node,
@@ -265,12 +265,12 @@ mod tests {
             leaders(3_000, Some(2), 2),
             leaders(20_000, Some(2), 2),
         ]));
-        let reigns: Vec<_> = timeline.leaders[&1]
+        let spans: Vec<_> = timeline.leaders[&1]
             .iter()
-            .map(|reign| (reign.from_s, reign.to_s, reign.node))
+            .map(|span| (span.from_s, span.to_s, span.node))
             .collect();
         assert_eq!(
-            reigns,
+            spans,
             [
                 (0.0, 2.0, Some(1)),
                 (2.0, 3.0, None),

@@ -4,10 +4,10 @@
 //! acknowledge writes again, reads all of it back from every node, restarts all nodes, and reads once more.
 //! A run in which some kind of its mix never fired proves nothing, and is an error.
 
+mod monitor;
 mod outcome;
 mod totals;
 mod verify;
-mod watch;
 
 pub use outcome::RunResult;
 pub use totals::Totals;
@@ -25,7 +25,7 @@ use crate::cluster::Node;
 use crate::history::{Action, Recorder, Stage};
 use crate::nemesis::mixes::Mix;
 use crate::nemesis::scene::Scene;
-use crate::nemesis::{Deeds, Nemesis, RESERVE_BYTES};
+use crate::nemesis::{Injected, Nemesis, RESERVE_BYTES};
 use crate::report_html;
 use crate::workload::{self, Keeping, MONTHS_SETTINGS, Workload, WorkloadOptions};
 
@@ -35,7 +35,7 @@ const DISK_MIB: u64 = 1_024;
 /// What to run.
 #[derive(Debug, Clone)]
 pub struct RunOptions {
-    /// Everything random comes from it, but what the machine decides.
+    /// The seed of all random choices. The machine's timing still varies.
     pub seed: u64,
     /// How long faults are begun. Healing and judging take their own time.
     pub duration: Duration,
@@ -60,8 +60,8 @@ pub const CRASH_FILE: &str = "QUORATE_CRASH_FILE";
 /// Everything that happened, in the directory of the run.
 const HISTORY: &str = "history.jsonl.zst";
 
-/// Runs and judges. An error means that the run says nothing: the machine or the harness failed, or a kind
-/// of fault never happened. What the cluster did wrong is in the result.
+/// Runs and checks. An error means that the run proves nothing: the machine or the harness failed, or a kind of fault
+/// never happened. Violations are in the result.
 pub fn run(options: &RunOptions) -> Result<RunResult> {
     std::fs::create_dir_all(&options.out_dir)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
@@ -74,7 +74,7 @@ pub fn run(options: &RunOptions) -> Result<RunResult> {
             wished: options.mix.kinds.to_vec(),
         },
     );
-    let judged = torment_and_judge(options, &bed, &recorder, &runtime);
+    let judged = inject_and_judge(options, &bed, &recorder, &runtime);
     runtime.shutdown_timeout(Duration::from_secs(10));
     recorder.finish()?;
     if !judged.as_ref().is_ok_and(RunResult::is_good) {
@@ -118,7 +118,7 @@ fn bed_options(options: &RunOptions) -> BedOptions {
     }
 }
 
-fn torment_and_judge(
+fn inject_and_judge(
     options: &RunOptions,
     bed: &Bed,
     recorder: &Recorder,
@@ -132,8 +132,8 @@ fn torment_and_judge(
     let variable = options.environment.iter().find(|(name, _)| name == CRASH_FILE);
     scene.crash_file = variable.map(|(_, path)| PathBuf::from(path));
     let (workload, keeping) = runtime.block_on(start_load(options, &nodes, shards, recorder))?;
-    let (over, deeds, mut troubles) = torment(options, &scene);
-    let mut result = RunResult::new(options, &deeds);
+    let (over, injected, mut troubles) = run_faults(options, &scene);
+    let mut result = RunResult::new(options, &injected);
     // Whatever went wrong, the cluster has to come together now.
     let healed = over.and_then(|()| verify::heal(bed, &scene).context("after healing"));
     let is_whole = healed.is_ok();
@@ -199,31 +199,31 @@ fn judge(
     Ok(())
 }
 
-/// Lets the nemesis at the cluster, and looks on.
-fn torment(options: &RunOptions, scene: &Scene<'_>) -> (Result<()>, Deeds, Vec<String>) {
-    let (stop_faults, stop_watching) = (AtomicBool::new(false), AtomicBool::new(false));
+/// Runs the nemesis, and monitors the cluster meanwhile.
+fn run_faults(options: &RunOptions, scene: &Scene<'_>) -> (Result<()>, Injected, Vec<String>) {
+    let (stop_faults, stop_monitors) = (AtomicBool::new(false), AtomicBool::new(false));
     let nemesis = Nemesis::new(scene, options.mix, options.seed, options.duration, &stop_faults);
     std::thread::scope(|scope| {
-        let leaders = scope.spawn(|| watch::leaders(scene, &stop_watching));
-        let processes = scope.spawn(|| watch::processes(scene, &stop_watching));
-        let deeds = scope.spawn(|| nemesis.run()).join();
-        stop_watching.store(true, Ordering::Relaxed);
+        let leaders = scope.spawn(|| monitor::leaders(scene, &stop_monitors));
+        let processes = scope.spawn(|| monitor::processes(scene, &stop_monitors));
+        let injected = scope.spawn(|| nemesis.run()).join();
+        stop_monitors.store(true, Ordering::Relaxed);
         let troubles = processes
             .join()
-            .unwrap_or_else(|_| vec!["the watch over processes panicked".into()]);
+            .unwrap_or_else(|_| vec!["the process monitor panicked".into()]);
         let looked = leaders.join();
-        match (deeds, looked) {
-            (Ok(deeds), Ok(())) => (Ok(()), deeds, troubles),
-            (deeds, _) => (
-                Err(anyhow!("the nemesis or the watch over leaders panicked")),
-                deeds.unwrap_or_default(),
+        match (injected, looked) {
+            (Ok(injected), Ok(())) => (Ok(()), injected, troubles),
+            (injected, _) => (
+                Err(anyhow!("the nemesis or the leader monitor panicked")),
+                injected.unwrap_or_default(),
                 troubles,
             ),
         }
     })
 }
 
-/// Copies what the nodes said to where it stays.
+/// Copies the nodes' logs to the output directory.
 fn keep_texts(bed: &Bed, out_dir: &Path) -> Result<()> {
     for id in bed.ids() {
         let log = bed.log(id)?;

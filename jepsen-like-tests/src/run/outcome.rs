@@ -10,15 +10,15 @@ use super::RunOptions;
 use crate::checker::Verdict;
 use crate::failover::{Times, stalls, write_failovers};
 use crate::history::{Action, FaultKind, Operation};
-use crate::nemesis::Deeds;
+use crate::nemesis::Injected;
 use crate::report_html::{CheckerResult, Coverage, Outcome, RunSummary};
 
-/// Everything that a run says.
+/// The result of a run.
 #[derive(Debug, Clone, Serialize)]
 pub struct RunResult {
-    /// Repeats it.
+    /// The seed that repeats it.
     pub seed: u64,
-    /// When it was judged, for people.
+    /// When it was checked, as text.
     pub began: String,
     /// Name of the mix.
     pub mix: String,
@@ -49,11 +49,11 @@ pub struct RunResult {
 }
 
 impl RunResult {
-    pub(super) fn new(options: &RunOptions, deeds: &Deeds) -> RunResult {
+    pub(super) fn new(options: &RunOptions, injected: &Injected) -> RunResult {
         RunResult {
             seed: options.seed,
             mix: options.mix.name.to_owned(),
-            fired: deeds.fired.clone(),
+            fired: injected.fired.clone(),
             began: jiff::Zoned::now().strftime("%Y-%m-%d %H:%M:%S").to_string(),
             acked: 0,
             deleted: 0,
@@ -62,7 +62,7 @@ impl RunResult {
             loaded_s: 0.0,
             violations: BTreeMap::new(),
             shown: Vec::new(),
-            troubles: deeds.troubles.clone(),
+            troubles: injected.troubles.clone(),
             failover_ms: Vec::new(),
             failover_unfinished: 0,
             stalls: 0,
@@ -79,7 +79,7 @@ impl RunResult {
         self.fired.values().sum()
     }
 
-    /// An error if a kind that was wished for never fired.
+    /// Fails if a planned kind of fault never fired.
     pub fn ensure_not_void(&self, wished: &[FaultKind]) -> Result<()> {
         let missing: Vec<&str> = wished
             .iter()

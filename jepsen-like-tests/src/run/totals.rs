@@ -1,4 +1,4 @@
-//! What many runs say together.
+//! Totals over many runs.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,7 +16,7 @@ use crate::report::quantile;
 pub struct Totals {
     /// Runs that got to their end.
     pub runs: u64,
-    /// Runs that say nothing.
+    /// Runs that prove nothing.
     pub void: u64,
     /// Samples that had to be there.
     pub acked: u64,

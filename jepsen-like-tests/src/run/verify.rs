@@ -28,7 +28,7 @@ pub(super) fn heal(bed: &Bed, scene: &Scene<'_>) -> Result<()> {
         bed.free_disk(id)?;
         if bed.is_running(id) {
             bed.resume(id)?;
-            bed.feed_cpu(id)?;
+            bed.restore_cpu(id)?;
         }
     }
     for id in bed.ids() {

@@ -1,4 +1,4 @@
-//! Putting a question to a node, in the protocol's terms, and reading its answer in the model's.
+//! Sends a query to a node, and converts the result for the model.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ pub fn read_level(level: Level) -> ReadLevel {
     }
 }
 
-/// Asks one question.
+/// Sends one query.
 pub(super) async fn ask(
     client: &Client,
     question: &Question,

@@ -51,7 +51,7 @@ pub struct WorkloadOptions {
     pub samples_per_second: u64,
     /// Data shards of the cluster.
     pub shards: u32,
-    /// What everything random comes from.
+    /// The seed of all random choices.
     pub seed: u64,
 }
 

@@ -16,7 +16,7 @@ use crate::cluster::{Node, client_of_all};
 use crate::history::{Action, Level, Recorder, Stage};
 use crate::values::{Batch, FIRST_PROBE, PROBE_METRIC, SeriesId};
 
-/// How exactly outages are measured.
+/// The interval of writes, which is the precision with which outages are measured.
 const WRITE_INTERVAL: Duration = Duration::from_millis(25);
 const QUERY_INTERVAL: Duration = Duration::from_millis(100);
 /// Requests of one probe that wait for their answer at most: the shard may stand still for a while.

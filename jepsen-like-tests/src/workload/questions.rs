@@ -1,4 +1,4 @@
-//! Random questions whose answers the model can foretell: every form, random matchers, random windows.
+//! Random queries whose results the model can predict: every form, random matchers, random windows.
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
@@ -29,7 +29,7 @@ impl Catalogue {
     }
 }
 
-/// Makes up questions.
+/// Generates queries.
 #[derive(Debug)]
 pub(super) struct Questions {
     catalogue: Catalogue,
@@ -68,7 +68,7 @@ impl Questions {
     fn another(&mut self, began_ms: i64, now_ms: i64) -> Option<Question> {
         let form = self.form();
         let writers = match form {
-            // Only whole numbers add up to something foretold.
+            // Only sums of whole numbers can be predicted exactly.
             Form::Sum => self.catalogue.of(|kind| kind == Kind::Whole),
             _ => self.catalogue.of(|kind| kind != Kind::Probe),
         };

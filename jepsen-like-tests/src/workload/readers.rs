@@ -1,4 +1,4 @@
-//! Readers: for each node and read level a session that asks one random question after another.
+//! Readers: for each node and read level, a session that sends one random query after another.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Sending a batch by any protocol, and what an answer says of it.
+//! Sends a batch by any protocol, and derives its outcome from the response.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -141,7 +141,7 @@ pub fn conclude(batch: Batch, result: Result<WriteResult, ClientError>, recorder
                 Some(code) if is_refusal(code) => Stage::Fail,
                 _ => Stage::Info,
             };
-            // An answer after which an honest client gives up.
+            // A correct client gives up after this response.
             let gives_up = code.filter(|code| !code.retryable() && *code != ErrorCode::Canceled);
             let counts = gives_up.map(|code| refused_whole(batch, code.name()));
             (stage, Vec::new(), counts, Some(error.to_string()))
@@ -168,8 +168,8 @@ fn receipt(receipt: &quorate_client::Receipt) -> Receipt {
     }
 }
 
-/// What refusals make of an answer. Which samples are refused is not said: unless all of them are, nothing is
-/// known of any.
+/// The outcome of a response with refusals. It doesn't say which samples were refused, so nothing is known of any
+/// unless all were.
 fn stage_of(batch: Batch, refused: &[(String, u64)]) -> Stage {
     let samples: u64 = refused.iter().map(|(_, samples)| samples).sum();
     match samples {
@@ -232,8 +232,7 @@ fn remote_write_until_known(batch: Batch, nodes: &[Http], first: usize, recorder
     }
 }
 
-/// What a status that isn't a success says. Agents drop their data on a 4xx, but for "too slow" and
-/// "the client went away".
+/// The outcome of an error status. Agents drop their data on a 4xx, except for a timeout or a closed connection.
 fn remote_refusal(batch: Batch, answer: &Answer) -> (Stage, Option<Counts>) {
     if answer.status / 100 != 4 || matches!(answer.status, 408 | 499) {
         return (Stage::Info, None);

@@ -1,4 +1,4 @@
-//! Real nodes tell a real mail server and webhooks, while nodes die and receivers misbehave.
+//! Real nodes notify a real mail server and webhooks, while nodes die and receivers misbehave.
 
 mod receivers;
 
@@ -45,7 +45,7 @@ async fn alerts_survive_the_node_that_evaluates_them() -> Result<()> {
     await_leaders(&cluster, HEAL).await?;
     let client = client_of_all(cluster.nodes()).connect()?;
     receivers.configure(&client, CONFIG).await?;
-    let any_tick_ms = watch(&client, interval_ms, "broken == 1").await?;
+    let any_tick_ms = apply_rule(&client, interval_ms, "broken == 1").await?;
     let mut rng = seeded_rng("alerts");
     let mut longest_ms = 0;
     for round in (1..=rounds).map(|round| format!("{round:04}")) {
@@ -65,9 +65,9 @@ async fn alerts_survive_the_node_that_evaluates_them() -> Result<()> {
             tokio::time::sleep(Duration::from_millis(wait_ms.max(0).unsigned_abs())).await;
             cluster.kill(victim)?;
             for way in WAYS {
-                let told = receivers.first(way, &format!("{status} {round}"))?;
+                let received = receivers.first(way, &format!("{status} {round}"))?;
                 if status == "firing" {
-                    longest_ms = longest_ms.max(told.at_ms - crossed_ms);
+                    longest_ms = longest_ms.max(received.at_ms - crossed_ms);
                 }
             }
             cluster.restart(&[victim])?;
@@ -76,13 +76,16 @@ async fn alerts_survive_the_node_that_evaluates_them() -> Result<()> {
     }
     let mut messages = 0;
     for way in WAYS {
-        let told = receivers.told(way)?;
-        let decided: BTreeSet<_> = told.iter().map(|told| (&told.subject, &told.id)).collect();
+        let received = receivers.notifications(way)?;
+        let decided: BTreeSet<_> = received
+            .iter()
+            .map(|received| (&received.subject, &received.id))
+            .collect();
         ensure!(
             decided.len() as u64 == 2 * rounds,
-            "not one id for each event: {told:#?}"
+            "not one id for each event: {received:#?}"
         );
-        messages += told.len() as u64;
+        messages += received.len() as u64;
     }
     say(format_args!(
         "alerts: {} kills, {messages} messages, {} of them again with the same id; from threshold to message at most \
@@ -112,7 +115,7 @@ receivers:
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
-async fn receivers_in_trouble_hold_up_nobody() -> Result<()> {
+async fn failing_receivers_delay_no_others() -> Result<()> {
     let _turn = turn::take()?;
     let Some(receivers) = Receivers::start()? else {
         return Ok(());
@@ -120,30 +123,32 @@ async fn receivers_in_trouble_hold_up_nobody() -> Result<()> {
     let cluster = Cluster::start(1)?;
     let client = cluster.client().connect()?;
     receivers.configure(&client, TROUBLED).await?;
-    watch(&client, 1_000, "vector(1)").await?;
+    apply_rule(&client, 1_000, "vector(1)").await?;
     let served = [
         receivers.first("/trusted", "firing")?,
         receivers.first("plain@example.org", "[FIRING:1]")?,
     ];
     for (way, least_ms) in [("/busy", 900), ("/limited", 3_900), ("/slow", 900)] {
-        let told = wait::until(way, HEAL, || {
-            Some(receivers.told(way)?)
-                .filter(|told| told.len() > 1)
+        let received = wait::until(way, HEAL, || {
+            Some(receivers.notifications(way)?)
+                .filter(|received| received.len() > 1)
                 .context("no second attempt")
         })?;
         ensure!(
-            told[0].id == told[1].id && told[1].at_ms - told[0].at_ms >= least_ms,
-            "{told:?}"
+            received[0].id == received[1].id && received[1].at_ms - received[0].at_ms >= least_ms,
+            "{received:?}"
         );
     }
-    let slow = receivers.told("/slow")?;
+    let slow = receivers.notifications("/slow")?;
     ensure!(
-        served.iter().all(|told| told.at_ms < slow[1].at_ms - 2_000),
+        served
+            .iter()
+            .all(|received| received.at_ms < slow[1].at_ms - 2_000),
         "{served:?} waited for {slow:?}"
     );
     for (way, times) in [("/refusing", 1), ("/untrusted", 0), ("untrusted@example.org", 0)] {
-        let told = receivers.told(way)?;
-        ensure!(told.len() == times, "{told:?}");
+        let received = receivers.notifications(way)?;
+        ensure!(received.len() == times, "{received:?}");
     }
     let events = format!("{:?}", client.alert_events().await?);
     for said in ["status 403", "its template is broken", "after 2 tries"] {
@@ -154,7 +159,7 @@ async fn receivers_in_trouble_hold_up_nobody() -> Result<()> {
     ensure!(untrusted.count() == 2, "{tested:?}");
     let http = Http::new(&cluster.node(1)?.http, HEAL);
     ensure!(http.figure("quorate_group_leads{group=\"65536\"}")? == 1.0);
-    // As deploy/rules asks for it.
+    // The rules in deploy/rules query it in the same way.
     let failed =
         http.figure("quorate_notification_attempts_total{integration=\"email\",outcome=\"failed\"}")?;
     ensure!(
@@ -179,21 +184,23 @@ async fn a_node_without_a_majority_says_so_and_resolves_nothing() -> Result<()> 
     let mut nodes = start_all(&servers, HEAL)?;
     let client = servers[0].client()?;
     receivers.configure(&client, CONFIG).await?;
-    watch(&client, 1_000, "vector(1)").await?;
+    apply_rule(&client, 1_000, "vector(1)").await?;
     receivers.first("/", "firing")?;
     for node in &mut nodes[1..] {
         node.kill()?;
     }
     receivers.first("/", "firing QuorateNoMajority 1 critical")?;
-    let told = receivers.told("/")?;
+    let received = receivers.notifications("/")?;
     ensure!(
-        told.iter().all(|told| told.subject.starts_with("firing")),
-        "{told:?}"
+        received
+            .iter()
+            .all(|received| received.subject.starts_with("firing")),
+        "{received:?}"
     );
     nodes[0].kill()
 }
 
-/// Their change takes several entries, and they wait in a queue when the leader dies.
+/// The alerts' change takes several log entries, and their notifications are queued when the leader dies.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
 async fn a_storm_is_delivered_though_its_leader_dies() -> Result<()> {
@@ -216,16 +223,16 @@ async fn a_storm_is_delivered_though_its_leader_dies() -> Result<()> {
     for part in series.collect::<Vec<_>>().chunks(1_000) {
         client.write(part.to_vec()).await?;
     }
-    watch(&client, 5_000, "broken == 1").await?;
+    apply_rule(&client, 5_000, "broken == 1").await?;
     receivers.first("/", "firing")?;
     cluster.kill(evaluating(&cluster)?)?;
-    let told = wait::until("all alerts", HEAL, || {
-        let told = receivers.told("/")?;
-        let subjects: BTreeSet<_> = told.iter().map(|told| &told.subject).collect();
+    let received = wait::until("all alerts", HEAL, || {
+        let received = receivers.notifications("/")?;
+        let subjects: BTreeSet<_> = received.iter().map(|received| &received.subject).collect();
         ensure!(subjects.len() == ALERTS, "{} have arrived", subjects.len());
-        Ok(told)
+        Ok(received)
     })?;
-    let ids: BTreeSet<_> = told.iter().map(|told| &told.id).collect();
+    let ids: BTreeSet<_> = received.iter().map(|received| &received.id).collect();
     ensure!(ids.len() == ALERTS, "{} ids for {ALERTS} alerts", ids.len());
     cluster.stop()
 }
@@ -254,13 +261,13 @@ async fn with_five_replicas_alerts_survive_the_loss_of_two() -> Result<()> {
     for node in &mut nodes[3..] {
         node.kill()?;
     }
-    watch(&client, 1_000, "vector(1)").await?;
+    apply_rule(&client, 1_000, "vector(1)").await?;
     receivers.first("/", "firing")?;
     nodes[..3].iter_mut().try_for_each(|node| node.kill())
 }
 
 /// Applies a rule, and waits for its first tick.
-async fn watch(client: &Client, interval_ms: i64, expr: &str) -> Result<i64> {
+async fn apply_rule(client: &Client, interval_ms: i64, expr: &str) -> Result<i64> {
     let rules =
         format!("groups: [{{name: g, interval: {interval_ms}ms, rules: [{{alert: Broken, expr: {expr}}}]}}]");
     wait::until_async("the first tick", HEAL, async || {

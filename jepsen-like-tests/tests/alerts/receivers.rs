@@ -1,4 +1,4 @@
-//! Runs `receivers.py`, and reads what it was told.
+//! Runs `receivers.py`, and reads the notifications that it received.
 
 use std::fs::File;
 use std::process::Command;
@@ -26,11 +26,11 @@ global:
 
 /// A request or a mail.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Told {
+pub(crate) struct Notification {
     /// The path of the webhook, or the address of the mail.
     pub(crate) way: String,
     pub(crate) id: String,
-    /// Of a request: the status and the values of the group's labels.
+    /// For a request, the status and the values of the group's labels.
     pub(crate) subject: String,
     pub(crate) at_ms: i64,
 }
@@ -85,24 +85,25 @@ impl Receivers {
         Ok(whole.map(str::to_owned).collect())
     }
 
-    /// All that came one way, in order.
-    pub(crate) fn told(&self, way: &str) -> Result<Vec<Told>> {
+    /// All notifications to one path or address, in order.
+    pub(crate) fn notifications(&self, way: &str) -> Result<Vec<Notification>> {
         let lines = self.lines()?;
-        let mut told = lines
+        let mut received = lines
             .iter()
             .skip(1)
             .map(|line| serde_json::from_str(line))
-            .collect::<Result<Vec<Told>, _>>()?;
-        told.retain(|told| told.way == way);
-        Ok(told)
+            .collect::<Result<Vec<Notification>, _>>()?;
+        received.retain(|received| received.way == way);
+        Ok(received)
     }
 
     /// Waits for the first notification whose subject begins so.
-    pub(crate) fn first(&self, way: &str, subject: &str) -> Result<Told> {
+    pub(crate) fn first(&self, way: &str, subject: &str) -> Result<Notification> {
         wait::until(format_args!("{subject:?} at {way}"), HEAL, || {
-            let mut told = self.told(way)?.into_iter();
-            told.find(|told| told.subject.starts_with(subject))
-                .context("nobody was told yet")
+            let mut received = self.notifications(way)?.into_iter();
+            received
+                .find(|received| received.subject.starts_with(subject))
+                .context("no notification has arrived yet")
         })
     }
 }

@@ -67,7 +67,7 @@ async fn a_pair_and_aggregates_outlive_a_server_and_a_node() -> Result<()> {
         .await?
         .elected
         .pop()
-        .context("nobody is elected")?;
+        .context("no server is elected")?;
     drop(servers.remove(elected.replica.as_str()));
     stop.send_replace(true);
     let mut stored = stored_past(&client, now_ms() + 3_500).await?;
@@ -205,15 +205,15 @@ async fn aggregate(client: Client, stop: watch::Receiver<bool>) -> Result<()> {
         totals.is_sorted_by_key(|(_, total)| *total),
         "a reset: {totals:?}"
     );
-    let told = format!(
+    let summary = format!(
         "{counted} samples counted, {} acknowledged, {} sent",
         acknowledged * INSTANCES,
         rounds * INSTANCES
     );
     ensure!(
         (acknowledged * INSTANCES..=rounds * INSTANCES).contains(&(counted as u32)),
-        told
+        summary
     );
-    say(format_args!("aggregation: {told}"));
+    say(format_args!("aggregation: {summary}"));
     Ok(())
 }

@@ -47,7 +47,7 @@ macro_rules! crash_point {
     }};
 }
 
-/// The time of this machine, for bugs that take it instead of the log's.
+/// This machine's time, for planted bugs that use it instead of the log's.
 pub fn local_now_ms() -> i64 {
     let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     since_epoch.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX))

@@ -1,4 +1,4 @@
-//! The lists, and what the macros call.
+//! The lists of planted bugs and crash points, and the functions that the macros call.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -77,7 +77,7 @@ pub const MUTANTS: &[&str] = &[
     "wiped_keeps_id",
 ];
 
-/// All places where a process can be told to crash.
+/// All crash points.
 pub const CRASH_POINTS: &[&str] = &[
     "apply_after",
     "apply_before",
@@ -128,7 +128,7 @@ const fn same(left: &[u8], right: &[u8]) -> bool {
     true
 }
 
-/// Whether `QUORATE_MUTANT` is `name`. Says so once for each place, which shows that it was reached.
+/// Whether `QUORATE_MUTANT` is `name`. If so, it prints a line once for each place, to show that the place was reached.
 pub fn is_on(name: &str, reached: &Once) -> bool {
     static ON: OnceLock<String> = OnceLock::new();
     let on = ON.get_or_init(|| std::env::var("QUORATE_MUTANT").unwrap_or_default()) == name;
@@ -138,9 +138,9 @@ pub fn is_on(name: &str, reached: &Once) -> bool {
     on
 }
 
-/// Whether the process is to crash at the point `name`, which it has `passed` so often: because
-/// `QUORATE_CRASH_AT` is `name` or `name:nth`, or because the file that `QUORATE_CRASH_FILE` names holds
-/// `name`. Whoever takes the file away crashes, so of several processes one does, and only once.
+/// Whether the process is to crash at the point `name`, which it has `passed` so often: because `QUORATE_CRASH_AT` is
+/// `name` or `name:nth`, or because the file that `QUORATE_CRASH_FILE` names holds `name`. Only the process that
+/// removes the file crashes, so one of several does, and only once.
 pub fn is_due(name: &str, passed: &AtomicU64) -> bool {
     static AT: OnceLock<(String, u64)> = OnceLock::new();
     static FILE: OnceLock<Option<String>> = OnceLock::new();
@@ -162,7 +162,7 @@ pub fn is_due(name: &str, passed: &AtomicU64) -> bool {
     armed && std::fs::remove_file(file).is_ok()
 }
 
-/// Ends the process as a crash would: nothing is written, closed or told to anyone.
+/// Ends the process as a crash would, without writing, closing or sending anything.
 pub fn crash(name: &str) -> ! {
     eprintln!("crash point {name} reached");
     std::process::abort()

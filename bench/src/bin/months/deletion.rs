@@ -16,10 +16,10 @@ const MIN_FREED_PERCENT: f64 = 70.0;
 #[derive(Debug, Serialize)]
 pub(crate) struct Deletion {
     before: State,
-    /// When `clean_tombstones` has answered.
+    /// The sizes after `clean_tombstones` has returned.
     cleaned: State,
     at_rest: State,
-    /// Until `clean_tombstones` has answered.
+    /// How long `clean_tombstones` took.
     took_s: f64,
     deleted_percent: f64,
 }

@@ -24,11 +24,11 @@ const SCRAPES_PER_REQUEST: u32 = 30;
 const RETENTION: &str = "100d";
 /// In fast motion, the usual 15 minutes would leave all days unflushed.
 const FLUSH_INTERVAL: &str = "20s";
-/// In a kept folder: what was written. It appears once the servers have it all.
+/// The file that describes the data of a kept folder. It is written once the servers have all samples.
 const CHURN_FILE: &str = "churn.json";
 /// How long VictoriaMetrics may take to show what it acknowledged.
 const VISIBLE: Duration = Duration::from_secs(300);
-/// It keeps no answers, looks back as far as Prometheus, and refuses none of the queries.
+/// With these flags it caches no results, looks back as far as Prometheus, and refuses none of the queries.
 const PEER_FLAGS: [&str; 6] = [
     "-search.disableCache",
     "-search.latencyOffset=1ms",
@@ -49,10 +49,10 @@ pub(crate) struct Args {
     /// The program of VictoriaMetrics. Default: Debian's.
     #[arg(long, value_name = "PATH")]
     peer: Option<PathBuf>,
-    /// How often a query is asked, after once to warm up. A slow one is asked less often.
+    /// How often a query runs, after one run to warm up. A slow one runs less often.
     #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(u32).range(1..))]
     times: u32,
-    /// Ask only the queries whose line in the table begins so or ends so, such as "CPU" or "1 h".
+    /// Run only the queries whose line in the table begins or ends with this, such as "CPU" or "1 h".
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     only: String,
     /// How long the servers must have been idle to count as at rest, in seconds. Flushes are 20 s apart.

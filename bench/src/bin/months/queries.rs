@@ -1,4 +1,4 @@
-//! Eight queries of a Kubernetes dashboard over three ranges, asked of a node and of its peer in turns.
+//! Eight queries of a Kubernetes dashboard over three ranges, sent alternately to a node and to VictoriaMetrics.
 
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,7 @@ use crate::yes_or_no;
 /// The node keeps up if it takes at most this many times as long as the peer, or at most [`MARGIN_MS`] more.
 const MAX_RATIO: f64 = 1.2;
 const MARGIN_MS: f64 = 2.0;
-/// A query that has been asked for this long, and at least [`MIN_TIMES`], isn't asked again.
+/// A query is not repeated once it has run for this long, and at least [`MIN_TIMES`].
 const ENOUGH: Duration = Duration::from_secs(4);
 const MIN_TIMES: u32 = 3;
 
@@ -67,7 +67,7 @@ enum Query {
     Range(&'static str),
     /// All values of a label.
     Values(&'static str),
-    /// Those that the series of a selector have.
+    /// The values of a label among the series of a selector.
     ValuesOf(&'static str, &'static str),
 }
 
@@ -75,7 +75,7 @@ enum Query {
 #[derive(Debug)]
 pub(crate) struct Question {
     pub(crate) name: String,
-    /// With the parameters.
+    /// The path, with its parameters.
     pub(crate) path: String,
     query: Query,
 }
@@ -97,7 +97,7 @@ struct Timing {
     median_ms: f64,
 }
 
-/// The answers of one server to one question.
+/// The results of one server for one query.
 struct Answers {
     results: usize,
     took_ms: Vec<f64>,
@@ -113,7 +113,7 @@ struct Matrix {
     result: Vec<IgnoredAny>,
 }
 
-/// Those whose names begin or end with `only`.
+/// The queries whose names begin or end with `only`.
 pub(crate) fn questions(end_ms: i64, only: &str) -> Vec<Question> {
     let mut all = Vec::new();
     for (range, length_s, step_s) in RANGES {
@@ -152,7 +152,7 @@ pub(crate) fn compare(questions: &[Question], node: &Running, peer: &Running, ti
 }
 
 impl Question {
-    /// The servers take turns, so that both meet the same machine.
+    /// The servers take turns, so that changes in the machine's speed affect both.
     fn compare(&self, clients: &[Tenant; 2], times: u32) -> Comparison {
         let mut answers = clients.each_ref().map(|client| self.warm_up(client));
         let began = Instant::now();

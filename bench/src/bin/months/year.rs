@@ -51,9 +51,9 @@ pub(crate) struct Args {
 struct Run {
     series: usize,
     samples_per_day: u32,
-    /// A node of its own, whose last day is today as that of the year is.
+    /// A separate node with a month of data that ends today.
     month: State,
-    /// The year's node after as many days. None of its series is active then.
+    /// The year's node after as many days as the month has. None of its series is active then.
     early: State,
     year: State,
 }
@@ -64,7 +64,7 @@ struct State {
     days: u32,
     #[serde(flatten)]
     refusals: Refusals,
-    /// Of the first and the last day, after the restarts.
+    /// Series of the first and the last day that are missing after the restarts.
     missing_series: f64,
     written_mib: f64,
     at_rest_mib: f64,

@@ -15,7 +15,7 @@ use serde_json::json;
 /// The default of `alerting.max_alerts`.
 const MAX_ALERTS: u64 = 100_000;
 
-/// Measure a storm of alerts on three nodes. It fails if alerts are missing, and never for a time.
+/// Measure a storm of alerts on three nodes. It fails if alerts are missing, but never for being slow.
 #[derive(Debug, Parser)]
 struct Args {
     /// Alerts that begin in one tick. Beyond `alerting.max_alerts`, their rule has to fail alone.
@@ -76,7 +76,7 @@ impl Args {
     }
 
     fn cases(&self) -> Vec<(Grouping, Kill)> {
-        // Nothing is delivered then, so there is no midway and grouping makes no difference.
+        // Nothing is delivered in that case, so there is no halfway point, and grouping makes no difference.
         if self.is_over_limit() {
             return vec![(Grouping::One, Kill::Never)];
         }

@@ -13,8 +13,8 @@ use serde_json::json;
 
 /// Between two requests of a kind.
 const PAUSE: Duration = Duration::from_millis(250);
-/// A request that fails is repeated for so long.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// How long a failing request is retried.
+const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
 /// A span of time in Unix milliseconds.
 #[derive(Debug, Clone, Copy)]
@@ -37,7 +37,7 @@ impl Span {
 #[derive(Debug, Serialize)]
 pub(crate) struct Worst {
     pub usual_s: Option<f64>,
-    /// Of those that overlap the election.
+    /// The longest of the waits that overlap the election.
     pub election_s: Option<f64>,
 }
 
@@ -59,10 +59,10 @@ impl Worst {
     }
 }
 
-/// From the first attempt to the first success.
+/// Measures from the first attempt to the first success.
 pub(crate) fn timed<T>(request: impl FnMut() -> Result<T>) -> Result<Span> {
     let from_ms = now_ms();
-    until(PATIENCE, request)?;
+    until(WAIT_LIMIT, request)?;
     Ok(Span {
         from_ms,
         to_ms: now_ms(),
@@ -81,7 +81,7 @@ pub(crate) fn silence_repeatedly(tenant: &Tenant, is_over: &AtomicBool) -> Resul
 pub(crate) fn delete_repeatedly(tenant: &Tenant, is_over: &AtomicBool) -> Result<Vec<Span>> {
     let group = json!({"name": "spare", "rules": [{"alert": "Spare", "expr": "vector(0) > 1"}]});
     repeat(is_over, |_| {
-        until(PATIENCE, || tenant.put_rules("spare", &group))?;
+        until(WAIT_LIMIT, || tenant.put_rules("spare", &group))?;
         std::thread::sleep(PAUSE);
         timed(|| tenant.delete_rules("spare"))
     })

@@ -6,7 +6,7 @@ use serde::Serialize;
 use crate::probes::Worst;
 use crate::{Grouping, Kill};
 
-/// What one storm came to.
+/// The results of one storm.
 #[derive(Debug, Serialize)]
 pub(crate) struct Figures {
     pub grouping: Grouping,
@@ -15,17 +15,17 @@ pub(crate) struct Figures {
     pub missing: u64,
     /// Deliveries beyond an alert's first.
     pub repeated: u64,
-    /// From the tick, as are the next two.
+    /// This and the next two times count from the tick.
     pub first_s: Option<f64>,
     pub last_s: Option<f64>,
     pub killed_s: Option<f64>,
     pub election_s: Option<f64>,
     /// The index of the node.
     pub killed: Option<usize>,
-    /// Of each node: its peak over what it had before the storm.
+    /// By how much the peak memory of each node exceeded its memory before the storm.
     pub memory_growth_mib: Vec<u64>,
     pub other_alerts: Worst,
-    /// Of the storm's tenant and of the other.
+    /// The waits of the storm's tenant and of the other tenant.
     pub silences: [Worst; 2],
     pub deletions: [Worst; 2],
     pub final_deletion_s: Option<f64>,

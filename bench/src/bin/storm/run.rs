@@ -20,11 +20,11 @@ const STORM_PATH: &str = "/storm";
 const OTHER_PATH: &str = "/other";
 const LEADER_METRIC: &str = "quorate_group_leader_node{group=\"65536\"} ";
 const SERIES_PER_REQUEST: u64 = 10_000;
-/// For each step of the preparation, and for the election.
-const PATIENCE: Duration = Duration::from_secs(120);
-/// Probes begin so long before the tick, and the rule is applied at least so long before it.
+/// The timeout of each step of the preparation, and of the election.
+const WAIT_LIMIT: Duration = Duration::from_secs(120);
+/// Probes begin this long before the tick, and the rule is applied at least this long before it.
 const LEAD_MS: i64 = 1_500;
-/// Measuring goes on for so long after the next tick, which may repeat alerts, and after the rule's deletion.
+/// Measuring continues this long after the next tick, which may repeat alerts, and after the rule's deletion.
 const AFTERMATH_MS: i64 = 4_000;
 
 struct Storm<'a> {
@@ -32,7 +32,7 @@ struct Storm<'a> {
     kill: Kill,
     running: Running,
     webhook: Webhook,
-    /// That of the storm, and the other.
+    /// The storm's tenant, and the other one.
     tenants: [Tenant; 2],
 }
 
@@ -62,7 +62,7 @@ pub(crate) fn measure(args: &Args, grouping: Grouping, kill: Kill) -> Result<Fig
     })?;
     // Requests go to a follower first, as two in three do.
     let mut targets = running.targets.clone();
-    targets.rotate_left(until(PATIENCE, || leader(&running.targets[0]))? + 1);
+    targets.rotate_left(until(WAIT_LIMIT, || leader(&running.targets[0]))? + 1);
     let storm = Storm {
         args,
         kill,
@@ -87,7 +87,7 @@ impl Storm<'_> {
             Grouping::One => "alertname",
             Grouping::Each => "...",
         };
-        until(PATIENCE, || {
+        until(WAIT_LIMIT, || {
             tenant.configure_notifications(&self.routing(STORM_PATH, group_by, "1s"))
         })?;
         other.configure_notifications(&self.routing(OTHER_PATH, "...", "0s"))?;
@@ -100,7 +100,7 @@ impl Storm<'_> {
         let expr = "count_values('instance', vector(time()) and on () up == 0)";
         let rules = json!({"name": "other", "interval": "1s", "rules": [{"alert": "Tick", "expr": expr}]});
         other.put_rules("other", &rules)?;
-        until(PATIENCE, || {
+        until(WAIT_LIMIT, || {
             let is_notified = self.webhook.notified(OTHER_PATH, |all| !all.is_empty());
             ensure!(
                 is_notified,
@@ -219,7 +219,7 @@ impl Storm<'_> {
         })
     }
 
-    /// From the tick until the rule is deleted.
+    /// Follows the storm from the tick until the rule is deleted.
     fn follow(&self, tick_ms: i64, course: &mut Course) -> Result<()> {
         let deadline_ms = tick_ms + i64::from(self.args.timeout) * 1_000;
         let outcome = if self.args.is_over_limit() {
@@ -237,7 +237,7 @@ impl Storm<'_> {
         outcome.and(deletion)?;
         let deleted_ms = now_ms();
         sleep_until(deleted_ms + AFTERMATH_MS);
-        until(PATIENCE, || {
+        until(WAIT_LIMIT, || {
             let is_later = |second: &u64| second.cast_signed() * 1_000 > deleted_ms;
             let goes_on = self.webhook.notified(OTHER_PATH, |all| all.keys().any(is_later));
             ensure!(goes_on, "the other tenant's alerts are missing");
@@ -256,12 +256,12 @@ impl Storm<'_> {
                 Ok(())
             })?,
         }
-        let node = until(PATIENCE, || leader(&targets[0]))?;
+        let node = until(WAIT_LIMIT, || leader(&targets[0]))?;
         course.killed = Some((node, measure::peak_memory_bytes(self.running.pids[node])?));
         self.running.kill_node(node)?;
         let from_ms = now_ms();
         self.webhook.release();
-        until(PATIENCE, || {
+        until(WAIT_LIMIT, || {
             ensure!(
                 leader(&targets[(node + 1) % targets.len()])? != node,
                 "no other node leads the rules"
@@ -333,7 +333,7 @@ fn store_series(tenant: &Tenant, numbers: std::ops::Range<u64>) -> Result<()> {
             r#"up{{job="node",instance="host-{number:07}.example.net:9100",cluster="eu-west-{cluster}",namespace="team-{namespace}",pod="node-exporter-{number:x}"}} 0"#
         )?;
     }
-    until(PATIENCE, || {
+    until(WAIT_LIMIT, || {
         tenant.ask("POST", "/api/v1/import/prometheus", &text)
     })?;
     Ok(())

@@ -53,7 +53,7 @@ impl Cut {
 }
 
 impl Model {
-    /// Samples of a tenant before it are gone for good.
+    /// Samples of a tenant before this time are gone permanently.
     pub(super) fn gone_ms(&self, tenant: usize) -> i64 {
         self.cut.gone_ms.max(self.tenants[tenant].own.gone_ms)
     }
@@ -74,8 +74,8 @@ impl Model {
         }
     }
 
-    /// Takes up the retention of the limits in force, and those of tenants. Where a cut goes back, what had expired
-    /// is deleted.
+    /// Applies the retention of the current limits, and those of tenants. Where a cut moves back, what had expired is
+    /// deleted.
     pub(super) fn change_cuts(&mut self, index: u64, own_ms: &[Option<u64>]) {
         let before: Vec<i64> = (0..own_ms.len()).map(|tenant| self.gone_ms(tenant)).collect();
         let (now_ms, is_level_6) = (self.now_ms, self.limits.active_series);

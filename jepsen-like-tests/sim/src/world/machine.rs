@@ -1,4 +1,4 @@
-//! Shows the observer what a node's state machine applies and takes in.
+//! Reports to the observer what a node's state machine applies and installs.
 
 use std::io;
 use std::sync::{Arc, Weak};
@@ -25,7 +25,7 @@ pub struct Watched {
     pub disk: Arc<Disk>,
     /// The node.
     pub node: Place,
-    /// Who is told.
+    /// The world, whose observer gets the reports.
     pub world: Weak<World>,
 }
 

@@ -75,7 +75,7 @@ pub struct Slot {
     process: Process,
     /// The open database, for the crash.
     db: Option<Arc<Db>>,
-    /// A failed sync was ordered, so that it may abort.
+    /// A sync failure was injected, so the process may abort.
     may_abort: bool,
     /// At which point to crash after how many polls.
     crash_near: Option<(Point, u64, Death)>,
@@ -122,7 +122,11 @@ impl World {
         let random = Random::new(plan.seed);
         let mut slots = BTreeMap::new();
         for node in 1..=plan.nodes {
-            let disk = Disk::new(root.join(node.to_string()), random.fork("disk", node), plan.mood)?;
+            let disk = Disk::new(
+                root.join(node.to_string()),
+                random.fork("disk", node),
+                plan.behaviour,
+            )?;
             slots.insert(node, Slot::new(disk, 100 + node));
         }
         let nodes = plan.nodes;
@@ -249,7 +253,7 @@ impl World {
         *next
     }
 
-    /// Keeps clients from writing, or lets them.
+    /// Pauses or resumes the writes of clients.
     pub fn hold_writes(&self, hold: bool) {
         self.writes_held.store(hold, SeqCst);
     }
@@ -271,7 +275,7 @@ impl World {
         }
     }
 
-    /// Nothing is started any more by itself.
+    /// Stops restarting processes that end.
     pub fn close(&self) {
         self.closing.store(true, SeqCst);
     }
@@ -430,15 +434,17 @@ impl Slot {
     /// The next sync fails.
     pub fn fail_sync(&mut self) {
         self.may_abort = true;
-        self.disk.set_mood(|mood| mood.fail_next_sync = true);
+        self.disk
+            .set_behaviour(|behaviour| behaviour.fail_next_sync = true);
     }
 
-    /// Takes back what was ordered and didn't happen yet.
+    /// Cancels the faults that are armed and have not happened yet.
     pub fn spare(&mut self) {
         self.crash_in_snapshot = None;
         self.crash_near = None;
         self.may_abort = false;
-        self.disk.set_mood(|mood| mood.fail_next_sync = false);
+        self.disk
+            .set_behaviour(|behaviour| behaviour.fail_next_sync = false);
     }
 
     /// The node crashes when a snapshot's frame reaches it.
@@ -451,7 +457,7 @@ impl Slot {
         self.crash_near = Some((point, polls, death));
     }
 
-    /// A new disk, and a new replica that has to be taken in.
+    /// Gives a node a new disk, and a new replica that has to join the group.
     pub fn replace(&mut self, replica: ReplicaId) {
         self.disk.wipe();
         self.replica = replica;

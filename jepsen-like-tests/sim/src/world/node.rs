@@ -204,8 +204,8 @@ fn select(
     Ok(())
 }
 
-/// After one flush of so many, by their index, everything that is flushed is merged.
-const FLUSHES_FOR_A_MERGE: u64 = 3;
+/// Every so many flushes, counted by their index, all flushed data is compacted.
+const FLUSHES_PER_COMPACTION: u64 = 3;
 
 /// Flushes from time to time and purges the log, until the process ends.
 async fn flushes(world: Weak<World>, node: Place, running: Running, every: Duration) {
@@ -252,13 +252,13 @@ async fn flush_steps(world: &World, node: Place, running: &Running) -> Result<Op
     };
     world.counts().flushes += 1;
     world.trace(format_args!("node {node} flushed up to {index}"));
-    if index % FLUSHES_FOR_A_MERGE == 0 {
+    if index % FLUSHES_PER_COMPACTION == 0 {
         merge(world, node, running).await?;
     }
     Ok(Some(index))
 }
 
-/// Merges everything that is flushed.
+/// Compacts all flushed data.
 async fn merge(world: &World, node: Place, running: &Running) -> Result<(), StorageError> {
     let Some(merged) = running
         .shard
@@ -284,7 +284,7 @@ pub enum WriteAnswer {
     Unknown,
 }
 
-/// Takes an order: stamps it with the node's clock and proposes it.
+/// Stamps a command with the node's clock and proposes it.
 pub async fn write(
     world: Arc<World>,
     node: Place,
@@ -314,7 +314,7 @@ pub async fn write(
 /// What to read.
 #[derive(Debug, Clone)]
 pub struct Query {
-    /// Of which series.
+    /// The series.
     pub selector: Selector,
     /// Inclusive window.
     pub window: (i64, i64),

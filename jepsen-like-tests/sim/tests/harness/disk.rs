@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_raft_log::{DeviceOp, EntryKind, LogDevice, LogKey, LogPosition, Record, RiderRow};
-use quorate_sim::disk::{Disk, DiskMood, FaultyDevice, Mounted, Survival, Watcher};
+use quorate_sim::disk::{Disk, DiskBehaviour, FaultyDevice, Mounted, Survival, Watcher};
 use quorate_sim::random::Random;
 use quorate_sim::run::scratch;
 
@@ -28,12 +28,12 @@ struct Bench {
 impl Bench {
     fn new(seed: u64) -> Self {
         let dir = tempfile::tempdir_in(scratch()).unwrap();
-        let mood = DiskMood {
+        let behaviour = DiskBehaviour {
             sync_min: Duration::ZERO,
             sync_max: Duration::ZERO,
             fail_next_sync: false,
         };
-        let disk = Disk::new(dir.path().join("disk"), Random::new(seed), mood).unwrap();
+        let disk = Disk::new(dir.path().join("disk"), Random::new(seed), behaviour).unwrap();
         Self { disk, _dir: dir }
     }
 
@@ -104,7 +104,9 @@ fn a_failed_sync_is_an_error_once_and_its_bytes_are_lost() {
     let bench = Bench::new(1);
     let (mounted, device) = bench.mount();
     device.write(&[entry(0)], true).unwrap();
-    bench.disk.set_mood(|mood| mood.fail_next_sync = true);
+    bench
+        .disk
+        .set_behaviour(|behaviour| behaviour.fail_next_sync = true);
     device.write(&[entry(1)], true).unwrap_err();
     assert_eq!(bench.disk.syncs(), (1, 1));
     assert_eq!(bench.entries_after(mounted, device, Survival::Synced), 1);
@@ -115,7 +117,9 @@ fn who_ignores_a_failed_sync_loses_what_it_acknowledged() {
     let bench = Bench::new(1);
     let (mounted, device) = bench.mount();
     device.write(&[entry(0)], true).unwrap();
-    bench.disk.set_mood(|mood| mood.fail_next_sync = true);
+    bench
+        .disk
+        .set_behaviour(|behaviour| behaviour.fail_next_sync = true);
     device.write(&[entry(1)], true).unwrap_err();
     device.write(&[entry(2)], true).unwrap();
     bench.disk.crash(&mounted.db, Survival::Synced).unwrap();

@@ -44,7 +44,7 @@ fn erase(start: i64, end: i64) -> Order {
     })
 }
 
-/// A replica that applied these orders, each at its time after [`NOW`].
+/// A replica that applied these commands, each at its time after [`NOW`].
 fn applied(orders: &[(i64, Order)]) -> Observer {
     let mut observer = Observer::default();
     observer.stands(1, None);
@@ -66,7 +66,7 @@ fn applied(orders: &[(i64, Order)]) -> Observer {
     observer
 }
 
-/// Everything is stored, but of the series that [`REFUSED`] says.
+/// The outcome in which everything is stored, except for the series from [`REFUSED`] on.
 fn outcome(part: &Part) -> PartOutcome {
     let refused = part.series.iter().filter(|series| **series >= REFUSED).count() as u64;
     let ids = (1..).zip(&part.series);
@@ -96,7 +96,7 @@ fn samples(all: &[(i64, Value)]) -> Samples {
     }
 }
 
-/// What is said of a replica that has these samples after an index.
+/// The observer's verdict on a replica that has these samples after an index.
 fn judge(orders: &[(i64, Order)], index: u64, found: &[(i64, Value)]) -> Option<&'static str> {
     let mut observer = applied(orders);
     let expected = observer.model.read(Some(index), |_| true, i64::MIN, i64::MAX);
@@ -159,7 +159,7 @@ fn retention_takes_what_is_older_and_nothing_else() {
     let orders = [
         (0, write(&[(1, A), (20, A)])),
         (30, own(20)),
-        // No longer one brings back what is gone.
+        // A longer retention doesn't bring back what is gone.
         (30, own(1_000)),
     ];
     assert_eq!(judge(&orders, 0, &[(1, A), (20, A)]), None);

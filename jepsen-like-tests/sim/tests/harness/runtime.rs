@@ -56,7 +56,7 @@ fn a_killed_process_takes_its_tasks_and_no_others() {
         assert!(spared.load(SeqCst) >= 19);
         assert_eq!(*deaths.lock(), [Death::Killed]);
         one.kill(Death::PowerCut);
-        assert_eq!(deaths.lock().len(), 1, "nobody dies twice");
+        assert_eq!(deaths.lock().len(), 1, "a process died twice");
         let late = one.spawn(async { 7 });
         assert!(late.await.is_err(), "nothing starts in a dead process");
     });

@@ -1,4 +1,4 @@
-//! What was asked of the tenants whose samples are deleted, and when each request can have taken effect.
+//! The requests of the tenants whose samples are deleted, and when each can have taken effect.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -27,7 +27,7 @@ impl Time {
     }
 }
 
-/// What was asked for.
+/// All requests of these tenants.
 #[derive(Debug, Default)]
 pub(super) struct Orders<'a> {
     /// Each sample with all the times that it was sent.
@@ -88,7 +88,7 @@ impl<'a> Orders<'a> {
     }
 }
 
-/// Every order with its time. One that was answered promptly while no fault was in effect has left no attempt behind.
+/// Every request with its time. One that was answered promptly while no fault was in effect has left no attempt behind.
 fn timed(history: &[Operation]) -> impl Iterator<Item = (&Order, Time)> {
     let mut orders: BTreeMap<u64, (&Order, Time)> = BTreeMap::new();
     let (mut faults, mut last_fault_us) = (0_u64, None);

@@ -47,7 +47,7 @@ fn note(script: &mut Script, id: u64, order: &Order, stage: Stage, refused: u64)
     );
 }
 
-/// An order with its prompt end.
+/// A request that is answered promptly.
 fn ask(script: &mut Script, order: Order, end: Stage) {
     let id = script.operations.len() as u64;
     for stage in [Stage::Invoke, end] {
@@ -55,7 +55,7 @@ fn ask(script: &mut Script, order: Order, end: Stage) {
     }
 }
 
-/// An answer that is asked for now.
+/// The result of a read that begins now.
 fn kept(script: &Script, extent: Extent, samples: Vec<Sample>) -> Kept {
     let listed: BTreeSet<u32> = samples.iter().map(|sample| sample.series).collect();
     Kept {

@@ -5,7 +5,7 @@ use std::ops::Range;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 
-use super::desk::Desk;
+use super::executor::Executor;
 use crate::keeping::{Deletion, Extent, INACTIVE_MS, Order, series_of_pod};
 use crate::workload::now_ms;
 
@@ -15,34 +15,34 @@ const LATER_LIMITS: Range<u64> = 100..800;
 pub(super) const POD_SERIES: u32 = 20;
 
 /// A new pod, a pod with old samples, which takes no quota, or a current sample for such a pod.
-pub(super) fn next_page(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
-    let inactive = &mut desk.memory.lock().inactive;
+pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
+    let inactive = &mut executor.memory.lock().inactive;
     let (pod, age_ms) = match rng.random_range(0..4) {
         0 => {
-            let pod = desk.new_pod();
+            let pod = executor.new_pod();
             inactive.push(pod);
             (pod, INACTIVE_MS)
         }
         // Some of these pods are still in memory, and others have ended.
         1 if inactive.len() > 1 => (inactive.remove(rng.random_range(0..inactive.len() - 1)), 0),
-        _ => (desk.new_pod(), 0),
+        _ => (executor.new_pod(), 0),
     };
     let series = series_of_pod(pod, POD_SERIES);
-    Some(Order::Write(desk.page(series, now_ms() - age_ms)))
+    Some(Order::Write(executor.page(series, now_ms() - age_ms)))
 }
 
 /// A pod that takes quota is deleted whole.
-pub(super) fn next_deletion(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
-    let active = &mut desk.memory.lock().active;
+pub(super) fn next_deletion(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
+    let active = &mut executor.memory.lock().active;
     let at = (!active.is_empty()).then(|| rng.random_range(0..active.len()))?;
     let series = series_of_pod(active.swap_remove(at), POD_SERIES);
     Some(Order::Delete(Deletion::whole(series)))
 }
 
-pub(super) fn next_read(_: &Desk, _: &mut StdRng) -> Option<Order> {
+pub(super) fn next_read(_: &Executor, _: &mut StdRng) -> Option<Order> {
     Some(Order::Read(Extent::Active))
 }
 
-pub(super) fn next_limit(_: &Desk, rng: &mut StdRng) -> Option<Order> {
+pub(super) fn next_limit(_: &Executor, rng: &mut StdRng) -> Option<Order> {
     Some(Order::MaxSeries(rng.random_range(LATER_LIMITS)))
 }

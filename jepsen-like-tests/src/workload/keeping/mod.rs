@@ -1,7 +1,7 @@
 //! An operator at work while faults go on: samples are written, deleted and written again, retentions change, and a
 //! tenant sends more series than it may have.
 
-mod desk;
+mod executor;
 mod limited;
 mod months;
 mod read;
@@ -20,13 +20,13 @@ use super::pace::Pace;
 use crate::cluster::Node;
 use crate::history::Recorder;
 use crate::keeping::Order;
-use desk::Desk;
+use executor::Executor;
 
 pub use months::MONTHS_SETTINGS;
 pub use read::read_kept;
 
-/// The milliseconds between two orders of a kind, and what chooses the next one.
-type Duty = (u64, fn(&Desk, &mut StdRng) -> Option<Order>);
+/// The milliseconds between two requests of a kind, and the function that chooses the next one.
+type Duty = (u64, fn(&Executor, &mut StdRng) -> Option<Order>);
 
 /// What is done in every run.
 const ALWAYS: [Duty; 6] = [
@@ -44,44 +44,44 @@ pub struct Keeping {
     stop: watch::Sender<bool>,
     tasks: JoinSet<()>,
     /// Set in the mix `months`, which has work left when the faults are over.
-    months: Option<Arc<Desk>>,
+    months: Option<Arc<Executor>>,
 }
 
 impl Keeping {
     /// Sets the first limits, and starts. The nodes have to have `enable_admin_api`.
     pub async fn start(nodes: &[Node], seed: u64, recorder: &Recorder) -> Result<Keeping> {
-        let desk = Arc::new(Desk::new(nodes, recorder)?);
-        let first = desk.carry_out(Order::MaxSeries(limited::FIRST_LIMIT)).await;
+        let executor = Arc::new(Executor::new(nodes, recorder)?);
+        let first = executor.carry_out(Order::MaxSeries(limited::FIRST_LIMIT)).await;
         first.context("the first limit of series")?;
-        Ok(Keeping::run(&desk, &[(5_000, limited::next_limit)], seed))
+        Ok(Keeping::run(&executor, &[(5_000, limited::next_limit)], seed))
     }
 
     /// As [`Keeping::start`], and also backfills and deletes months of short-lived series while their retention
     /// changes. The nodes also need [`MONTHS_SETTINGS`].
     pub async fn start_months(nodes: &[Node], seed: u64, recorder: &Recorder) -> Result<Keeping> {
-        let desk = Arc::new(Desk::new(nodes, recorder)?);
-        months::prepare(&desk).await.context("the first samples")?;
-        let running = Keeping::run(&desk, &months::DUTIES, seed);
-        let months = Some(desk);
+        let executor = Arc::new(Executor::new(nodes, recorder)?);
+        months::prepare(&executor).await.context("the first samples")?;
+        let running = Keeping::run(&executor, &months::DUTIES, seed);
+        let months = Some(executor);
         Ok(Keeping { months, ..running })
     }
 
-    fn run(desk: &Arc<Desk>, more: &[Duty], seed: u64) -> Keeping {
+    fn run(executor: &Arc<Executor>, more: &[Duty], seed: u64) -> Keeping {
         let (stop, stopped) = watch::channel(false);
         let mut tasks = JoinSet::new();
         let mut rng = StdRng::seed_from_u64(seed);
         for &(interval_ms, next) in ALWAYS.iter().chain(more) {
-            let (desk, mut rng) = (desk.clone(), StdRng::seed_from_u64(rng.random()));
+            let (executor, mut rng) = (executor.clone(), StdRng::seed_from_u64(rng.random()));
             let mut pace = Pace::new(Duration::from_millis(interval_ms), stopped.clone());
             tasks.spawn(async move {
                 while let Some(slot) = pace.next().await {
-                    let Some(order) = next(&desk, &mut rng) else {
+                    let Some(order) = next(&executor, &mut rng) else {
                         continue;
                     };
-                    let desk = desk.clone();
+                    let executor = executor.clone();
                     tokio::spawn(async move {
-                        // What became of it is in the history.
-                        let _ = desk.carry_out(order).await;
+                        // Its outcome is in the history.
+                        let _ = executor.carry_out(order).await;
                         drop(slot);
                     });
                 }
@@ -100,7 +100,7 @@ impl Keeping {
             ended?;
         }
         match &self.months {
-            Some(desk) => months::conclude(desk).await,
+            Some(executor) => months::conclude(executor).await,
             None => Ok(()),
         }
     }

@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 
 use super::Duty;
-use super::desk::Desk;
+use super::executor::Executor;
 use super::limited::POD_SERIES;
 use crate::keeping::{
     ARCHIVE, ARCHIVE_PODS, CLEANED, CLEANED_PODS, DAY_MS, Deletion, Extent, INACTIVE_MS,
@@ -43,7 +43,7 @@ const MAX_SERIES: u64 = 60;
 /// How long after their write the first samples expire.
 const EXPIRES_IN_MS: i64 = 4_000;
 /// How long a healed cluster may take for each step of the conclusion.
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_LIMIT: Duration = Duration::from_secs(60);
 /// How long freed quota may take to reach the shard that needs it.
 const REFILL: Duration = Duration::from_secs(20);
 
@@ -60,18 +60,18 @@ pub(super) const DUTIES: [Duty; 6] = [
 ];
 
 /// Writes history before any fault, so that it is certain what later deletions take away.
-pub(super) async fn prepare(desk: &Desk) -> Result<()> {
-    until_done(desk, Order::MaxSeries(MAX_SERIES)).await?;
+pub(super) async fn prepare(executor: &Executor) -> Result<()> {
+    until_done(executor, Order::MaxSeries(MAX_SERIES)).await?;
     for pods in [ARCHIVE_PODS, CLEANED_PODS] {
         for age_ms in AGES_MS.into_iter().filter(|age_ms| *age_ms < FIRST_RETENTION_MS) {
             let series = pods.clone().flat_map(|pod| series_of_pod(pod, SERIES));
-            backfill_all(desk, series, minute_at(age_ms, 0)).await?;
+            backfill_all(executor, series, minute_at(age_ms, 0)).await?;
         }
     }
     let series = ARCHIVE_PODS.flat_map(|pod| series_of_pod(pod, 2));
-    let page = backfill_of(desk, series, now_ms() - FIRST_RETENTION_MS + EXPIRES_IN_MS);
-    desk.carry_out(Order::Write(page.clone())).await?;
-    let mut memory = desk.memory.lock();
+    let page = backfill_of(executor, series, now_ms() - FIRST_RETENTION_MS + EXPIRES_IN_MS);
+    executor.carry_out(Order::Write(page.clone())).await?;
+    let mut memory = executor.memory.lock();
     // If these samples were sent again after a raise, they would be there by right.
     memory.pages.retain(|stored| *stored != page);
     memory.expiring = Some(Deletion {
@@ -88,21 +88,29 @@ fn minute_at(age_ms: i64, minute: i64) -> i64 {
     (now_ms() - age_ms) / hour_ms * hour_ms + minute * MINUTE_MS
 }
 
-fn backfill_of(desk: &Desk, series: impl IntoIterator<Item = u32>, timestamp_ms: i64) -> Page {
+fn backfill_of(executor: &Executor, series: impl IntoIterator<Item = u32>, timestamp_ms: i64) -> Page {
     Page {
         backfill: true,
-        ..desk.page(series, timestamp_ms)
+        ..executor.page(series, timestamp_ms)
     }
 }
 
 /// Sends one page until all of it is stored.
-async fn backfill_all(desk: &Desk, series: impl IntoIterator<Item = u32>, timestamp_ms: i64) -> Result<()> {
-    until_done(desk, Order::Write(backfill_of(desk, series, timestamp_ms))).await
+async fn backfill_all(
+    executor: &Executor,
+    series: impl IntoIterator<Item = u32>,
+    timestamp_ms: i64,
+) -> Result<()> {
+    until_done(
+        executor,
+        Order::Write(backfill_of(executor, series, timestamp_ms)),
+    )
+    .await
 }
 
-async fn until_done(desk: &Desk, order: Order) -> Result<()> {
-    wait::until_async("an order to be carried out", PATIENCE, async || {
-        let refused = desk.carry_out(order.clone()).await?;
+async fn until_done(executor: &Executor, order: Order) -> Result<()> {
+    wait::until_async("an order to be carried out", WAIT_LIMIT, async || {
+        let refused = executor.carry_out(order.clone()).await?;
         ensure!(refused == 0, "{refused} samples were refused");
         Ok(())
     })
@@ -110,30 +118,30 @@ async fn until_done(desk: &Desk, order: Order) -> Result<()> {
 }
 
 /// The part of a stored page that belongs to one pod.
-fn stored_page(desk: &Desk, rng: &mut StdRng) -> Option<Page> {
-    let mut page = desk.memory.lock().pages.choose(rng)?.clone();
+fn stored_page(executor: &Executor, rng: &mut StdRng) -> Option<Page> {
+    let mut page = executor.memory.lock().pages.choose(rng)?.clone();
     let pod = pod_of(*page.series.choose(rng)?);
     page.series.retain(|series| pod_of(*series) == pod);
     Some(page)
 }
 
-fn next_page(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
+fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let pod = rng.random_range(ARCHIVE_PODS.start..CLEANED_PODS.end);
     let page = match rng.random_range(0..10) {
         // The same samples again.
-        0 => stored_page(desk, rng)?,
+        0 => stored_page(executor, rng)?,
         // Other values at their timestamps.
         1 => {
-            let stored = stored_page(desk, rng)?;
-            backfill_of(desk, stored.series, stored.timestamp_ms)
+            let stored = stored_page(executor, rng)?;
+            backfill_of(executor, stored.series, stored.timestamp_ms)
         }
         // A few series with a past are active too.
-        2 => desk.page(series_of_pod(pod - pod % 4, 1), now_ms()),
+        2 => executor.page(series_of_pod(pod - pod % 4, 1), now_ms()),
         _ => {
             let timestamp_ms = minute_at(*AGES_MS.choose(rng)?, rng.random_range(0..MINUTES));
             Page {
                 backfill: rng.random_ratio(4, 5),
-                ..desk.page(series_of_pod(pod, SERIES), timestamp_ms)
+                ..executor.page(series_of_pod(pod, SERIES), timestamp_ms)
             }
         }
     };
@@ -141,8 +149,8 @@ fn next_page(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
 }
 
 /// Some series of a pod: whole, up to a time, from a time on, or for a few minutes.
-fn next_deletion(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
-    let page = stored_page(desk, rng)?;
+fn next_deletion(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
+    let page = stored_page(executor, rng)?;
     let count = rng.random_range(1..5);
     let at_ms = page.timestamp_ms;
     let (start_ms, end_ms) = match rng.random_range(0..6) {
@@ -159,8 +167,8 @@ fn next_deletion(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
     }))
 }
 
-fn next_retention(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
-    let mut memory = desk.memory.lock();
+fn next_retention(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
+    let mut memory = executor.memory.lock();
     if let Some(expiring) = memory.expiring.clone() {
         return Some(Order::Expire(expiring));
     }
@@ -178,8 +186,8 @@ fn next_retention(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
 }
 
 /// Reads a pod, mostly one of which something was deleted lately.
-fn next_read(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
-    let memory = desk.memory.lock();
+fn next_read(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
+    let memory = executor.memory.lock();
     let pods = memory
         .deleted
         .iter()
@@ -195,34 +203,36 @@ fn next_read(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
 }
 
 /// Brings a healed cluster into the state in which it is read for the last time.
-pub(super) async fn conclude(desk: &Desk) -> Result<()> {
-    refill(desk).await.context("using freed quota")?;
-    let unsettled_until = desk.memory.lock().unsettled_until;
+pub(super) async fn conclude(executor: &Executor) -> Result<()> {
+    refill(executor).await.context("using freed quota")?;
+    let unsettled_until = executor.memory.lock().unsettled_until;
     if let Some(until) = unsettled_until {
         tokio::time::sleep_until(until).await;
     }
-    undo_shortenings(desk).await.context("the last retention")
+    undo_shortenings(executor).await.context("the last retention")
 }
 
 /// Moves the limited tenant's quota between the shards, deletes all its active series, and asks for the whole limit on
 /// one shard. The checker judges how much of it was given.
-async fn refill(desk: &Desk) -> Result<()> {
-    until_done(desk, Order::MaxSeries(MAX_SERIES)).await?;
-    let active = async || anyhow::Ok(desk.read(Extent::Active).await?.active_series());
+async fn refill(executor: &Executor) -> Result<()> {
+    until_done(executor, Order::MaxSeries(MAX_SERIES)).await?;
+    let active = async || anyhow::Ok(executor.read(Extent::Active).await?.active_series());
     // Shards are granted quota, return it, and are granted more.
     for pods in [8, 1, 8] {
-        let series = (0..pods).flat_map(|_| series_of_pod(desk.new_pod(), MAX_SERIES as u32));
-        desk.carry_out(Order::Write(desk.page(series, now_ms()))).await?;
-        let series = wait::until_async("the active series", PATIENCE, active).await?;
+        let series = (0..pods).flat_map(|_| series_of_pod(executor.new_pod(), MAX_SERIES as u32));
+        executor
+            .carry_out(Order::Write(executor.page(series, now_ms())))
+            .await?;
+        let series = wait::until_async("the active series", WAIT_LIMIT, active).await?;
         if !series.is_empty() {
-            until_done(desk, Order::Delete(Deletion::whole(series))).await?;
+            until_done(executor, Order::Delete(Deletion::whole(series))).await?;
         }
     }
-    desk.carry_out(Order::Refill(MAX_SERIES)).await?;
-    let pod = desk.new_pod();
+    executor.carry_out(Order::Refill(MAX_SERIES)).await?;
+    let pod = executor.new_pod();
     let refilled = wait::until_async("freed quota", REFILL, async || {
-        let page = desk.page(series_of_pod(pod, MAX_SERIES as u32), now_ms());
-        desk.carry_out(Order::Write(page)).await?;
+        let page = executor.page(series_of_pod(pod, MAX_SERIES as u32), now_ms());
+        executor.carry_out(Order::Write(page)).await?;
         ensure!(
             active().await?.len() as u64 >= least_refilled(MAX_SERIES),
             "too few"
@@ -232,22 +242,23 @@ async fn refill(desk: &Desk) -> Result<()> {
     let _judged_later = refilled.await;
     // The limit is used up, so series that come back from the past find no room. Some may have ended in between.
     for _ in 0..3 {
-        let series = series_of_pod(desk.new_pod(), POD_SERIES);
+        let series = series_of_pod(executor.new_pod(), POD_SERIES);
         for age_ms in [INACTIVE_MS, 0] {
-            desk.carry_out(Order::Write(desk.page(series.clone(), now_ms() - age_ms)))
+            executor
+                .carry_out(Order::Write(executor.page(series.clone(), now_ms() - age_ms)))
                 .await?;
         }
     }
     Ok(())
 }
 
-async fn undo_shortenings(desk: &Desk) -> Result<()> {
+async fn undo_shortenings(executor: &Executor) -> Result<()> {
     for tenant in [Some(ARCHIVE), Some(CLEANED), None] {
         let ms = tenant.is_none().then_some(LAST_RETENTION_MS.unsigned_abs());
         let tenant = tenant.map(str::to_owned);
-        until_done(desk, Order::Retention { tenant, ms }).await?;
+        until_done(executor, Order::Retention { tenant, ms }).await?;
     }
     // Shards learn of a retention a moment later. These pods lie on all of them.
     let series = ARCHIVE_PODS.flat_map(|pod| series_of_pod(pod, 1));
-    backfill_all(desk, series, now_ms() - LAST_RETENTION_MS + DAY_MS).await
+    backfill_all(executor, series, now_ms() - LAST_RETENTION_MS + DAY_MS).await
 }

@@ -4,7 +4,7 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 
-use super::desk::{Desk, Memory};
+use super::executor::{Executor, Memory};
 use crate::keeping::{Deletion, KEPT, LATE, LEAST_RETENTION_MS, Order, SERIES, tenant_of};
 use crate::workload::now_ms;
 
@@ -12,8 +12,8 @@ use crate::workload::now_ms;
 const AGE_MS: i64 = 30 * 60_000;
 
 /// Mostly the next time for all series; now and then one whose samples were deleted.
-pub(super) fn next_page(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
-    let mut memory = desk.memory.lock();
+pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
+    let mut memory = executor.memory.lock();
     if rng.random_ratio(1, 6)
         && let Some(deletion) = settled_deletion(&memory, rng)
         && let Some(at) = memory
@@ -22,12 +22,12 @@ pub(super) fn next_page(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
             .filter(|at| deletion.takes(deletion.series[0], **at))
             .choose(rng)
     {
-        return Some(Order::Write(desk.page(deletion.series, *at)));
+        return Some(Order::Write(executor.page(deletion.series, *at)));
     }
     let newest_ms = memory.times.last().copied().unwrap_or(0);
     let timestamp_ms = (now_ms() - AGE_MS).max(newest_ms + 1);
     memory.times.push(timestamp_ms);
-    Some(Order::Write(desk.page(0..SERIES, timestamp_ms)))
+    Some(Order::Write(executor.page(0..SERIES, timestamp_ms)))
 }
 
 /// A deletion that can no longer arrive late.
@@ -40,8 +40,8 @@ fn settled_deletion(memory: &Memory, rng: &mut StdRng) -> Option<Deletion> {
 }
 
 /// A few series, for a few pages.
-pub(super) fn next_deletion(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
-    let times = &desk.memory.lock().times;
+pub(super) fn next_deletion(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
+    let times = &executor.memory.lock().times;
     let first = rng.random_range(0..times.len().max(1));
     let last = first + rng.random_range(0..20);
     // Now and then up to what is being written.
@@ -54,7 +54,7 @@ pub(super) fn next_deletion(desk: &Desk, rng: &mut StdRng) -> Option<Order> {
     }))
 }
 
-pub(super) fn next_retention(_: &Desk, rng: &mut StdRng) -> Option<Order> {
+pub(super) fn next_retention(_: &Executor, rng: &mut StdRng) -> Option<Order> {
     let hours: Option<u64> = *[None, Some(1), Some(1), Some(2)].choose(rng)?;
     Some(Order::Retention {
         tenant: Some(KEPT.to_owned()),

@@ -1,4 +1,4 @@
-//! Watches the leaders, and whether processes end on their own, while faults go on.
+//! Monitors the leaders, and whether processes exit on their own, while faults go on.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -9,14 +9,14 @@ use crate::history::{Action, Stage};
 use crate::nemesis::claims::Claim;
 use crate::nemesis::scene::Scene;
 
-/// Time between two looks at the leaders.
+/// The interval at which leaders are polled.
 const LEADERS: Duration = Duration::from_secs(1);
-/// Between two looks at the processes.
+/// The interval at which processes are polled.
 const PROCESSES: Duration = Duration::from_millis(100);
 /// How long other tasks may take to let go of a node that has died.
-const PATIENCE: Duration = Duration::from_secs(300);
+const WAIT_LIMIT: Duration = Duration::from_secs(300);
 
-/// Notes the leaders until told to stop.
+/// Records the leaders until it is stopped.
 pub(super) fn leaders(scene: &Scene<'_>, stop: &AtomicBool) {
     let stopped = || stop.load(Ordering::Relaxed);
     while !stopped() {
@@ -28,7 +28,7 @@ pub(super) fn leaders(scene: &Scene<'_>, stop: &AtomicBool) {
     }
 }
 
-/// The leader of each shard in its newest term. The leader's own word counts before that of others.
+/// The leader of each shard in its newest term. The leader's own status takes precedence over that of other nodes.
 fn newest_leaders(statuses: &[StatusResponse]) -> Vec<(u32, Option<u64>, u64)> {
     let mut best: std::collections::BTreeMap<u32, (u64, bool, Option<u64>)> = Default::default();
     for status in statuses {
@@ -36,7 +36,7 @@ fn newest_leaders(statuses: &[StatusResponse]) -> Vec<(u32, Option<u64>, u64)> {
             let itself = group.leader_node == Some(status.node);
             let known = (group.term, itself, group.leader_node);
             let so_far = best.entry(group.group).or_insert(known);
-            // A term, then the leader's own word, then anybody's.
+            // Prefer the higher term, then the leader's own status.
             let rank = |(term, itself, leader): (u64, bool, Option<u64>)| (term, itself, leader.is_some());
             if rank(known) > rank(*so_far) {
                 *so_far = known;
@@ -64,7 +64,7 @@ pub(super) fn processes(scene: &Scene<'_>, stop: &AtomicBool) -> Vec<String> {
     troubles
 }
 
-/// In this order: whoever ends a process says so first.
+/// The order matters: a fault marks a node as down before it stops the process.
 fn has_ended(scene: &Scene<'_>, id: u64) -> bool {
     !scene.bed.is_running(id) && !scene.is_down_on_purpose(id)
 }
@@ -74,8 +74,8 @@ fn bring_back(scene: &Scene<'_>, id: u64) -> anyhow::Result<()> {
         scene.blame_crash(id);
     }
     scene.will_be_down(&[id]);
-    let Some(_held) = scene.claims.take(vec![Claim::Process(id)], PATIENCE) else {
-        anyhow::bail!("a fault held it for {PATIENCE:?}");
+    let Some(_held) = scene.claims.take(vec![Claim::Process(id)], WAIT_LIMIT) else {
+        anyhow::bail!("a fault held it for {WAIT_LIMIT:?}");
     };
     scene.revive(id)
 }

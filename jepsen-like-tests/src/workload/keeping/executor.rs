@@ -1,4 +1,4 @@
-//! Carries orders out, records how they ended, and remembers what later orders are chosen from.
+//! Sends requests, records their outcomes, and remembers what later requests are chosen from.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
@@ -16,13 +16,13 @@ use crate::keeping::{
 };
 use crate::workload::send::{ATTEMPT_TIMEOUT, CALL_TIMEOUT};
 
-/// What all duties have in common.
+/// The state that all tasks of this workload share.
 #[derive(Debug)]
-pub(super) struct Desk {
+pub(super) struct Executor {
     nodes: Vec<Node>,
     client: Client,
     recorder: Recorder,
-    /// Numbers orders and pages.
+    /// Numbers requests and pages.
     next: AtomicU64,
     /// The next unused pod of [`LIMITED`].
     next_pod: AtomicU32,
@@ -50,10 +50,10 @@ pub(super) struct Memory {
     pub(super) unsettled_until: Option<Instant>,
 }
 
-impl Desk {
-    pub(super) fn new(nodes: &[Node], recorder: &Recorder) -> Result<Desk> {
+impl Executor {
+    pub(super) fn new(nodes: &[Node], recorder: &Recorder) -> Result<Executor> {
         let client = client_of_all(nodes).timeout(CALL_TIMEOUT);
-        Ok(Desk {
+        Ok(Executor {
             nodes: nodes.to_vec(),
             client: client.attempt_timeout(ATTEMPT_TIMEOUT).connect()?,
             recorder: recorder.clone(),

@@ -1,5 +1,5 @@
-//! Nodes keep the answers of range queries. What is written late at one node, or deleted there, shows all the same in the
-//! next answer of another.
+//! Nodes cache the results of range queries. A late sample or a deletion at one node must still show in the next result
+//! of another.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -70,7 +70,7 @@ async fn late_samples_and_deletions_show_at_once() -> Result<()> {
 /// No node has all shards: others are asked what has changed in theirs.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long"]
-async fn they_do_so_where_shards_are_on_other_nodes() -> Result<()> {
+async fn late_samples_and_deletions_show_for_shards_on_other_nodes() -> Result<()> {
     show_at_once(5).await
 }
 
@@ -125,7 +125,7 @@ async fn show_at_once(nodes: usize) -> Result<()> {
         hits += Http::new(&server.http, LIMIT).figure("quorate_query_cache_hits_total")?;
     }
     say(format_args!(
-        "kept answers: with {nodes} nodes {hits} of {} used an earlier one",
+        "query cache: with {nodes} nodes, {hits} of {} queries were hits",
         ROUNDS + 3 * nodes as i64
     ));
     ensure!(
