@@ -306,9 +306,4 @@ impl<R: AsyncRuntime> Group<R> {
     pub fn applied(&self) -> Option<LogPosition> {
         *self.inner.machine.applied().borrow()
     }
-
-    /// The newest entry applied here, as it changes.
-    pub fn watch_applied(&self) -> watch::Receiver<Option<LogPosition>> {
-        self.inner.machine.applied()
-    }
 }

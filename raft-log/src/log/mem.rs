@@ -44,7 +44,6 @@ struct DiskState {
 #[derive(Default, Clone)]
 struct Content {
     logs: BTreeMap<LogKey, MemLog>,
-    riders: BTreeMap<(&'static str, Vec<u8>), Vec<u8>>,
 }
 
 #[derive(Default, Clone)]
@@ -123,17 +122,6 @@ impl MemDisk {
     pub fn operations(&self) -> (u64, u64) {
         let state = self.shared.state.lock();
         (state.writes, state.syncs)
-    }
-
-    /// The durable value of a rider row.
-    pub fn durable_rider(&self, cf: &'static str, key: &[u8]) -> Option<Vec<u8>> {
-        self.shared
-            .state
-            .lock()
-            .durable
-            .riders
-            .get(&(cf, key.to_vec()))
-            .cloned()
     }
 }
 
@@ -245,15 +233,8 @@ impl Content {
             DeviceOp::Erase(log) => {
                 self.logs.remove(log);
             }
-            DeviceOp::Rider(rows) => {
-                for row in rows {
-                    let key = (row.cf, row.key.clone());
-                    match &row.value {
-                        Some(value) => self.riders.insert(key, value.clone()),
-                        None => self.riders.remove(&key),
-                    };
-                }
-            }
+            // Rider rows belong to the node's database, which this disk doesn't model.
+            DeviceOp::Rider(_) => {}
         }
     }
 }
