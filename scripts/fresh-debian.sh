@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the README's two commands in a fresh Debian, as a stranger would, and times them.
+# Runs the README's two commands in a fresh Debian, as a new user would, and times them.
 #
 #   scripts/fresh-debian.sh [--keep] [run|test|both]
 #
@@ -57,7 +57,7 @@ if [ "$what" != test ]; then
     began=$SECONDS
     inside 'make run' >"$log" 2>&1 &
     job=$!
-    # Up when the cluster file names the nodes; the table with the commands follows at once.
+    # The cluster is up when its file names the nodes; the table with the commands follows at once.
     until grep -q "quorate query" "$log"; do
         kill -0 "$job" 2>/dev/null || { tail -40 "$log" >&2; exit 1; }
         sleep 1

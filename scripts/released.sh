@@ -20,7 +20,7 @@ if [[ ! -x "$program" ]]; then
     tree="$(mktemp -d)"
     trap 'git worktree remove --force "$tree"' EXIT
     git worktree add --quiet --detach "$tree" "$commit"
-    # The script of this checkout, so that neither takes what is built for the other's.
+    # Use this checkout's script, so that neither tree takes the other's build for its own.
     (cd "$tree" && "$root/scripts/cargo.sh" build --locked --package quorate-node >&2)
     install -D -m 755 "$CARGO_TARGET_DIR/debug/quorate" "$program.partial"
     mv "$program.partial" "$program"

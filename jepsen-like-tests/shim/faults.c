@@ -47,7 +47,7 @@ struct control {
     _Atomic uint64_t write_delay_ms;
     /* Only files on this device are touched. */
     _Atomic uint64_t device;
-    /* Another number with every change of the faults. */
+    /* Changes whenever the faults do. */
     _Atomic uint64_t generation;
     /* Of all calls that change the disk, counted in `calls`, this one fails; 0 if none does, and none is counted. */
     _Atomic uint64_t fail_at;
@@ -247,7 +247,7 @@ int pthread_cond_timedwait(pthread_cond_t *restrict condition, pthread_mutex_t *
                            const struct timespec *restrict until) {
     NEED(real_cond_timedwait);
     struct timespec space;
-    /* Nobody here makes conditions that go by another clock: RocksDB doesn't, and Rust has its own. */
+    /* No condition variable in a node uses another clock: RocksDB doesn't, and Rust has its own. */
     return real_cond_timedwait(condition, mutex, to_true(CLOCK_REALTIME, until, &space));
 }
 
@@ -383,7 +383,7 @@ int sync_file_range(int fd, off64_t from, off64_t count, unsigned flags) {
     return sync_is_faked(fd, &outcome) ? outcome : real_sync_file_range(fd, from, count, flags);
 }
 
-/* As sync_is_faked, of writes; they never lie. */
+/* Like sync_is_faked, for writes, which never fake success. */
 static int write_fails(int fd) {
     if (is_the_one_on(fd)) {
         return 1;
