@@ -10,12 +10,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::Instant;
 
 use super::now_ms;
-use super::send::{Target, send};
+use super::send::{MAX_IN_FLIGHT, Target, send};
 use crate::history::Recorder;
 use crate::values::{Batch, Kind};
 
-/// Batches of a writer that wait for their outcome at most.
-pub(super) const MAX_IN_FLIGHT: usize = 8;
 /// How late a late sample is at most. The cluster takes half an hour, counted from the series' newest sample.
 const LATEST_MS: i64 = 20 * 60 * 1_000;
 

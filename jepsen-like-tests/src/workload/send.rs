@@ -7,13 +7,14 @@ use anyhow::Result;
 use quorate_client::{Client, ClientError, ErrorCode, PendingWrite, Series, WriteResult, WriteStream};
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::pace::MAX_IN_FLIGHT;
 use crate::cluster::{Node, client_of_all};
 use crate::history::{Action, Counts, Receipt, Recorder, Stage};
 use crate::http::{Answer, Http};
 use crate::remote_write::{self, TimeSeries};
 use crate::values::{Batch, Entry};
 
+/// The most batches of a writer that wait for their outcome.
+pub(super) const MAX_IN_FLIGHT: usize = 8;
 /// How long a client tries one batch.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long it waits for one node.
