@@ -1,7 +1,7 @@
 //! No files of a crate import each other in a cycle. Tests are exempt.
 //!
-//! An import counts for the file that defines the item, whichever file exports it again. A module and its descendants
-//! are one unit, and may refer to each other.
+//! A module may use what its ancestors define, although they use the module. What an ancestor only exports again
+//! counts for the module that it comes from.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -22,16 +22,13 @@ fn imports(root: &Path) -> Imports {
         .filter(|(_, module)| !module.is_for_tests)
     {
         for path in &module.paths {
-            let Some(home) = modules.home(own, path) else {
+            let Some((home, item)) = modules.source(own, path) else {
                 continue;
             };
             let file = &modules.0[home].file;
-            if *file != module.file && !modules.is_within(own, home) && !modules.is_within(home, own) {
+            if *file != module.file && !modules.is_within(own, home) {
                 let of_file = imports.entry(shown(&module.file)).or_default();
-                of_file
-                    .entry(shown(file))
-                    .or_default()
-                    .extend(path.last().cloned());
+                of_file.entry(shown(file)).or_default().extend(item);
             }
         }
     }

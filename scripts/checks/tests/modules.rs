@@ -117,36 +117,43 @@ impl Modules {
         self.parse(own, &tokens(&source), &folder);
     }
 
-    /// The module that defines what `path` names in module `from`, or `None` if that is in another crate.
-    pub(crate) fn home(&self, from: usize, path: &[String]) -> Option<usize> {
-        self.follow(from, path, MAX_HOPS)
+    /// The module that `user` depends on by naming `path`, and the item that it takes from there. That is the last
+    /// module in the path, except that imports of `user` and its ancestors are followed to their source.
+    pub(crate) fn source(&self, user: usize, path: &[String]) -> Option<(usize, Option<String>)> {
+        self.follow(user, user, path, MAX_HOPS)
     }
 
-    fn follow(&self, from: usize, path: &[String], hops: usize) -> Option<usize> {
+    fn follow(
+        &self,
+        user: usize,
+        at: usize,
+        path: &[String],
+        hops: usize,
+    ) -> Option<(usize, Option<String>)> {
         let Some((name, rest)) = path.split_first() else {
-            return Some(from);
+            return Some((at, None));
         };
-        let module = &self.0[from];
+        let module = &self.0[at];
         let next = match name.as_str() {
             "crate" => Some(0),
-            "self" => Some(from),
+            "self" => Some(at),
             "super" => module.parent,
             // A function may have the name of a module, so only a longer path is sure to mean the module.
-            _ if rest.is_empty() && module.defined.contains(name) => Some(from),
+            _ if rest.is_empty() && module.defined.contains(name) => None,
             _ => module.children.get(name).copied(),
         };
         if let Some(next) = next {
-            return self.follow(next, rest, hops);
+            return self.follow(user, next, rest, hops);
         }
-        let hops = hops.checked_sub(1)?;
-        if let Some(source) = module.imported.get(name) {
-            return self.follow(from, &[source, rest].concat(), hops);
+        let (hops, imported) = (hops.checked_sub(1)?, module.imported.get(name));
+        match imported {
+            Some(source) if self.is_within(user, at) => self.follow(user, at, &[source, rest].concat(), hops),
+            _ if imported.is_some() || module.defined.contains(name) => Some((at, Some(name.clone()))),
+            _ => {
+                let mut globs = module.globs.iter().filter(|glob| glob[0] != *name);
+                globs.find_map(|glob| self.follow(user, at, &[glob, path].concat(), hops))
+            }
         }
-        if module.defined.contains(name) {
-            return Some(from);
-        }
-        let mut globs = module.globs.iter().filter(|glob| glob[0] != *name);
-        globs.find_map(|glob| self.follow(from, &[glob, path].concat(), hops))
     }
 
     /// Whether `inner` is `outer`, or one of its descendants.
