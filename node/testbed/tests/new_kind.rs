@@ -1,7 +1,5 @@
 //! A new kind of Raft group in one file: counters. Each group holds one number, and clients add to it.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
 use std::io;
 use std::ops::RangeInclusive;
 use std::sync::Arc;

@@ -1,0 +1,5 @@
+//! Integration tests of Raft groups in a cluster of one process.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod new_kind;
