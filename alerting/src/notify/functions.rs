@@ -2,6 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;
+use percent_encoding::percent_decode_str;
 
 use crate::go::{ZERO_TIME_S, local_zone, parse_time, title};
 use crate::template::{Functions, Value};
@@ -88,23 +89,14 @@ fn of_text(name: &str, text: &str) -> Result<Value, String> {
 
 /// Go's `url.QueryUnescape`.
 fn unescape(text: &str) -> Result<String, String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        match byte {
-            b'+' => bytes.push(b' '),
-            b'%' => {
-                let digits =
-                    [rest.next(), rest.next()].map(|digit| digit.and_then(|d| char::from(d).to_digit(16)));
-                let [Some(high), Some(low)] = digits else {
-                    return Err("invalid URL escape".to_owned());
-                };
-                bytes.push(u8::try_from(high * 16 + low).unwrap_or_default());
-            }
-            _ => bytes.push(byte),
-        }
+    // Go refuses a `%` without two hexadecimal digits, which the library would keep.
+    let is_escape = |rest: &str| matches!(rest.as_bytes(), [high, low, ..] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit());
+    if !text.split('%').skip(1).all(is_escape) {
+        return Err("invalid URL escape".to_owned());
     }
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(percent_decode_str(&text.replace('+', " "))
+        .decode_utf8_lossy()
+        .into_owned())
 }
 
 #[cfg(test)]

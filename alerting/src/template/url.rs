@@ -1,5 +1,7 @@
 //! Writes addresses, in which a label's value can't name another host, path or parameter.
 
+use percent_encoding::percent_encode_byte;
+
 use super::budget::{Budget, Failure, shown};
 use super::run::{Format, Run};
 use super::{Bounds, Functions, Template, TemplateError, Templates, Value};
@@ -40,7 +42,7 @@ pub(super) fn escaped(value: &Value, written: &str, budget: &mut Budget) -> Resu
         if stays {
             out.push(char::from(byte));
         } else {
-            out.push_str(&format!("%{byte:02X}"));
+            out.push_str(percent_encode_byte(byte));
         }
     }
     Ok(out)

@@ -1,5 +1,7 @@
 //! The escapes of Go's `html/template`, one for each language that a page holds.
 
+use percent_encoding::percent_encode_byte;
+
 use super::context::{Content, content_of};
 
 /// What stands for a value that would be harmful in its place. People search the web for this word.
@@ -111,7 +113,8 @@ pub(super) fn url(text: &str, whole: bool) -> String {
         if stays {
             out.push(char::from(*byte));
         } else {
-            out.push_str(&format!("%{byte:02x}"));
+            // Go writes the digits in lower case here.
+            out.push_str(&percent_encode_byte(*byte).to_ascii_lowercase());
         }
     }
     out
