@@ -19,7 +19,7 @@ impl<K: Ord, V> Default for Rows<K, V> {
 }
 
 impl<K: Ord + Clone, V: PartialEq> Rows<K, V> {
-    /// Rows as they are stored.
+    /// Builds rows from stored values. None of them counts as changed.
     pub fn stored(rows: impl IntoIterator<Item = (K, V)>) -> Rows<K, V> {
         Rows {
             rows: rows.into_iter().collect(),
@@ -67,14 +67,14 @@ impl<K: Ord + Clone, V: PartialEq> Rows<K, V> {
         Some(removed)
     }
 
-    /// Changes a row if it is there, and answers what the change does.
+    /// Changes a row if it exists, and returns the result of `change`.
     pub fn change<T>(&mut self, key: &K, change: impl FnOnce(&mut V) -> T) -> Option<T> {
         let row = self.rows.get_mut(key)?;
         self.changed.insert(key.clone());
         Some(change(row))
     }
 
-    /// Changes a row in memory only. The change is stored with the next one that counts, if there is one.
+    /// Changes a row without marking it as changed. It is stored with the row's next tracked change, if there is one.
     pub fn change_unsaved<T>(&mut self, key: &K, change: impl FnOnce(&mut V) -> T) -> Option<T> {
         self.rows.get_mut(key).map(change)
     }

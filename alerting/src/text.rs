@@ -1,14 +1,15 @@
-//! Texts that rules and notifications write alike.
+//! Template functions and encodings that rules and notifications share.
 
 use base64::Engine as _;
+use quorate_go_template::Value;
+use quorate_go_template::go::{format_significant, to_lower, to_upper};
 
-use crate::go::{format_significant, to_lower, to_upper};
-use crate::template::Value;
+use crate::function_error::FunctionError;
 
-pub(crate) use crate::template::{cut, escape_query};
+pub(crate) use quorate_go_template::{cut, escape_query};
 
 /// Calls a function that templates of rules and of notifications both have. `None`: it is none of these.
-pub(crate) fn function(name: &str, arguments: &[Value]) -> Option<Result<Value, String>> {
+pub(crate) fn function(name: &str, arguments: &[Value]) -> Option<Result<Value, FunctionError>> {
     use Value::{Html, Text};
     Some(match (name, arguments) {
         ("toUpper", [Text(text) | Html(text)]) => Ok(to_upper(text).into()),
@@ -20,15 +21,15 @@ pub(crate) fn function(name: &str, arguments: &[Value]) -> Option<Result<Value, 
 }
 
 /// An argument as a number; a duration in seconds.
-pub(crate) fn to_float(value: &Value) -> Result<f64, String> {
+pub(crate) fn to_float(value: &Value) -> Result<f64, FunctionError> {
     match value {
         Value::Float(number) => Ok(*number),
         Value::Int(number) => Ok(*number as f64),
         Value::Duration(nanoseconds) => Ok(*nanoseconds as f64 / 1e9),
         Value::Text(text) => text
             .parse()
-            .map_err(|_| format!("can't convert {text:?} to float")),
-        other => Err(format!("can't convert {} to float", other.type_name())),
+            .map_err(|_| FunctionError::TextIsNoFloat(text.clone())),
+        other => Err(FunctionError::TypeIsNoFloat(other.type_name())),
     }
 }
 
@@ -45,7 +46,7 @@ pub(crate) fn small(mut number: f64) -> String {
     format!("{}{prefix}", format_significant(number, 4))
 }
 
-/// Seconds as people say them: `1d 2h 3m 4s`.
+/// Formats seconds as `1d 2h 3m 4s`.
 pub(crate) fn humanize_duration(seconds: f64) -> String {
     if seconds == 0.0 {
         return "0s".to_owned();
@@ -77,7 +78,7 @@ pub(crate) fn escape_path(text: &str) -> String {
     escape_query(text).replace('+', "%20")
 }
 
-/// Where people see an expression: the address that Prometheus gives it.
+/// The URL of an expression's graph, in Prometheus's form.
 pub fn chart_link(external_url: &str, expr: &str) -> String {
     let server = external_url.trim_end_matches('/');
     format!("{server}/graph?g0.expr={}&g0.tab=1", escape_query(expr))

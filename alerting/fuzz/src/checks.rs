@@ -9,10 +9,10 @@ use quorate_alerting::notify::{
     Transport, Verdict, all_match, mask_secrets, posted, show_matcher, show_time,
 };
 use quorate_alerting::rules::{
-    Compiled, GroupContext, Reading, RuleFunctions, next_tick, offset_ms, read_rule_group, read_rules,
-    write_rule_group,
+    Compiled, GroupContext, QueryError, Reading, RuleFunctions, next_tick, offset_ms, read_rule_group,
+    read_rules, write_rule_group,
 };
-use quorate_alerting::template::{Bounds, Functions, ListKind, MapKind, Template, Templates, Value};
+use quorate_go_template::{Bounds, Functions, ListKind, MapKind, Template, Templates, Value};
 use quorate_http_config::HttpConfig;
 use quorate_query::Features;
 use quorate_query::value::{Value as QueryValue, VectorSample};
@@ -79,7 +79,7 @@ fn labels() -> Labels {
     Labels::from_pairs(LABELS).expect("the names differ")
 }
 
-fn samples(_query: &str) -> Result<Vec<VectorSample>, String> {
+fn samples(_query: &str) -> Result<Vec<VectorSample>, QueryError> {
     let sample = |labels, value| VectorSample {
         labels,
         timestamp_ms: NOW_MS,
@@ -116,7 +116,7 @@ fn run_template(input: &[u8]) -> bool {
         value_bytes: 256 << 10,
     };
     let of_rules = RuleFunctions {
-        ask: &samples,
+        query: &samples,
         time_ms: NOW_MS,
         external_url: "http://quorate.test/a",
     };
@@ -266,7 +266,7 @@ fn route_and_send(input: &[u8]) -> bool {
             .flatten()
             .take(4)
         {
-            let sending = std::pin::pin!(integration.send(&config, &notification, NOW_MS, &Nowhere));
+            let sending = std::pin::pin!(config.send(integration, &notification, NOW_MS, &Nowhere));
             let sent = sending.poll(&mut Context::from_waker(Waker::noop()));
             assert!(
                 matches!(sent, Poll::Ready(_)),

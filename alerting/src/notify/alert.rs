@@ -8,36 +8,36 @@ use serde::{Deserialize, Serialize};
 
 use crate::Annotations;
 
-/// An alert that somebody may be told of.
+/// An alert that is routed to receivers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Alert {
-    /// What it is known by.
+    /// The labels, which identify the alert.
     #[serde(with = "crate::labels_bytes")]
     pub labels: Labels,
-    /// Texts for people.
+    /// The annotations.
     pub annotations: Annotations,
     /// Unix milliseconds.
     pub starts_at_ms: i64,
-    /// When it counts as resolved, Unix milliseconds; 0: when somebody says so.
+    /// When it counts as resolved, in Unix milliseconds. 0 means that it fires until its rule resolves it.
     pub ends_at_ms: i64,
-    /// When it was heard of last, Unix milliseconds.
+    /// When it was last updated, in Unix milliseconds.
     pub updated_at_ms: i64,
-    /// Where it comes from.
+    /// The URL of its source.
     pub generator_url: Arc<str>,
 }
 
 impl Alert {
-    /// Whether it is over.
+    /// Whether it has ended.
     pub fn is_resolved(&self, now_ms: i64) -> bool {
         self.ends_at_ms != 0 && self.ends_at_ms <= now_ms
     }
 
-    /// What it counts for in `alerting.max_alerts_bytes`.
+    /// Its size for `alerting.max_alerts_bytes`.
     pub fn bytes(&self) -> usize {
         crate::alert_bytes(&self.labels, &self.annotations) + self.generator_url.len()
     }
 
-    /// Its place in a notification, as in Alertmanager's: by job and instance, those without one last.
+    /// The sort key within a notification, as in Alertmanager: by job and instance, with alerts that lack them last.
     pub(super) fn order(&self) -> impl Ord {
         let target = ["job", "instance"]
             .map(|name| self.labels.get(name))
@@ -45,7 +45,7 @@ impl Alert {
         (target, self.labels.iter().count(), &self.labels)
     }
 
-    /// Alertmanager's name of the alert: FNV-1a over its labels.
+    /// Alertmanager's fingerprint: FNV-1a over the labels.
     pub fn fingerprint(&self) -> u64 {
         fingerprint(&self.labels)
     }
@@ -63,7 +63,7 @@ pub fn fingerprint(labels: &Labels) -> u64 {
     hash
 }
 
-/// A moment as JSON has it. 0 is Go's zero time.
+/// Formats a time for JSON. 0 becomes Go's zero time.
 pub fn show_time(time_ms: i64) -> String {
     if time_ms == 0 {
         return "0001-01-01T00:00:00Z".to_owned();
@@ -72,7 +72,7 @@ pub fn show_time(time_ms: i64) -> String {
     format!("{moment:.3}")
 }
 
-/// Labels for people: the name of the alert, then the others.
+/// Formats labels as the alert's name followed by the other labels.
 pub(super) fn show_labels(labels: &Labels) -> String {
     let others = labels.iter().filter(|(name, _)| *name != "alertname");
     let others: Vec<String> = others.map(|(name, value)| format!("{name}={value:?}")).collect();

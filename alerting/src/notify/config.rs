@@ -2,35 +2,35 @@
 
 use std::collections::BTreeMap;
 
+use quorate_go_template::{TemplateError, Templates};
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
 
 use super::Notification;
 use super::inhibit::InhibitRule;
 use super::intervals::Interval;
-use super::receivers::{Findings, Globals, Integration};
-use super::render::{Failure, Renderer, RouteFunctions, Text};
+use super::receivers::{Globals, Integration, Outcome, Report, Transport};
+use super::render::{RenderError, Renderer, RouteFunctions, RouteTemplates, Text};
 use super::route::{Names, Routes};
-use crate::template::{TemplateError, Templates};
 
 /// The templates that every configuration has.
 const DEFAULT_TEMPLATES: &str = include_str!("default.tmpl");
 
-/// Who is told of what, when, and in which words.
+/// A parsed Alertmanager configuration.
 #[derive(Clone, Debug)]
 pub struct NotifyConfig {
     /// The tree of routes.
     pub routes: Routes,
-    /// The ways to tell each receiver.
+    /// The integrations of each receiver.
     pub receivers: BTreeMap<String, Vec<Integration>>,
-    /// Which alerts keep others quiet.
+    /// The inhibition rules.
     pub inhibit_rules: Vec<InhibitRule>,
-    /// Named parts of the time.
+    /// The time intervals, by name.
     pub intervals: BTreeMap<String, Vec<Interval>>,
     /// Templates by name.
     pub templates: Templates,
     /// Patterns of template files, as written.
     pub template_patterns: Vec<String>,
-    /// After how long an alert counts as resolved that nobody repeats, milliseconds.
+    /// `resolve_timeout`: after how long an alert without updates counts as resolved, in milliseconds.
     pub resolve_timeout_ms: i64,
     /// Keys that are accepted and have no effect, in the order of the file.
     pub warnings: Vec<Diagnostic>,
@@ -46,8 +46,7 @@ pub struct TemplateFile {
 }
 
 impl NotifyConfig {
-    /// Reads a configuration that is checked or applied, and the template files that it names. The errors are all
-    /// that are in them.
+    /// Parses a new configuration and the template files that it names, and reports all of their errors.
     pub fn read(text: &str, files: &[TemplateFile]) -> Result<NotifyConfig, Vec<Diagnostic>> {
         let (config, diagnostics) = NotifyConfig::read_with_diagnostics(text, files)?;
         if diagnostics.is_empty() {
@@ -70,26 +69,25 @@ impl NotifyConfig {
         Ok(config)
     }
 
-    /// Fails only if the text is no YAML.
+    /// Fails only if the text is not valid YAML.
     fn read_with_diagnostics(
         text: &str,
         files: &[TemplateFile],
     ) -> Result<(NotifyConfig, Vec<Diagnostic>), Vec<Diagnostic>> {
-        let findings = Findings::default();
-        let mut config =
-            Diagnostics::gather(text, |root, _| NotifyConfig::read_root(root, files, &findings))?;
-        config.warnings = findings.warnings.into_sorted();
-        findings.diagnostics.extend(findings.objections.into_sorted());
-        Ok((config, findings.diagnostics.into_sorted()))
+        let report = Report::default();
+        let mut config = Diagnostics::gather(text, |root, _| NotifyConfig::read_root(root, files, &report))?;
+        config.warnings = report.warnings.into_sorted();
+        report.diagnostics.extend(report.rejections.into_sorted());
+        Ok((config, report.diagnostics.into_sorted()))
     }
 
-    fn read_root(root: &Node, files: &[TemplateFile], findings: &Findings) -> NotifyConfig {
-        let diagnostics = &findings.diagnostics;
+    fn read_root(root: &Node, files: &[TemplateFile], report: &Report) -> NotifyConfig {
+        let diagnostics = &report.diagnostics;
         let mut fields = Fields::of(root, diagnostics);
         let mut absent = root.clone();
         absent.value = Value::Null;
-        let globals = Globals::read(fields.take("global").unwrap_or(&absent), findings);
-        let receivers = read_receivers(&mut fields, &globals, findings);
+        let globals = Globals::read(fields.take("global").unwrap_or(&absent), report);
+        let receivers = read_receivers(&mut fields, &globals, report);
         let intervals = read_intervals(&mut fields);
         let names = Names {
             receivers: receivers.keys().map(String::as_str).collect(),
@@ -107,9 +105,7 @@ impl NotifyConfig {
             ("event_recorder", "`quorate alerts history` shows the events"),
         ] {
             if let Some(node) = fields.take(name) {
-                findings
-                    .warnings
-                    .at(node, format!("`{name}` has no effect: {why}"));
+                report.warnings.at(node, format!("`{name}` has no effect: {why}"));
             }
         }
         let rules = fields.list("inhibit_rules").iter();
@@ -127,6 +123,27 @@ impl NotifyConfig {
         config
     }
 
+    /// Renders a notification and makes one attempt to deliver it through one of this configuration's integrations.
+    /// `now_ms` is Unix milliseconds, for signatures.
+    pub async fn send(
+        &self,
+        integration: &Integration,
+        notification: &Notification,
+        now_ms: i64,
+        transport: &dyn Transport,
+    ) -> Outcome {
+        integration
+            .send(self.templates_of(notification), notification, now_ms, transport)
+            .await
+    }
+
+    fn templates_of(&self, notification: &Notification) -> RouteTemplates<'_> {
+        RouteTemplates {
+            defined: &self.templates,
+            labels: self.routes.get(notification.route).map(|route| &*route.labels),
+        }
+    }
+
     /// Renders a template for a notification, as plain text or as HTML, the way a receiver's key is rendered.
     pub fn render(
         &self,
@@ -135,9 +152,10 @@ impl NotifyConfig {
         notification: &Notification,
     ) -> Result<String, TemplateError> {
         let text = Text::parse("text", text)?;
-        let rendered = Renderer::new(self, notification, None).whole(&text, is_html);
-        rendered.map_err(|failure| match failure {
-            Failure::Template(error) => error,
+        let rendered =
+            Renderer::new(self.templates_of(notification), notification, None).whole(&text, is_html);
+        rendered.map_err(|error| match error {
+            RenderError::Template(error) => error,
             other => TemplateError::at("text", 1, other),
         })
     }
@@ -146,7 +164,7 @@ impl NotifyConfig {
 fn read_receivers(
     fields: &mut Fields<'_>,
     globals: &Globals,
-    findings: &Findings,
+    report: &Report,
 ) -> BTreeMap<String, Vec<Integration>> {
     let diagnostics = fields.diagnostics();
     let mut receivers = BTreeMap::new();
@@ -155,12 +173,12 @@ fn read_receivers(
         let name = receiver.text("name");
         let labels = receiver.map("labels");
         if labels.get("name").is_some_and(|label| *label != name) {
-            findings.objections.at(
+            report.rejections.at(
                 node,
                 format!("the label `name` of receiver {name:?} has to be its name"),
             );
         }
-        let integrations = Integration::read_all(&mut receiver, globals, findings);
+        let integrations = Integration::read_all(&mut receiver, globals, report);
         receiver.finish();
         if name.is_empty() {
             diagnostics.at(node, "missing name in receiver");

@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-/// How far the notification of one alert to one integration of a receiver is.
+/// The delivery status of one alert at one integration of a receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delivery {
     /// The name of the receiver.
     pub receiver: String,
     /// The kind of the integration, such as `slack`; empty if the receiver has none.
     pub integration: String,
-    /// How far it is.
+    /// The state of the delivery.
     pub state: DeliveryState,
     /// The last error, or why the alert is muted; else empty.
     pub detail: String,

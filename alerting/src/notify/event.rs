@@ -2,18 +2,18 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Something that happened.
+/// An entry of the alert history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
     /// When, Unix milliseconds.
     pub at_ms: i64,
-    /// What it was.
+    /// The kind of the event.
     pub kind: EventKind,
     /// The alert or the group.
     pub subject: String,
     /// The receiver, if it is about one.
     pub receiver: String,
-    /// More, for people.
+    /// Details, such as an error message.
     pub detail: String,
 }
 
@@ -22,18 +22,18 @@ pub struct Event {
 pub enum EventKind {
     /// An alert began to fire.
     Fired,
-    /// An alert is over.
+    /// An alert was resolved.
     Resolved,
-    /// A receiver was told.
+    /// A receiver was notified.
     Notified,
-    /// A receiver couldn't be told.
+    /// A notification failed.
     Failed,
-    /// Nobody is told of an alert, for a reason.
+    /// An alert is muted.
     Quiet,
 }
 
 impl EventKind {
-    /// The name for people and programs.
+    /// The name in APIs and in the output of commands.
     pub fn as_str(self) -> &'static str {
         match self {
             EventKind::Fired => "fired",

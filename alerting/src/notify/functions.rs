@@ -3,9 +3,10 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;
 use percent_encoding::percent_decode_str;
+use quorate_go_template::go::{ZERO_TIME_S, local_zone, parse_time, title};
+use quorate_go_template::{ExecError, Functions, Value};
 
-use crate::go::{ZERO_TIME_S, local_zone, parse_time, title};
-use crate::template::{Functions, Value};
+use crate::function_error::FunctionError;
 use crate::text;
 
 const NAMES: &[&str] = &[
@@ -46,9 +47,9 @@ impl Functions for NotifyFunctions {
         NAMES.contains(&name)
     }
 
-    fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
+    fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, ExecError> {
         if let Some(result) = text::function(name, arguments) {
-            return result;
+            return Ok(result?);
         }
         match (name, arguments) {
             ("now", []) => Ok(match Value::time_ms(self.now_ms) {
@@ -59,19 +60,19 @@ impl Functions for NotifyFunctions {
                 let since_ms = self.now_ms.saturating_sub(time.timestamp().as_millisecond());
                 Ok(Value::Duration(since_ms.saturating_mul(1_000_000)))
             }
-            ("mustToDate", [Value::Text(layout), Value::Text(text)]) => {
-                parse_time(layout, text).map(Value::from)
-            }
+            ("mustToDate", [Value::Text(layout), Value::Text(text)]) => parse_time(layout, text)
+                .map(Value::from)
+                .map_err(ExecError::function),
             ("toDate", [Value::Text(layout), Value::Text(text)]) => Ok(
                 parse_time(layout, text).map_or_else(|_| Value::time_ms(ZERO_TIME_S * 1_000), Value::from)
             ),
-            (_, [Value::Text(text) | Value::Html(text)]) => of_text(name, text),
-            _ => Err("wrong arguments".to_owned()),
+            (_, [Value::Text(text) | Value::Html(text)]) => Ok(of_text(name, text)?),
+            _ => Err(FunctionError::Arguments.into()),
         }
     }
 }
 
-fn of_text(name: &str, text: &str) -> Result<Value, String> {
+fn of_text(name: &str, text: &str) -> Result<Value, FunctionError> {
     Ok(Value::from(match name {
         "title" => title(text, true),
         "trimSpace" => text.trim().to_owned(),
@@ -81,18 +82,18 @@ fn of_text(name: &str, text: &str) -> Result<Value, String> {
         "base64encode" => URL_SAFE.encode(text),
         "base64decode" => {
             let bytes = URL_SAFE.decode(text.replace(['\r', '\n'], ""));
-            String::from_utf8_lossy(&bytes.map_err(|_| "illegal base64 data")?).into_owned()
+            String::from_utf8_lossy(&bytes.map_err(|_| FunctionError::Base64)?).into_owned()
         }
-        _ => return Err("wrong arguments".to_owned()),
+        _ => return Err(FunctionError::Arguments),
     }))
 }
 
 /// Go's `url.QueryUnescape`.
-fn unescape(text: &str) -> Result<String, String> {
+fn unescape(text: &str) -> Result<String, FunctionError> {
     // Go refuses a `%` without two hexadecimal digits, which the library would keep.
     let is_escape = |rest: &str| matches!(rest.as_bytes(), [high, low, ..] if high.is_ascii_hexdigit() && low.is_ascii_hexdigit());
     if !text.split('%').skip(1).all(is_escape) {
-        return Err("invalid URL escape".to_owned());
+        return Err(FunctionError::UrlEscape);
     }
     Ok(percent_decode_str(&text.replace('+', " "))
         .decode_utf8_lossy()
@@ -102,7 +103,7 @@ fn unescape(text: &str) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::template::{Bounds, Template, Templates};
+    use quorate_go_template::{Bounds, Template, Templates};
 
     #[test]
     fn nanoseconds_of_the_zero_time_wrap_as_in_go() {

@@ -1,4 +1,4 @@
-//! Alerts that are told of together, and what was told of them.
+//! Aggregation groups: alerts that share notifications, and the log of what was sent for them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 use super::notification::Reason;
 use super::route::Route;
 
-/// What a group is known by.
+/// The identity of a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct GroupId {
     /// Alertmanager's key: the matchers of the route, and the labels of the group.
     pub key: Arc<str>,
-    /// Who is told.
+    /// The name of the receiver.
     pub receiver: Arc<str>,
 }
 
@@ -31,9 +31,9 @@ impl GroupId {
     }
 }
 
-/// What a receiver was told last, by one of its integrations.
+/// An entry of the notification log: the last notification that one integration got for a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Told {
+pub struct LogEntry {
     /// When, Unix milliseconds.
     pub at_ms: i64,
     /// Fingerprints of the alerts that fired.
@@ -42,49 +42,49 @@ pub struct Told {
     pub resolved: BTreeSet<u64>,
 }
 
-/// A group.
+/// An aggregation group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
-    /// The labels that its alerts share by its making.
+    /// The labels by which its alerts are grouped.
     #[serde(with = "crate::labels_bytes")]
     pub labels: Labels,
-    /// When it is looked at next, Unix milliseconds.
+    /// When it is flushed next, in Unix milliseconds.
     pub next_flush_ms: i64,
-    /// Whether anybody could have been told already.
+    /// Whether it has been flushed, so that a notification may have been sent.
     pub was_flushed: bool,
-    /// What was told, by the place of the integration in its receiver.
-    pub told: ByPlace<Told>,
-    /// Resolved alerts that leave when all that is being said has arrived.
+    /// The notification log, by the position of the integration in its receiver.
+    pub notified: ByIntegration<LogEntry>,
+    /// Resolved alerts that leave the group once all pending notifications are delivered.
     pub leaving: BTreeSet<u64>,
-    /// Alerts that nobody is told of, and why.
+    /// The muted alerts, each with the reason.
     pub quiet: BTreeMap<u64, String>,
-    /// By the place of the integration. They are stored behind the other fields, from format level 6 on.
+    /// The details of the last deliveries. They are stored after the other fields, from format level 6 on.
     #[serde(skip)]
-    pub remarks: ByPlace<Remarks>,
+    pub details: ByIntegration<DeliveryDetails>,
 }
 
-/// Values by the place of an integration in its receiver. It is stored as a map, but a map's first node would take more
-/// memory than all the rest of a group of one alert.
+/// Values by the position of an integration in its receiver. It is serialised like a map, but a map's first node would
+/// take more memory than all the rest of a group with one alert.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ByPlace<T>(Vec<(u32, T)>);
+pub struct ByIntegration<T>(Vec<(u32, T)>);
 
-impl<T> Default for ByPlace<T> {
+impl<T> Default for ByIntegration<T> {
     fn default() -> Self {
-        ByPlace(Vec::new())
+        ByIntegration(Vec::new())
     }
 }
 
-impl<T> ByPlace<T> {
+impl<T> ByIntegration<T> {
     fn find(&self, place: u32) -> Result<usize, usize> {
         self.0.binary_search_by_key(&place, |(place, _)| *place)
     }
 
-    /// The value of a place.
+    /// The value for an integration.
     pub fn get(&self, place: u32) -> Option<&T> {
         self.find(place).ok().map(|at| &self.0[at].1)
     }
 
-    /// Sets the value of a place.
+    /// Sets the value for an integration.
     pub fn insert(&mut self, place: u32, value: T) {
         match self.find(place) {
             Ok(at) => self.0[at].1 = value,
@@ -95,7 +95,7 @@ impl<T> ByPlace<T> {
         }
     }
 
-    /// Whether no place has a value.
+    /// Whether no integration has a value.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -104,7 +104,7 @@ impl<T> ByPlace<T> {
         self.find(place).ok().map(|at| self.0.remove(at).1)
     }
 
-    /// Moves each value to its new place, or drops it.
+    /// Moves each value to the new position of its integration, or drops it.
     pub(super) fn renumber(&mut self, new_place: impl Fn(u32) -> Option<u32>) {
         for (before, value) in std::mem::take(&mut self.0) {
             if let Some(place) = new_place(before) {
@@ -116,32 +116,32 @@ impl<T> ByPlace<T> {
 
 /// What is known of a delivered notification besides its alerts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Remarks {
+pub struct DeliveryDetails {
     /// What the integration needs for the next notification of the group.
     pub receipt: Option<String>,
-    /// What people should know of it.
+    /// A warning for users, such as that a text was truncated.
     pub warning: Option<String>,
 }
 
-impl Told {
+impl LogEntry {
     /// Why another notification is due, if one is.
     pub(super) fn reason(
-        told: Option<&Told>,
+        notified: Option<&LogEntry>,
         (firing, resolved): (&BTreeSet<u64>, &BTreeSet<u64>),
         send_resolved: bool,
         repeat_until_ms: i64,
     ) -> Option<Reason> {
-        let Some(told) = told.filter(|told| !told.firing.is_empty()) else {
+        let Some(notified) = notified.filter(|notified| !notified.firing.is_empty()) else {
             return (!firing.is_empty()).then_some(Reason::First);
         };
-        if !firing.is_subset(&told.firing) {
+        if !firing.is_subset(&notified.firing) {
             Some(Reason::NewAlerts)
         } else if firing.is_empty() {
             Some(Reason::AllResolved)
-        } else if send_resolved && !resolved.is_subset(&told.resolved) {
+        } else if send_resolved && !resolved.is_subset(&notified.resolved) {
             Some(Reason::SomeResolved)
         } else {
-            (told.at_ms <= repeat_until_ms).then_some(Reason::Repeat)
+            (notified.at_ms <= repeat_until_ms).then_some(Reason::Repeat)
         }
     }
 }

@@ -21,7 +21,7 @@ pub struct InhibitRule {
 impl InhibitRule {
     pub(super) fn read(node: &Node, diagnostics: &Diagnostics) -> InhibitRule {
         let mut fields = Fields::of(node, diagnostics);
-        // Only for people.
+        // The name is only documentation.
         fields.text("name");
         let equal = fields.texts("equal").into_iter();
         let mut equal: Vec<(String, String)> = equal
@@ -51,8 +51,8 @@ impl InhibitRule {
         values.flat_map(|value| value.bytes().chain([0xff])).collect()
     }
 
-    /// Where an alert stands among the sources of this rule, if it is one.
-    fn place_of_source(&self, labels: &Labels) -> Option<(Vec<u8>, bool)> {
+    /// The key of an alert among the sources of this rule, if it is a source.
+    fn source_key(&self, labels: &Labels) -> Option<(Vec<u8>, bool)> {
         let place = || (self.key(labels, |pair| &pair.0), all_match(&self.target, labels));
         all_match(&self.source, labels).then(place)
     }
@@ -79,7 +79,7 @@ impl Inhibitions {
     pub(super) fn add(&mut self, rules: &[InhibitRule], alert: &Alert) {
         self.0.resize_with(rules.len(), Sources::new);
         for (rule, sources) in rules.iter().zip(&mut self.0) {
-            if let Some(place) = rule.place_of_source(&alert.labels) {
+            if let Some(place) = rule.source_key(&alert.labels) {
                 sources.entry(place).or_default().insert(entry(alert));
             }
         }
@@ -87,7 +87,7 @@ impl Inhibitions {
 
     pub(super) fn remove(&mut self, rules: &[InhibitRule], alert: &Alert) {
         for (rule, sources) in rules.iter().zip(&mut self.0) {
-            if let Some(place) = rule.place_of_source(&alert.labels)
+            if let Some(place) = rule.source_key(&alert.labels)
                 && let Entry::Occupied(mut equal) = sources.entry(place)
             {
                 equal.get_mut().remove(&entry(alert));

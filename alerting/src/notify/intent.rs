@@ -14,7 +14,7 @@ use super::notification::Reason;
 pub struct Intent {
     /// The group that it is about.
     pub group: GroupId,
-    /// The place of the integration in its receiver.
+    /// The position of the integration in its receiver.
     pub integration: u32,
     /// Fingerprints of alerts that fire.
     pub firing: BTreeSet<u64>,
@@ -22,10 +22,10 @@ pub struct Intent {
     pub resolved: BTreeSet<u64>,
     /// When it was decided, Unix milliseconds.
     pub created_at_ms: i64,
-    /// Why.
+    /// The reason.
     pub reason: Reason,
     /// Whether it is still being tried.
-    pub fate: Fate,
+    pub state: IntentState,
     /// Whether it, or one that it replaces, may have arrived.
     pub is_in_doubt: bool,
     /// Why the last attempt for this group and integration failed; empty if none did.
@@ -33,7 +33,7 @@ pub struct Intent {
     /// Whether an attempt may be under way. A flush leaves it alone then.
     #[serde(skip)]
     pub is_claimed: bool,
-    /// Whether this leader has seen an attempt fail.
+    /// Whether an attempt has failed under this leader.
     #[serde(skip)]
     pub was_tried: bool,
     /// The alerts as they were when it was decided. A new leader takes them as they are now.
@@ -41,9 +41,9 @@ pub struct Intent {
     pub alerts: Option<Arc<[Arc<Alert>]>>,
 }
 
-/// What became of a notification that isn't known to have arrived. If the same is to be said again, it keeps its id.
+/// The state of a notification that is not known to be delivered. If the same content is sent again, it keeps its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Fate {
+pub enum IntentState {
     /// It is being sent.
     Open,
     /// It was refused. The next flush of its group decides anew.

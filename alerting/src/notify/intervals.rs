@@ -1,10 +1,9 @@
-//! Time intervals: when a route is quiet, or when it isn't.
+//! Time intervals, during which a route is muted or active.
 
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
+use quorate_go_template::go::local_zone;
 use quorate_yaml::{Diagnostics, Fields, Node};
-
-use crate::go::local_zone;
 
 const WEEKDAYS: [&str; 7] = [
     "sunday",
@@ -30,7 +29,7 @@ const MONTHS: [&str; 12] = [
     "december",
 ];
 
-/// A part of the time. Where nothing is said, any value is in it.
+/// A time interval. An empty list of ranges matches every value.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Interval {
     /// Minutes of the day; the end isn't in it.
@@ -73,7 +72,7 @@ impl Interval {
         self.days_of_month.is_empty() || self.days_of_month.iter().any(has)
     }
 
-    /// Reads one of a file.
+    /// Parses an interval.
     pub(super) fn read(node: &Node, diagnostics: &Diagnostics) -> Interval {
         let mut fields = Fields::of(node, diagnostics);
         let interval = Interval {
@@ -84,7 +83,7 @@ impl Interval {
             weekdays: ranges(&mut fields, "weekdays", |text| {
                 let at = WEEKDAYS.iter().position(|day| *day == text);
                 at.and_then(|at| i64::try_from(at).ok())
-                    .ok_or_else(|| format!("{text} is not a valid weekday"))
+                    .ok_or_else(|| IntervalError::Weekday(text.to_owned()))
             }),
             days_of_month: days_of_month(&mut fields),
             months: ranges(&mut fields, "months", |text| {
@@ -94,14 +93,14 @@ impl Interval {
                     .or_else(|| text.parse().ok());
                 number
                     .filter(|month| (1..=12).contains(month))
-                    .ok_or_else(|| format!("{text} is not a valid month"))
+                    .ok_or_else(|| IntervalError::Month(text.to_owned()))
             }),
             years: ranges(&mut fields, "years", |text| {
-                text.parse().map_err(|_| format!("{text} is not a valid year"))
+                text.parse().map_err(|_| IntervalError::Year(text.to_owned()))
             }),
             location: fields.read("location", |name| match name {
                 "Local" => Ok(local_zone()),
-                _ => TimeZone::get(name).map_err(|error| error.to_string()),
+                _ => TimeZone::get(name),
             }),
         };
         fields.finish();
@@ -110,7 +109,11 @@ impl Interval {
 }
 
 /// Reads `a` and `a:b`.
-fn ranges(fields: &mut Fields<'_>, key: &str, read: impl Fn(&str) -> Result<i64, String>) -> Vec<(i64, i64)> {
+fn ranges(
+    fields: &mut Fields<'_>,
+    key: &str,
+    read: impl Fn(&str) -> Result<i64, IntervalError>,
+) -> Vec<(i64, i64)> {
     let diagnostics = fields.diagnostics();
     let mut ranges = Vec::new();
     for (at, text) in fields.texts(key) {
@@ -130,9 +133,9 @@ fn days_of_month(fields: &mut Fields<'_>) -> Vec<(i64, i64)> {
     let days = ranges(fields, "days_of_month", |text| {
         let day = text.parse().ok();
         day.filter(|day: &i64| *day != 0 && (-31..=31).contains(day))
-            .ok_or_else(|| format!("{text} is not a valid day of the month: out of range"))
+            .ok_or_else(|| IntervalError::Day(text.to_owned()))
     });
-    // February tells whether a range that counts from both ends can hold any day.
+    // February, the shortest month, decides whether a range that counts from both ends can hold any day.
     let from_start = |day: i64| if day < 0 { 28 + day } else { day };
     for (from, to) in &days {
         if *from < 0 && *to > 0 {
@@ -158,7 +161,7 @@ fn read_times(node: &Node, diagnostics: &Diagnostics) -> Option<(i64, i64)> {
     None
 }
 
-fn minute(text: &str) -> Result<i64, String> {
+fn minute(text: &str) -> Result<i64, IntervalError> {
     let parts = text
         .split_once(':')
         .filter(|(hours, minutes)| hours.len() == 2 && minutes.len() == 2);
@@ -167,7 +170,22 @@ fn minute(text: &str) -> Result<i64, String> {
         let minute = hours * 60 + minutes;
         ((0..60).contains(&minutes) && (0..=24 * 60).contains(&minute)).then_some(minute)
     });
-    minutes.ok_or_else(|| format!("couldn't parse timestamp {text}, invalid format"))
+    minutes.ok_or_else(|| IntervalError::Time(text.to_owned()))
+}
+
+/// A value of a time interval that can't be parsed. The messages are Alertmanager's.
+#[derive(Debug, thiserror::Error)]
+enum IntervalError {
+    #[error("{0} is not a valid weekday")]
+    Weekday(String),
+    #[error("{0} is not a valid day of the month: out of range")]
+    Day(String),
+    #[error("{0} is not a valid month")]
+    Month(String),
+    #[error("{0} is not a valid year")]
+    Year(String),
+    #[error("couldn't parse timestamp {0}, invalid format")]
+    Time(String),
 }
 
 #[cfg(test)]

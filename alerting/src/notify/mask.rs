@@ -1,23 +1,17 @@
-//! The parts of a configuration that not everybody may see or use: secrets, and files of the nodes.
+//! The sensitive parts of a configuration: secrets, and references to files on the nodes.
 
 use quorate_yaml::{Diagnostic, Node, Value, scalar};
+
+use super::receivers::is_secret_key;
 
 const MASK: &str = "<secret>";
 /// `amtool` refuses a configuration that has no address where Alertmanager shows one.
 const MASKED_URL: &str = "https://<secret>";
 
-/// Keys whose values are secrets, wherever they stand in `global` or in a receiver.
+/// The secret keys of `global` and of `http_config`. Each receiver declares its own. A key of either list is masked
+/// wherever it stands in `global` or in a receiver.
 const SECRETS: &[&str] = &[
-    "access_key_secret",
-    "alert_source_token",
-    "api_key",
-    "api_secret",
-    "app_token",
-    "auth_password",
-    "auth_secret",
-    "auth_token",
     "bearer_token",
-    "bot_token",
     "client_certificate_key",
     "client_secret",
     "credentials",
@@ -30,22 +24,14 @@ const SECRETS: &[&str] = &[
     "proxy_url",
     "rocketchat_token",
     "rocketchat_token_id",
-    "routing_key",
-    "secret",
-    "secret_key",
     "secrets",
-    "service_key",
     "slack_api_url",
     "slack_app_token",
     "smtp_auth_password",
     "smtp_auth_secret",
     "telegram_bot_token",
-    "token",
-    "token_id",
     "token_url",
-    "user_key",
     "victorops_api_key",
-    "webhook_url",
     "wechat_api_secret",
 ];
 
@@ -74,7 +60,7 @@ impl Hide {
         match (self, key) {
             (Hide::Nothing | Hide::All(_), _) => self,
             (Hide::SecretsAndHeaders, "headers") => Hide::All(MASK),
-            _ if SECRETS.contains(&key) => Hide::All(MASK),
+            _ if SECRETS.contains(&key) || is_secret_key(key) => Hide::All(MASK),
             (_, "url" | "api_url") => Hide::All(MASKED_URL),
             _ if (key.ends_with("_api_url") || key.ends_with("app_url") || key == "pagerduty_url")
                 && may_hold_login() =>

@@ -2,8 +2,36 @@
 
 use std::collections::BTreeMap;
 
-use quorate_series::{Labels, MatchOp, Matcher};
+use quorate_series::{Labels, MatchOp, Matcher, MatcherError};
 use quorate_yaml::{Fields, Node, Value};
+
+/// Why a matcher can't be parsed.
+#[derive(Debug, thiserror::Error)]
+pub enum ParseMatcherError {
+    /// It has no name or no operator. The message is Alertmanager's.
+    #[error("bad matcher format: {0}")]
+    Format(String),
+    /// The quotes of its name are wrong.
+    #[error("{}", .0.message)]
+    QuotedName(quorate_query::parse::QuoteError),
+    /// The quotes of its value are wrong. The message is Alertmanager's.
+    #[error("matcher value contains unescaped double quote: {0}")]
+    UnescapedQuote(String),
+    /// Its regular expression is invalid.
+    #[error(transparent)]
+    Regex(#[from] MatcherError),
+    /// The entry of `match_re` for this label has no value.
+    #[error("`{0}` needs a regular expression")]
+    MissingRegex(String),
+    /// An entry of `match` or `match_re` is a list or a mapping.
+    #[error("`{name}` takes a single value, found {found}")]
+    NotScalar {
+        /// The name of the label.
+        name: String,
+        /// The kind of YAML value.
+        found: &'static str,
+    },
+}
 
 /// Whether all matchers hold for labels. What is absent counts as empty.
 pub fn all_match(matchers: &[Matcher], labels: &Labels) -> bool {
@@ -13,7 +41,7 @@ pub fn all_match(matchers: &[Matcher], labels: &Labels) -> bool {
 }
 
 /// Reads matchers with commas between them, in braces or without.
-pub fn parse_matchers(text: &str) -> Result<Vec<Matcher>, String> {
+pub fn parse_matchers(text: &str) -> Result<Vec<Matcher>, ParseMatcherError> {
     let trimmed = text.trim();
     let inner = trimmed.strip_prefix('{').unwrap_or(trimmed);
     let inner = inner.strip_suffix('}').unwrap_or(inner);
@@ -45,12 +73,13 @@ fn split(text: &str) -> Vec<&str> {
     parts
 }
 
-fn parse_matcher(text: &str) -> Result<Matcher, String> {
+fn parse_matcher(text: &str) -> Result<Matcher, ParseMatcherError> {
     let text = text.trim();
-    let bad = || format!("bad matcher format: {text}");
+    let bad = || ParseMatcherError::Format(text.to_owned());
     let (name, rest) = match text.strip_prefix('"') {
         Some(_) => {
-            let (name, length) = quorate_query::parse::read_quoted(text).map_err(|error| error.message)?;
+            let (name, length) =
+                quorate_query::parse::read_quoted(text).map_err(ParseMatcherError::QuotedName)?;
             (
                 String::from_utf8(name).map_err(|_| bad())?,
                 text[length..].trim_start(),
@@ -74,9 +103,9 @@ fn parse_matcher(text: &str) -> Result<Matcher, String> {
     if name.is_empty() || name.contains(char::is_whitespace) {
         return Err(bad());
     }
-    let value = unquote(value.trim())
-        .ok_or_else(|| format!("matcher value contains unescaped double quote: {}", value.trim()))?;
-    Matcher::new(op, &name, &value).map_err(|error| error.to_string())
+    let value =
+        unquote(value.trim()).ok_or_else(|| ParseMatcherError::UnescapedQuote(value.trim().to_owned()))?;
+    Matcher::new(op, &name, &value).map_err(ParseMatcherError::Regex)
 }
 
 /// A value with or without quotes. A backslash that escapes nothing stands for itself.
@@ -119,9 +148,9 @@ pub fn show_matcher(matcher: &Matcher) -> String {
 pub(super) fn read_matchers(fields: &mut Fields<'_>, prefix: &str) -> Vec<Matcher> {
     let diagnostics = fields.diagnostics();
     let mut matchers = Vec::new();
-    let mut add = |at: &Node, matcher: Result<Matcher, String>| match matcher {
+    let mut add = |at: &Node, matcher: Result<Matcher, ParseMatcherError>| match matcher {
         Ok(matcher) => matchers.push(matcher),
-        Err(error) => diagnostics.at(at, error),
+        Err(error) => diagnostics.at(at, error.to_string()),
     };
     for (key, op) in [("match", MatchOp::Eq), ("match_re", MatchOp::Re)] {
         let Some(map) = fields.take(&format!("{prefix}{key}")) else {
@@ -136,13 +165,16 @@ pub(super) fn read_matchers(fields: &mut Fields<'_>, prefix: &str) -> Vec<Matche
             let matcher = match &value.value {
                 // So it stands in Alertmanager's group keys, by which PagerDuty knows open incidents.
                 Value::Scalar(text) if op == MatchOp::Re => {
-                    Matcher::new(op, name, &format!("^(?:{text})$")).map_err(|error| error.to_string())
+                    Matcher::new(op, name, &format!("^(?:{text})$")).map_err(ParseMatcherError::Regex)
                 }
-                Value::Scalar(text) => Matcher::new(op, name, text).map_err(|error| error.to_string()),
+                Value::Scalar(text) => Matcher::new(op, name, text).map_err(ParseMatcherError::Regex),
                 // An empty expression would match every alert without this label.
-                Value::Null if op == MatchOp::Re => Err(format!("`{name}` needs a regular expression")),
-                Value::Null => Matcher::new(op, name, "").map_err(|error| error.to_string()),
-                _ => Err(format!("`{name}` takes a single value, found {}", value.kind())),
+                Value::Null if op == MatchOp::Re => Err(ParseMatcherError::MissingRegex(name.to_owned())),
+                Value::Null => Matcher::new(op, name, "").map_err(ParseMatcherError::Regex),
+                _ => Err(ParseMatcherError::NotScalar {
+                    name: name.to_owned(),
+                    found: value.kind(),
+                }),
             };
             add(value, matcher);
         }

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use quorate_go_template::{ListKind, MapKind, Value};
 use quorate_series::Labels;
 use serde::{Serialize, Serializer};
 
 use super::{Alert, Notification};
-use crate::template::{ListKind, MapKind, Value};
 
 /// Templates see the details of at most this many alerts, each of which takes about 3 KB as a [`Value`].
 pub(super) const MAX_TEMPLATE_ALERTS: usize = 10_000;

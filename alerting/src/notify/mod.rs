@@ -1,4 +1,4 @@
-//! Who is told of which alert: Alertmanager's configuration and what it decides.
+//! Alertmanager's configuration, and its decisions: routing, grouping, inhibition, silences and notifications.
 
 mod alert;
 mod config;
@@ -27,17 +27,17 @@ pub use config::{NotifyConfig, TemplateFile};
 pub use delivery::{Delivery, DeliveryState};
 pub use event::{Event, EventKind};
 pub use functions::NotifyFunctions;
-pub use group::{ByPlace, Group, GroupId, Remarks, Told};
-pub use intent::{Fate, Intent};
+pub use group::{ByIntegration, DeliveryDetails, Group, GroupId, LogEntry};
+pub use intent::{Intent, IntentState};
 pub use mask::{file_key, mask_secrets};
-pub use matchers::{all_match, parse_matchers, show_matcher};
+pub use matchers::{ParseMatcherError, all_match, parse_matchers, show_matcher};
 pub use newer::newer_feature;
 pub use notification::{Notification, Reason};
 pub use receivers::{
     AddressError, Answer, Integration, Mail, MailEncryption, MailLogin, Mailbox, Method, Outcome, Pending,
     Request, Transport, Verdict,
 };
-pub use silence::{MAX_SILENCE_BYTES, Silence, SilenceMatcher, SilenceState};
+pub use silence::{MAX_SILENCE_BYTES, Silence, SilenceError, SilenceMatcher, SilenceState};
 pub use silences::Silences;
 pub use state::{AlertStatus, Context, Limits, Notifications};
 

@@ -53,7 +53,7 @@ pub struct Notification {
     pub alerts: Vec<Arc<Alert>>,
     /// Why it is sent.
     pub reason: Reason,
-    /// Where people reach this tenant's page.
+    /// The external URL of the tenant's web UI.
     pub external_url: Arc<str>,
     /// When it was decided, Unix milliseconds. An alert is resolved if it was so at this time.
     pub decided_at_ms: i64,

@@ -66,7 +66,7 @@ pub struct PostedAlerts {
 pub struct PostedSilence {
     /// The silence to change.
     pub id: Option<String>,
-    /// What it is to be. [`Silence::check`] has not seen it yet.
+    /// The silence, not yet validated by [`Silence::check`].
     pub silence: Silence,
 }
 

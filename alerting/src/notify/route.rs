@@ -1,4 +1,4 @@
-//! The tree of routes, and where in it an alert ends.
+//! The routing tree, and the routes that match an alert.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,24 +24,24 @@ pub(super) struct Names<'a> {
     pub(super) intervals: BTreeSet<&'a str>,
 }
 
-/// A place in the tree, with all that it inherits.
+/// A node of the routing tree, with all that it inherits.
 #[derive(Clone, Debug)]
 pub struct Route {
-    /// Who is told.
+    /// The name of the receiver.
     pub receiver: String,
     /// Labels by which alerts share notifications; `None`: all labels.
     pub group_by: Option<BTreeSet<String>>,
     /// How long the first notification of a group waits for more alerts, milliseconds.
     pub group_wait_ms: i64,
-    /// How long a group waits before it tells of changes, milliseconds.
+    /// `group_interval`: how long a group waits before it notifies of changes, in milliseconds.
     pub group_interval_ms: i64,
-    /// After how long alerts that go on are told again, milliseconds.
+    /// `repeat_interval`: after how long a notification is repeated, in milliseconds.
     pub repeat_interval_ms: i64,
-    /// Names of intervals in which nobody is told.
+    /// The time intervals during which the route is muted.
     pub mute_time_intervals: Vec<String>,
-    /// Names of intervals outside of which nobody is told.
+    /// The time intervals outside of which the route is muted.
     pub active_time_intervals: Vec<String>,
-    /// The matchers of this route and of those above it: its name in groups.
+    /// The matchers of this route and of its ancestors, which are its part of a group key.
     pub key: String,
     /// What notifications see as `.RouteLabels`.
     pub(super) labels: Arc<BTreeMap<String, Text>>,
@@ -72,7 +72,7 @@ impl Routes {
         found
     }
 
-    /// Answers whether the route matches.
+    /// Returns whether the route matches.
     fn find(&self, at: usize, labels: &Labels, found: &mut Vec<usize>) -> bool {
         let Some(route) = self.0.get(at) else { return false };
         if !all_match(&route.matchers, labels) {
@@ -133,7 +133,7 @@ impl Routes {
         routes
     }
 
-    /// Adds a route and those below it; answers its number.
+    /// Adds a route and its descendants, and returns its index.
     fn add(
         &mut self,
         node: &Node,

@@ -1,6 +1,6 @@
-//! A silence: people mute alerts for a while.
+//! Silences, which mute matching alerts for some time.
 
-use quorate_series::{MatchOp, Matcher};
+use quorate_series::{MatchOp, Matcher, MatcherError};
 use serde::{Deserialize, Serialize};
 
 /// The largest silence.
@@ -35,18 +35,18 @@ pub struct Silence {
     pub updated_at_ms: i64,
     /// Who made it.
     pub created_by: String,
-    /// Why.
+    /// The reason.
     pub comment: String,
 }
 
-/// What a silence does now.
+/// The state of a silence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SilenceState {
     /// It begins later.
     Pending,
-    /// It keeps alerts quiet.
+    /// It mutes alerts.
     Active,
-    /// It is over.
+    /// It has ended.
     Expired,
 }
 
@@ -62,15 +62,15 @@ impl SilenceState {
 }
 
 impl SilenceMatcher {
-    /// The matcher that decides.
-    pub fn compile(&self) -> Result<Matcher, String> {
+    /// Compiles the matcher.
+    pub fn compile(&self) -> Result<Matcher, MatcherError> {
         let op = match (self.is_equal, self.is_regex) {
             (true, false) => MatchOp::Eq,
             (false, false) => MatchOp::Ne,
             (true, true) => MatchOp::Re,
             (false, true) => MatchOp::Nre,
         };
-        Matcher::new(op, &self.name, &self.value).map_err(|error| error.to_string())
+        Matcher::new(op, &self.name, &self.value)
     }
 }
 
@@ -86,7 +86,7 @@ impl From<&Matcher> for SilenceMatcher {
 }
 
 impl Silence {
-    /// What it does at this time.
+    /// Its state at this time.
     pub fn state(&self, now_ms: i64) -> SilenceState {
         match now_ms {
             _ if now_ms < self.starts_at_ms => SilenceState::Pending,
@@ -110,10 +110,10 @@ impl Silence {
         matchers + self.created_by.len() + self.comment.len()
     }
 
-    /// Its matchers, or why it can't be one.
-    pub fn check(&self) -> Result<Vec<Matcher>, String> {
+    /// Validates the silence, and returns its compiled matchers.
+    pub fn check(&self) -> Result<Vec<Matcher>, SilenceError> {
         if self.matchers.is_empty() {
-            return Err("at least one matcher required".to_owned());
+            return Err(SilenceError::NoMatchers);
         }
         let (mut matchers, mut bytes) = (Vec::new(), self.bytes());
         for matcher in &self.matchers {
@@ -121,28 +121,48 @@ impl Silence {
                 break;
             }
             if matcher.name.is_empty() {
-                return Err("invalid label matcher: it has no name".to_owned());
+                return Err(SilenceError::UnnamedMatcher);
             }
             let matcher = matcher.compile()?;
             bytes += matcher.regex_bytes();
             matchers.push(matcher);
         }
         if bytes > MAX_SILENCE_BYTES {
-            return Err(format!(
-                "a silence may have at most {} MiB, its compiled regular expressions included",
-                MAX_SILENCE_BYTES >> 20
-            ));
+            return Err(SilenceError::TooLarge);
         }
         // As in Alertmanager, `env!="prod"` alone is enough.
         if matchers
             .iter()
             .all(|matcher| matcher.matches_empty() && !matcher.is_negative())
         {
-            return Err("at least one matcher must not match the empty string".to_owned());
+            return Err(SilenceError::MatchesEverything);
         }
         if self.ends_at_ms <= self.starts_at_ms {
-            return Err("end time must be after start time".to_owned());
+            return Err(SilenceError::EndsBeforeStart);
         }
         Ok(matchers)
     }
+}
+
+/// Why a silence is invalid. Where Alertmanager has the same check, the message is Alertmanager's.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SilenceError {
+    /// It has no matcher.
+    #[error("at least one matcher required")]
+    NoMatchers,
+    /// A matcher has no label name.
+    #[error("invalid label matcher: it has no name")]
+    UnnamedMatcher,
+    /// A regular expression is invalid.
+    #[error(transparent)]
+    Matcher(#[from] MatcherError),
+    /// It exceeds [`MAX_SILENCE_BYTES`].
+    #[error("a silence may have at most {} MiB, its compiled regular expressions included", MAX_SILENCE_BYTES >> 20)]
+    TooLarge,
+    /// All its matchers match an absent label.
+    #[error("at least one matcher must not match the empty string")]
+    MatchesEverything,
+    /// Its end is not after its start.
+    #[error("end time must be after start time")]
+    EndsBeforeStart,
 }

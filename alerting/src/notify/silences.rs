@@ -19,11 +19,11 @@ const MAX_INFIX: usize = 12;
 #[derive(Clone, Debug, Default)]
 pub struct Silences {
     rows: Rows<String, Silence>,
-    /// Those that had not expired when they came.
+    /// The silences that had not expired when they were added.
     compiled: HashMap<String, Arc<Compiled>>,
-    /// Each of them stands here under one of its matchers, which an alert without that label can't match.
+    /// Each compiled silence is indexed under one of its matchers, which an alert without that label can't match.
     by_label: BTreeMap<String, ByValue>,
-    /// Those that have no such matcher.
+    /// The silences that have no such matcher.
     unindexed: Vec<Arc<Compiled>>,
     bytes: usize,
 }
@@ -44,7 +44,7 @@ struct ByValue {
     whole: Buckets,
     /// By the length of the prefix with which a regular expression begins. Most have one.
     by_prefix: BTreeMap<usize, Buckets>,
-    /// Of the others, by the length of a text that each value has which they match.
+    /// The other regular expressions, by the length of a substring that all their matches contain.
     by_infix: BTreeMap<usize, Buckets>,
 }
 
@@ -99,8 +99,8 @@ fn prefix_of(matcher: &Matcher) -> &str {
     }
 }
 
-/// A text that every value has which a regular expression without a prefix matches, such as `db` of `.*db[0-9]+`. Only
-/// the plainest expressions are understood.
+/// A substring of every value that a regular expression without a prefix matches, such as `db` for `.*db[0-9]+`. Only
+/// the simplest expressions are analysed.
 fn infix_of(matcher: &Matcher) -> Option<&str> {
     let pattern = matcher.value();
     let is_plain = pattern.is_ascii()
@@ -166,7 +166,7 @@ impl Silences {
         self.rows.take_changes()
     }
 
-    /// What their texts and regular expressions take.
+    /// The bytes of their texts and compiled regular expressions.
     pub fn bytes(&self) -> usize {
         self.bytes
     }

@@ -90,7 +90,7 @@ impl Bench {
         let sent = self.decided(seconds);
         let ids: Vec<String> = self.state.intents.iter().map(|(id, _)| id.clone()).collect();
         for id in ids {
-            self.with(|state, context| state.delivered(&id, 1, Remarks::default(), context));
+            self.with(|state, context| state.delivered(&id, 1, DeliveryDetails::default(), context));
         }
         sent
     }
@@ -113,7 +113,13 @@ impl Bench {
         self.with(|state, context| {
             for id in state.open_intents() {
                 state.claim(&id, context).unwrap();
-                state.failed(&id, Fate::Open, may_have_arrived, "connection refused", context);
+                state.failed(
+                    &id,
+                    IntentState::Open,
+                    may_have_arrived,
+                    "connection refused",
+                    context,
+                );
             }
         });
     }
@@ -156,7 +162,7 @@ impl Bench {
         self.ids = ids;
         let intents = self.state.intents.iter();
         intents
-            .filter(|(_, intent)| intent.fate == Fate::Open)
+            .filter(|(_, intent)| intent.state == IntentState::Open)
             .map(|(_, intent)| {
                 (
                     intent.group.receiver.to_string(),
@@ -168,7 +174,7 @@ impl Bench {
     }
 }
 
-fn told(receiver: &str, firing: usize, resolved: usize) -> Vec<(String, usize, usize)> {
+fn notified(receiver: &str, firing: usize, resolved: usize) -> Vec<(String, usize, usize)> {
     vec![(receiver.to_owned(), firing, resolved)]
 }
 
@@ -178,20 +184,20 @@ fn a_group_is_told_once_then_of_changes_then_again_after_a_long_time() {
     bench.put(&[("alertname", "Disk"), ("host", "a")], false);
     assert_eq!(bench.after(9), []);
     bench.put(&[("alertname", "Disk"), ("host", "b")], false);
-    assert_eq!(bench.after(1), told("all", 2, 0));
+    assert_eq!(bench.after(1), notified("all", 2, 0));
     assert_eq!(bench.after(60), []);
     bench.put(&[("alertname", "Disk"), ("host", "c")], false);
     assert_eq!(bench.after(59), []);
-    assert_eq!(bench.after(1), told("all", 3, 0));
+    assert_eq!(bench.after(1), notified("all", 3, 0));
     bench.put(&[("alertname", "Disk"), ("host", "a")], true);
-    assert_eq!(bench.after(60), told("all", 2, 1));
+    assert_eq!(bench.after(60), notified("all", 2, 1));
     for _ in 0..59 {
         assert_eq!(bench.after(60), []);
     }
-    assert_eq!(bench.after(60), told("all", 2, 0));
+    assert_eq!(bench.after(60), notified("all", 2, 0));
     bench.put(&[("alertname", "Disk"), ("host", "b")], true);
     bench.put(&[("alertname", "Disk"), ("host", "c")], true);
-    assert_eq!(bench.after(60), told("all", 0, 2));
+    assert_eq!(bench.after(60), notified("all", 0, 2));
     assert!(bench.state.alerts.is_empty() && bench.state.groups.is_empty());
     assert_eq!(bench.after(3_600), []);
 }
@@ -200,12 +206,20 @@ fn a_group_is_told_once_then_of_changes_then_again_after_a_long_time() {
 fn what_can_not_be_delivered_is_decided_anew() {
     let mut bench = Bench::new(CONFIG);
     bench.put(&[("alertname", "Disk"), ("severity", "page")], false);
-    assert_eq!(bench.decided(0), told("pager", 1, 0));
+    assert_eq!(bench.decided(0), notified("pager", 1, 0));
     // One message of a group at a time.
-    assert_eq!(bench.decided(30), told("pager", 1, 0));
-    bench.with(|state, context| state.failed(&"id1".to_owned(), Fate::Failed, false, "status 500", context));
+    assert_eq!(bench.decided(30), notified("pager", 1, 0));
+    bench.with(|state, context| {
+        state.failed(
+            &"id1".to_owned(),
+            IntentState::Failed,
+            false,
+            "status 500",
+            context,
+        )
+    });
     assert_eq!(bench.decided(1), []);
-    assert_eq!(bench.decided(29), told("pager", 1, 0));
+    assert_eq!(bench.decided(29), notified("pager", 1, 0));
     bench.fail_all(false);
     // It resolves before anybody was told: nobody is.
     bench.put(&[("alertname", "Disk"), ("severity", "page")], true);
@@ -218,21 +232,29 @@ fn what_may_have_arrived_keeps_its_id_and_has_an_end() {
     let mut bench = Bench::new(CONFIG);
     let pairs = [("alertname", "Disk"), ("host", "a")];
     bench.put(&pairs, false);
-    assert_eq!(bench.decided(10), told("all", 1, 0));
+    assert_eq!(bench.decided(10), notified("all", 1, 0));
     let id = |bench: &Bench| bench.state.intents.iter().next().map(|(id, _)| id.clone());
     let first = id(&bench);
     // The sender is never heard of again.
     bench.fail_over();
-    assert_eq!(bench.decided(60), told("all", 1, 0));
+    assert_eq!(bench.decided(60), notified("all", 1, 0));
     assert_eq!(id(&bench), first);
     bench.fail_all(false);
     bench.put(&pairs, true);
-    assert_eq!(bench.decided(60), told("all", 0, 1));
+    assert_eq!(bench.decided(60), notified("all", 0, 1));
     assert_ne!(id(&bench), first);
-    bench.with(|state, context| state.failed(&"id2".to_owned(), Fate::Failed, false, "status 403", context));
+    bench.with(|state, context| {
+        state.failed(
+            &"id2".to_owned(),
+            IntentState::Failed,
+            false,
+            "status 403",
+            context,
+        )
+    });
     assert_eq!(
         bench.decided(60),
-        told("all", 0, 1),
+        notified("all", 0, 1),
         "the end is repeated until it arrives"
     );
 }
@@ -242,13 +264,13 @@ fn the_end_is_told_only_to_those_who_want_it() {
     let mut bench = Bench::new(CONFIG);
     let pairs = [("alertname", "Disk"), ("severity", "page")];
     bench.put(&pairs, false);
-    assert_eq!(bench.after(0), told("pager", 1, 0));
+    assert_eq!(bench.after(0), notified("pager", 1, 0));
     bench.put(&pairs, true);
     assert_eq!(bench.after(60), [], "slack isn't told unless it is asked for");
     bench.put(&pairs, false);
     assert_eq!(
         bench.after(0),
-        told("pager", 1, 0),
+        notified("pager", 1, 0),
         "it fires again, which is news"
     );
 }
@@ -280,7 +302,7 @@ fn silences_inhibition_and_intervals_keep_alerts_quiet() {
     };
     silence.check().unwrap();
     bench.state.silences.put("s".to_owned(), silence, START);
-    assert_eq!(bench.after(10), told("all", 1, 0));
+    assert_eq!(bench.after(10), notified("all", 1, 0));
     let quiet: Vec<String> = bench
         .state
         .events
@@ -296,18 +318,18 @@ fn silences_inhibition_and_intervals_keep_alerts_quiet() {
             "Slow{host=\"a\", severity=\"info\"} inhibited by Down{host=\"a\"}",
         ]
     );
-    assert_eq!(bench.after(60), told("all", 1, 0), "the silence is over");
+    assert_eq!(bench.after(60), notified("all", 1, 0), "the silence is over");
 }
 
 #[test]
 fn another_configuration_tells_nobody_twice() {
     let mut bench = Bench::new(CONFIG);
     bench.put(&[("alertname", "Disk")], false);
-    assert_eq!(bench.after(10), told("all", 1, 0));
+    assert_eq!(bench.after(10), notified("all", 1, 0));
     bench.configure(&CONFIG.replace("#a", "#b"));
     assert_eq!(bench.after(60), []);
     bench.configure(&CONFIG.replace("receiver: all", "receiver: pager"));
-    assert_eq!(bench.after(0), told("pager", 1, 0));
+    assert_eq!(bench.after(0), notified("pager", 1, 0));
 }
 
 fn with_integrations(integrations: &str) -> String {
@@ -323,12 +345,12 @@ const SLACK: &str = "slack_configs: [{api_url: 'http://127.0.0.1:1/'}]";
 fn an_added_or_exchanged_integration_is_notified_and_the_others_are_not() {
     let mut bench = Bench::new(&with_integrations(SLACK));
     bench.put(&[("alertname", "Disk")], false);
-    assert_eq!(bench.after(0), told("r", 1, 0));
+    assert_eq!(bench.after(0), notified("r", 1, 0));
     bench.configure(&with_integrations(&format!("{HOOK}, {SLACK}")));
     assert_eq!(bench.deliveries(), ["pending", "delivered"]);
-    assert_eq!(bench.after(60), told("r", 1, 0));
+    assert_eq!(bench.after(60), notified("r", 1, 0));
     bench.configure(&with_integrations("pagerduty_configs: [{routing_key: k}]"));
-    assert_eq!(bench.after(60), told("r", 1, 0));
+    assert_eq!(bench.after(60), notified("r", 1, 0));
 }
 
 #[test]
@@ -376,7 +398,7 @@ fn a_delivery_is_pending_then_retried_then_delivered_then_muted() {
 fn a_silence_ends_notifications_that_wait_for_their_turn() {
     let mut bench = Bench::new(&with_integrations(HOOK));
     bench.put(&[("alertname", "Disk")], false);
-    assert_eq!(bench.decided(0), told("r", 1, 0));
+    assert_eq!(bench.decided(0), notified("r", 1, 0));
     bench.silence("alertname=Disk");
     assert!(
         bench
@@ -395,8 +417,8 @@ fn an_end_that_comes_during_a_slow_attempt_follows_it_at_once() {
         .with(|state, context| state.claim(&"id1".to_owned(), context))
         .unwrap();
     bench.put(&[("alertname", "Disk")], true);
-    assert_eq!(bench.after(60), told("r", 1, 0));
-    assert_eq!(bench.after(0), told("r", 0, 1));
+    assert_eq!(bench.after(60), notified("r", 1, 0));
+    assert_eq!(bench.after(0), notified("r", 0, 1));
     assert!(bench.state.alerts.is_empty());
 }
 
@@ -414,7 +436,7 @@ fn a_text_message_that_may_have_arrived_is_not_repeated() {
     bench.fail_all(false);
     assert_eq!(
         bench.decided(1),
-        told("r", 1, 0),
+        notified("r", 1, 0),
         "it is known not to have arrived"
     );
     bench.fail_all(true);
@@ -438,8 +460,8 @@ fn alerts_past_the_limit_of_routing_wait_visibly() {
     assert_eq!((bench.after(10).len(), bench.state.take_not_routed()), (2, 1));
     assert!(bench.deliveries()[2].contains("alerting.max_routed"));
     bench.put(&[("alertname", "A")], true);
-    assert_eq!(bench.after(60), told("all", 0, 1));
-    assert_eq!(bench.after(0), told("all", 1, 0));
+    assert_eq!(bench.after(60), notified("all", 0, 1));
+    assert_eq!(bench.after(0), notified("all", 1, 0));
 }
 
 #[test]
@@ -464,13 +486,13 @@ fn any_source_inhibits_until_the_last_one_ends() {
     );
     bench.with(|state, context| state.put(posted, context));
     bench.put(&[("alertname", "Down"), ("host", "a"), ("by", "2")], false);
-    assert_eq!(bench.after(10), told("all", 2, 0));
+    assert_eq!(bench.after(10), notified("all", 2, 0));
     bench.put(&[("alertname", "Down"), ("host", "a"), ("by", "2")], true);
-    assert_eq!(bench.after(60), told("all", 1, 1));
+    assert_eq!(bench.after(60), notified("all", 1, 1));
     assert!(is_inhibited(&mut bench));
     assert_eq!(
         bench.after(60),
-        told("all", 1, 1),
+        notified("all", 1, 1),
         "the posted source has timed out"
     );
     assert!(!is_inhibited(&mut bench));
@@ -505,7 +527,7 @@ fn a_silence_may_have_only_negative_matchers() {
         .unwrap();
     bench.put(&[("alertname", "Disk")], false);
     bench.put(&[("alertname", "Disk"), ("env", "prod")], false);
-    assert_eq!(bench.after(10), told("all", 1, 0));
+    assert_eq!(bench.after(10), notified("all", 1, 0));
 }
 
 #[test]
@@ -513,12 +535,20 @@ fn a_repaired_configuration_is_tried_at_once() {
     let mut bench = Bench::new(&with_integrations(HOOK));
     bench.put(&[("alertname", "Disk")], false);
     bench.decided(0);
-    bench.with(|state, context| state.failed(&"id1".to_owned(), Fate::Failed, false, "status 403", context));
+    bench.with(|state, context| {
+        state.failed(
+            &"id1".to_owned(),
+            IntentState::Failed,
+            false,
+            "status 403",
+            context,
+        )
+    });
     bench.configure(&with_integrations(HOOK).replace(":1/", ":2/"));
-    assert_eq!(bench.after(0), told("r", 1, 0));
+    assert_eq!(bench.after(0), notified("r", 1, 0));
     bench.put(&[("alertname", "Load")], false);
     bench.configure(&with_integrations(HOOK).replace("1m", "1s"));
-    assert_eq!(bench.after(1), told("r", 2, 0));
+    assert_eq!(bench.after(1), notified("r", 2, 0));
 }
 
 #[test]
@@ -530,7 +560,7 @@ fn an_alert_that_fires_again_after_an_end_in_doubt_is_news() {
     bench.decided(60);
     bench.fail_all(true);
     bench.put(&[("alertname", "Disk")], false);
-    assert_eq!(bench.after(60), told("r", 1, 0));
+    assert_eq!(bench.after(60), notified("r", 1, 0));
 }
 
 #[test]
@@ -538,7 +568,7 @@ fn near_the_limits_those_that_were_notified_hear_of_the_end() {
     let mut bench = Bench::new(&with_integrations(HOOK));
     bench.state.limits.max_routed = 1;
     bench.put(&[("alertname", "Z")], false);
-    assert_eq!(bench.after(1), told("r", 1, 0));
+    assert_eq!(bench.after(1), notified("r", 1, 0));
     bench.put(&[("alertname", "A")], false);
     assert!(
         bench.deliveries()[0].contains("alerting.max_routed"),
@@ -546,7 +576,7 @@ fn near_the_limits_those_that_were_notified_hear_of_the_end() {
     );
     bench.fail_over();
     bench.put(&[("alertname", "Z")], true);
-    assert_eq!(bench.after(3_600), told("r", 0, 1));
+    assert_eq!(bench.after(3_600), notified("r", 0, 1));
 }
 
 #[test]
@@ -558,10 +588,10 @@ fn a_new_leader_does_not_repeat_an_end_that_another_group_still_holds() {
     bench.put(&[("alertname", "X")], false);
     bench.after(0);
     bench.put(&[("alertname", "X")], true);
-    assert_eq!(bench.after(1), told("a", 0, 1));
+    assert_eq!(bench.after(1), notified("a", 0, 1));
     bench.put(&[("alertname", "Y")], false);
-    assert_eq!(bench.after(1), told("a", 1, 0));
+    assert_eq!(bench.after(1), notified("a", 1, 0));
     bench.fail_over();
     assert_eq!(bench.after(1), []);
-    assert_eq!(bench.after(300), told("b", 1, 1));
+    assert_eq!(bench.after(300), notified("b", 1, 1));
 }

@@ -29,7 +29,7 @@ pub struct Test {
     pub(super) start_ms: i64,
     pub(super) external_labels: BTreeMap<String, String>,
     pub(super) external_url: String,
-    /// Each with its values.
+    /// Pairs of a series and its values.
     pub(super) input_series: Vec<(String, String)>,
     pub(super) alerts: Vec<AlertCase>,
     pub(super) expressions: Vec<ExprCase>,
@@ -58,7 +58,7 @@ pub(super) struct ExpectedSample {
 }
 
 impl TestFile {
-    /// Reads a file. The errors are all that are in it.
+    /// Parses a file, and reports all of its errors.
     pub fn read(text: &str) -> Result<TestFile, Vec<Diagnostic>> {
         Diagnostics::gather(text, |root, diagnostics| {
             let mut fields = Fields::of(root, diagnostics);
@@ -177,26 +177,37 @@ fn read_expr_case(node: &Node, diagnostics: &Diagnostics) -> ExprCase {
 }
 
 /// A number as YAML writes it.
-fn read_number(text: &str) -> Result<f64, String> {
+fn read_number(text: &str) -> Result<f64, ValueError> {
     let unsigned = text.trim_start_matches(['+', '-']);
     let number = match unsigned.to_ascii_lowercase().as_str() {
         ".inf" | "inf" => Some(f64::INFINITY),
         ".nan" | "nan" => Some(f64::NAN),
         _ => unsigned.replace('_', "").parse().ok(),
     };
-    let number: f64 = number.ok_or_else(|| format!("expected a number, found {text:?}"))?;
+    let number: f64 = number.ok_or_else(|| ValueError::Number(text.to_owned()))?;
     Ok(if text.starts_with('-') { -number } else { number })
 }
 
 /// Seconds since 1970, or a date.
-fn read_timestamp(text: &str) -> Result<i64, String> {
+fn read_timestamp(text: &str) -> Result<i64, ValueError> {
     if let Ok(seconds) = text.parse::<f64>() {
         let moment = Timestamp::from_millisecond((seconds * 1_000.0) as i64)
             .ok()
             .filter(|_| !seconds.is_nan());
-        let moment = moment.ok_or("expected seconds since 1970 that end before the year 10000")?;
+        let moment = moment.ok_or(ValueError::Seconds)?;
         return Ok(moment.as_millisecond());
     }
-    let moment: Timestamp = text.parse().map_err(|error: jiff::Error| error.to_string())?;
+    let moment: Timestamp = text.parse().map_err(ValueError::Date)?;
     Ok(moment.as_millisecond())
+}
+
+/// Why a number or a timestamp can't be parsed.
+#[derive(Debug, thiserror::Error)]
+enum ValueError {
+    #[error("expected a number, found {0:?}")]
+    Number(String),
+    #[error("expected seconds since 1970 that end before the year 10000")]
+    Seconds,
+    #[error(transparent)]
+    Date(jiff::Error),
 }

@@ -2,13 +2,34 @@
 
 use std::collections::BTreeMap;
 
+use quorate_query::ParseError;
 use quorate_query::parse::series::{DescribedValue, parse_series};
-use quorate_series::{Labels, SampleColumns};
+use quorate_series::{LabelError, Labels, SampleColumns};
 
 use super::file::Test;
 
 /// Most values of all series of a test, up to its last `eval_time`. Each takes about a hundred bytes.
 const MAX_VALUES: usize = 20_000_000;
+
+/// Why an entry of `input_series` can't be expanded.
+#[derive(Debug, thiserror::Error)]
+#[error("series {series}: {source}")]
+pub(super) struct InputError {
+    series: String,
+    source: SeriesError,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum SeriesError {
+    #[error(transparent)]
+    Name(ParseError),
+    #[error(transparent)]
+    Labels(LabelError),
+    #[error("{item}: {}", error.message())]
+    Values { item: String, error: ParseError },
+    #[error("the test has more than {MAX_VALUES} values up to its last eval_time; use a longer interval")]
+    TooManyValues,
+}
 
 type Values = Vec<Option<DescribedValue>>;
 
@@ -23,21 +44,25 @@ pub(super) struct Input {
 
 impl Input {
     /// Expands the values of the first `until_ms` of the test: nothing can see later ones.
-    pub(super) fn of(test: &Test, until_ms: i64) -> Result<Input, String> {
+    pub(super) fn of(test: &Test, until_ms: i64) -> Result<Input, InputError> {
         let wanted = usize::try_from(until_ms / test.interval_ms + 1).unwrap_or(usize::MAX);
         let mut series = BTreeMap::new();
         let mut room = MAX_VALUES;
         for (name, written) in &test.input_series {
-            let wrong = |what: String| format!("series {name}: {what}");
-            let described = parse_series(name).map_err(|error| wrong(error.to_string()))?;
-            let labels = Labels::from_pairs(described.labels).map_err(|error| wrong(error.to_string()))?;
+            let wrong = |source| InputError {
+                series: name.clone(),
+                source,
+            };
+            let described = parse_series(name).map_err(|error| wrong(SeriesError::Name(error)))?;
+            let labels =
+                Labels::from_pairs(described.labels).map_err(|error| wrong(SeriesError::Labels(error)))?;
             let mut values = described.values;
             for item in items(written) {
                 let missing = wanted.saturating_sub(values.len());
                 expand(item, missing, room.saturating_sub(values.len()), &mut values).map_err(wrong)?;
             }
             room = room.saturating_sub(values.len());
-            // Of a series that is given twice the last one counts, as in promtool.
+            // If a series is given twice, the last one wins, as in promtool.
             series.insert(labels, values);
         }
         Ok(Input {
@@ -86,10 +111,13 @@ fn items(written: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Adds at most `wanted` values of an item such as `1+2x300`, and fails if that is more than `room`.
-fn expand(item: &str, wanted: usize, room: usize, values: &mut Values) -> Result<(), String> {
+fn expand(item: &str, wanted: usize, room: usize, values: &mut Values) -> Result<(), SeriesError> {
     let read = |item: &str| match parse_series(&format!("series {item}")) {
         Ok(described) => Ok(described.values),
-        Err(error) => Err(format!("{item}: {}", error.message())),
+        Err(error) => Err(SeriesError::Values {
+            item: item.to_owned(),
+            error,
+        }),
     };
     let repeated = item
         .rsplit_once('x')
@@ -100,9 +128,7 @@ fn expand(item: &str, wanted: usize, room: usize, values: &mut Values) -> Result
     };
     let count = times.saturating_add(usize::from(body != "_")).min(wanted);
     if count > room {
-        return Err(format!(
-            "the test has more than {MAX_VALUES} values up to its last eval_time; use a longer interval"
-        ));
+        return Err(SeriesError::TooManyValues);
     }
     let first = read(&format!("{body}x1"))?.into_iter().next().flatten();
     match first {

@@ -1,4 +1,4 @@
-//! Tests that people write for their rules, as `promtool test rules` runs them.
+//! Unit tests of rules, as `promtool test rules` runs them.
 
 mod file;
 mod input;
@@ -10,7 +10,7 @@ use quorate_query::Features;
 use crate::rules::RuleGroup;
 
 impl TestFile {
-    /// Runs all tests over these rules. Each failure is a text for people; none means that all is as expected.
+    /// Runs all tests over these rules, and returns a message for each failure.
     pub fn run(&self, groups: &[RuleGroup], features: Features) -> Vec<String> {
         let tests = self.tests.iter();
         tests

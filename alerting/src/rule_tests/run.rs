@@ -6,13 +6,15 @@ use std::fmt::Write as _;
 use quorate_query::parse::series::{DescribedValue, parse_series};
 use quorate_query::parse::{format_duration, format_number};
 use quorate_query::promqltest::{Memory, TestStorage as _};
-use quorate_query::value::{EvalOptions, Value, VectorSample};
-use quorate_query::{Features, eval_instant, parse_with};
-use quorate_series::{Labels, SampleColumns};
+use quorate_query::value::{EvalError, EvalOptions, Value, VectorSample};
+use quorate_query::{Features, ParseError, eval_instant, parse_with};
+use quorate_series::{LabelError, Labels, SampleColumns};
 
 use super::file::{AlertCase, ExprCase, Test, TestFile};
 use super::input::Input;
-use crate::rules::{ActiveAlert, AlertState, Compiled, GroupContext, RuleGroup, RuleKind, RuleResult, STALE};
+use crate::rules::{
+    ActiveAlert, AlertState, Compiled, GroupContext, RuleError, RuleGroup, RuleKind, RuleResult, STALE,
+};
 
 /// Relative difference that `fuzzy_compare` allows, as promtool's.
 const FUZZY: f64 = 1e-15;
@@ -20,7 +22,24 @@ const FUZZY: f64 = 1e-15;
 /// How often one test may evaluate its rules.
 const MAX_TICKS: i64 = 10_000_000;
 
-/// A rule and what it made last.
+/// Why a rule or an expression of a test has no result to compare.
+#[derive(Debug, thiserror::Error)]
+enum TestError {
+    #[error(transparent)]
+    Parse(#[from] ParseError),
+    #[error(transparent)]
+    Eval(#[from] EvalError),
+    #[error(transparent)]
+    Rule(#[from] RuleError),
+    #[error("labels {series:?}: {source}")]
+    ExpectedSeries { series: String, source: ParseError },
+    #[error("labels {series:?}: {source}")]
+    ExpectedLabels { series: String, source: LabelError },
+    #[error("expected a histogram, found {0:?}")]
+    ExpectedHistogram(String),
+}
+
+/// A rule, with the results of its last evaluation.
 struct Running<'a> {
     name: &'a str,
     expr: &'a str,
@@ -30,7 +49,7 @@ struct Running<'a> {
     written: BTreeSet<Labels>,
 }
 
-struct Bench<'a> {
+struct Harness<'a> {
     test: &'a Test,
     file: &'a TestFile,
     features: Features,
@@ -38,7 +57,7 @@ struct Bench<'a> {
     input: Input,
 }
 
-/// Runs a test over the rules of all files. The answer has a text for each thing that isn't as expected.
+/// Runs a test over the rules of all files, and returns a message for each failed expectation.
 pub(super) fn run(test: &Test, file: &TestFile, groups: &[RuleGroup], features: Features) -> Vec<String> {
     let alert_times = test.alerts.iter().map(|case| case.eval_time_ms);
     let expr_times = test.expressions.iter().map(|case| case.eval_time_ms);
@@ -50,9 +69,9 @@ pub(super) fn run(test: &Test, file: &TestFile, groups: &[RuleGroup], features: 
     }
     let input = match Input::of(test, last_ms) {
         Ok(input) => input,
-        Err(error) => return vec![error],
+        Err(error) => return vec![error.to_string()],
     };
-    let mut bench = Bench {
+    let mut harness = Harness {
         test,
         file,
         features,
@@ -60,7 +79,7 @@ pub(super) fn run(test: &Test, file: &TestFile, groups: &[RuleGroup], features: 
         input,
     };
     let mut groups: Vec<&RuleGroup> = groups.iter().collect();
-    // Those that aren't named come first, as in promtool.
+    // Groups that `group_eval_order` doesn't name come first, as in promtool.
     groups.sort_by_key(|group| {
         let order = file.group_eval_order.iter();
         order.clone().position(|name| *name == group.name).unwrap_or(0)
@@ -78,10 +97,10 @@ pub(super) fn run(test: &Test, file: &TestFile, groups: &[RuleGroup], features: 
             })
         })
         .collect();
-    bench.run(&mut rules, last_ms)
+    harness.run(&mut rules, last_ms)
 }
 
-impl Bench<'_> {
+impl Harness<'_> {
     fn run(&mut self, rules: &mut [Running<'_>], last_ms: i64) -> Vec<String> {
         let start_ms = self.test.start_ms;
         let interval_ms = self.file.evaluation_interval_ms;
@@ -105,7 +124,7 @@ impl Bench<'_> {
         failures
     }
 
-    /// Loads what is due and evaluates all rules. Answers what went wrong.
+    /// Loads the samples that are due, evaluates all rules, and returns their errors.
     fn tick(&mut self, time_ms: i64, rules: &mut [Running<'_>]) -> Vec<String> {
         let due = self.input.take_until(time_ms);
         self.append(&due);
@@ -124,17 +143,16 @@ impl Bench<'_> {
         let _ = self.memory.append(samples);
     }
 
-    fn evaluate(&mut self, time_ms: i64, rule: &mut Running<'_>) -> Result<(), String> {
+    fn evaluate(&mut self, time_ms: i64, rule: &mut Running<'_>) -> Result<(), TestError> {
         let result = self.query(rule.expr, time_ms)?;
-        let ask = |expr: &str| self.query(expr, time_ms).and_then(to_vector);
+        let query = |expr: &str| Ok(to_vector(self.query(expr, time_ms)?)?);
         let context = GroupContext {
             external_labels: Some(&self.test.external_labels),
             external_url: &self.test.external_url,
         };
         let evaluated = rule
             .compiled
-            .evaluate(time_ms, result, &rule.alerts, &ask, context)
-            .map_err(|error| error.to_string())?;
+            .evaluate(time_ms, result, &rule.alerts, &query, context)?;
         let written: BTreeSet<Labels> = evaluated
             .samples
             .iter()
@@ -162,16 +180,13 @@ impl Bench<'_> {
         Ok(())
     }
 
-    fn query(&self, expr: &str, time_ms: i64) -> Result<Value, String> {
-        let parsed = parse_with(expr, self.features).map_err(|error| error.to_string())?;
+    fn query(&self, expr: &str, time_ms: i64) -> Result<Value, TestError> {
+        let parsed = parse_with(expr, self.features)?;
         let options = EvalOptions {
             default_subquery_step_ms: self.file.evaluation_interval_ms,
             ..EvalOptions::default()
         };
-        let evaluated = eval_instant(&parsed, &self.memory, time_ms, &options);
-        evaluated
-            .map(|evaluated| evaluated.value)
-            .map_err(|error| error.to_string())
+        Ok(eval_instant(&parsed, &self.memory, time_ms, &options)?.value)
     }
 
     fn check_alerts(&self, case: &AlertCase, rules: &[Running<'_>]) -> Option<String> {
@@ -248,8 +263,8 @@ impl Bench<'_> {
         }
     }
 
-    /// What was expected and what came, if they differ.
-    fn compare_expr(&self, case: &ExprCase) -> Result<Option<(String, String)>, String> {
+    /// Returns the expected and the actual samples if they differ.
+    fn compare_expr(&self, case: &ExprCase) -> Result<Option<(String, String)>, TestError> {
         let mut expected = Vec::new();
         for sample in &case.expected {
             expected.push(expected_sample(&sample.labels, sample.value, &sample.histogram)?);
@@ -280,7 +295,7 @@ impl Bench<'_> {
     }
 }
 
-fn to_vector(value: Value) -> Result<Vec<VectorSample>, String> {
+fn to_vector(value: Value) -> Result<Vec<VectorSample>, TestError> {
     match value {
         Value::Vector(samples) => Ok(samples),
         Value::Scalar { timestamp_ms, value } => Ok(vec![VectorSample {
@@ -289,22 +304,30 @@ fn to_vector(value: Value) -> Result<Vec<VectorSample>, String> {
             value,
             histogram: None,
         }]),
-        Value::Matrix(_) | Value::String { .. } => Err("rule result is not a vector or scalar".to_owned()),
+        Value::Matrix(_) | Value::String { .. } => Err(RuleError::NoVector.into()),
     }
 }
 
-fn expected_sample(series: &str, value: f64, histogram: &str) -> Result<VectorSample, String> {
-    let read = |text: &str| parse_series(text).map_err(|error| format!("labels {series:?}: {error}"));
+fn expected_sample(series: &str, value: f64, histogram: &str) -> Result<VectorSample, TestError> {
+    let read = |text: &str| {
+        parse_series(text).map_err(|source| TestError::ExpectedSeries {
+            series: series.to_owned(),
+            source,
+        })
+    };
     let described = match series {
         "" => Vec::new(),
         _ => read(series)?.labels,
     };
-    let labels = Labels::from_pairs(described).map_err(|error| format!("labels {series:?}: {error}"))?;
+    let labels = Labels::from_pairs(described).map_err(|source| TestError::ExpectedLabels {
+        series: series.to_owned(),
+        source,
+    })?;
     let histogram = match histogram {
         "" => None,
         text => match read(&format!("histogram {text}"))?.values.pop() {
             Some(Some(DescribedValue::Histogram { histogram, .. })) => Some(histogram),
-            _ => return Err(format!("expected a histogram, found {text:?}")),
+            _ => return Err(TestError::ExpectedHistogram(text.to_owned())),
         },
     };
     Ok(VectorSample {

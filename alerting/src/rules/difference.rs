@@ -1,12 +1,12 @@
-//! How two versions of a rule group differ, for people.
+//! A diff of two versions of a rule group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::file::{Rule, RuleGroup, RuleKind};
 use super::write::{as_block, group_lines, rule_lines};
 
-/// The lines of YAML that go, behind `-`, and those that come, behind `+`. A changed rule is shown whole, and an
-/// unchanged one not at all.
+/// A diff in YAML, with `-` before removed lines and `+` before added ones. A changed rule is shown whole, and an
+/// unchanged one is left out.
 pub fn difference(old: Option<&RuleGroup>, new: Option<&RuleGroup>) -> String {
     let mut out = String::new();
     let rule_lines = |rule: &Rule| rule_lines(rule, as_block);

@@ -26,7 +26,7 @@ pub struct RuleDocument {
     pub groups: Vec<RuleGroup>,
 }
 
-/// Reads a file of Prometheus, Thanos or mimirtool, or `PrometheusRule` manifests. The errors are all that are in it.
+/// Parses a rule file of Prometheus, Thanos or mimirtool, or `PrometheusRule` manifests, and reports all of its errors.
 pub fn read_rule_file(text: &str, reading: Reading) -> Result<RuleFile, Vec<Diagnostic>> {
     gather(text, |roots, diagnostics| {
         let mut reader = Reader::lenient(diagnostics, reading);
@@ -211,7 +211,7 @@ mod tests {
         assert_eq!(file.documents[0].groups[0].query_offset_ms, Some(60_000));
         let lines: Vec<u64> = file.warnings.iter().map(|warning| warning.line).collect();
         assert_eq!((lines, file.is_plain), (vec![5, 6], false));
-        // Whoever can't show a warning refuses them.
+        // A caller that can't show warnings refuses these keys.
         assert_eq!(read_rules(text, READING).unwrap_err().len(), 3);
     }
 

@@ -1,15 +1,15 @@
-//! What a rule makes of the result of its expression.
+//! Turns the result of a rule's expression into samples and alerts.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use quorate_go_template::{Bounds, MapKind, Template, Templates, Value};
 use quorate_query::value::{Value as QueryValue, VectorSample};
 use quorate_series::{Histogram, Labels, LabelsBuilder, STALE_NAN_BITS};
 use serde::{Deserialize, Serialize};
 
 use super::file::{Rule, RuleGroup, RuleKind, VARIABLES, template};
-use super::functions::{Ask, RuleFunctions, value_of};
-use crate::template::{Bounds, MapKind, Template, Templates, Value};
+use super::functions::{QueryFn, RuleFunctions, value_of};
 use crate::{Annotations, alert_bytes};
 
 /// The value that ends a series.
@@ -21,7 +21,7 @@ const TEMPLATE_ERROR: &str = "<error expanding template: ";
 /// The fields that templates of rules see.
 const DATA: &[&str] = &["Labels", "ExternalLabels", "ExternalURL", "Value"];
 
-/// Whether an alert has told anybody.
+/// The state of an active alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AlertState {
     /// Its expression holds, but not long enough yet.
@@ -43,10 +43,10 @@ impl AlertState {
 /// An alert that is pending or fires.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ActiveAlert {
-    /// What it is known by.
+    /// The labels, which identify the alert.
     #[serde(with = "crate::labels_bytes")]
     pub labels: Labels,
-    /// Texts for people.
+    /// The expanded annotations.
     pub annotations: Annotations,
     /// The value that the expression had last.
     pub value: f64,
@@ -56,12 +56,12 @@ pub struct ActiveAlert {
     pub active_at_ms: i64,
     /// When it fired; 0: not yet.
     pub fired_at_ms: i64,
-    /// Since when it only goes on because of `keep_firing_for`; 0: it doesn't.
+    /// Since when it fires only because of `keep_firing_for`, or 0.
     pub keep_firing_since_ms: i64,
 }
 
 impl ActiveAlert {
-    /// What it counts for in `alerting.max_alerts_bytes`.
+    /// Its size for `alerting.max_alerts_bytes`.
     pub fn bytes(&self) -> usize {
         alert_bytes(&self.labels, &self.annotations)
     }
@@ -74,12 +74,12 @@ impl ActiveAlert {
     }
 }
 
-/// How much an evaluation has made so far.
+/// The size of the alerts that an evaluation has produced so far.
 #[derive(Clone, Copy, Debug)]
 pub struct AlertsSize {
     /// How many alerts the rule will have at least.
     pub alerts: usize,
-    /// How many of them are made.
+    /// How many of them have been produced.
     pub made: usize,
     /// The sum of their [`ActiveAlert::bytes`].
     pub bytes: usize,
@@ -88,12 +88,12 @@ pub struct AlertsSize {
 /// Says whether an evaluation may go on.
 pub type Admit<'a> = &'a mut dyn FnMut(AlertsSize) -> Result<(), RuleError>;
 
-/// What templates know of the cluster.
+/// The values behind `$externalLabels` and `$externalURL`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct GroupContext<'a> {
-    /// Labels that tell this cluster from others.
+    /// The external labels, which distinguish this cluster from others.
     pub external_labels: Option<&'a BTreeMap<String, String>>,
-    /// Where people reach it.
+    /// The external URL of the cluster.
     pub external_url: &'a str,
 }
 
@@ -102,16 +102,16 @@ pub struct GroupContext<'a> {
 pub struct RuleResult {
     /// Its series.
     pub labels: Labels,
-    /// The value; of a histogram its sum.
+    /// The value, or the sum of a histogram.
     pub value: f64,
     /// The value, if it is a histogram.
     pub histogram: Option<Arc<Histogram>>,
 }
 
-/// What one evaluation of a rule makes.
+/// The result of one evaluation of a rule.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Evaluation {
-    /// What is written at the time of the evaluation.
+    /// The samples to write at the time of the evaluation.
     pub samples: Vec<RuleResult>,
     /// The alerts that are pending or fire now.
     pub alerts: Vec<ActiveAlert>,
@@ -125,17 +125,17 @@ pub struct Compiled {
     for_ms: i64,
     keep_firing_for_ms: i64,
     limit: u64,
-    asks: bool,
+    has_queries: bool,
     labels: Vec<(String, Text)>,
     annotations: Vec<(String, Text)>,
 }
 
-/// A text that may have to be filled in.
+/// A label or an annotation, which may be a template.
 #[derive(Clone, Debug)]
 enum Text {
     Plain(String),
     Template(Template),
-    /// What stands for a template that can't be read.
+    /// The error message that replaces a template that can't be parsed.
     Broken(String),
 }
 
@@ -166,7 +166,7 @@ impl Compiled {
             let texts = texts.iter().map(|(name, value)| (name.clone(), text(value)));
             texts.collect::<Vec<_>>()
         };
-        let asks = |text: &String| {
+        let has_queries = |text: &String| {
             let mut actions = text.split("{{").skip(1);
             actions.any(|action| {
                 action
@@ -176,7 +176,7 @@ impl Compiled {
             })
         };
         Compiled {
-            asks: labels.values().chain(rule.annotations.values()).any(asks),
+            has_queries: labels.values().chain(rule.annotations.values()).any(has_queries),
             kind: rule.kind,
             name: rule.name.clone(),
             for_ms: rule.for_ms,
@@ -187,9 +187,9 @@ impl Compiled {
         }
     }
 
-    /// Whether its texts may ask further queries.
-    pub fn asks(&self) -> bool {
-        self.asks
+    /// Whether its templates may call `query`.
+    pub fn has_queries(&self) -> bool {
+        self.has_queries
     }
 
     /// Turns the result of the expression at `time_ms` into samples and alerts. `before` are the alerts of the last
@@ -199,10 +199,10 @@ impl Compiled {
         time_ms: i64,
         result: QueryValue,
         before: &[ActiveAlert],
-        ask: Ask<'_>,
+        query: QueryFn<'_>,
         context: GroupContext<'_>,
     ) -> Result<Evaluation, RuleError> {
-        self.evaluate_within(time_ms, result, before, ask, context, &mut |_| Ok(()))
+        self.evaluate_within(time_ms, result, before, query, context, &mut |_| Ok(()))
     }
 
     /// As [`Compiled::evaluate`]. `admit` is asked before the first alert is made and after each, and can end the
@@ -212,14 +212,14 @@ impl Compiled {
         time_ms: i64,
         result: QueryValue,
         before: &[ActiveAlert],
-        ask: Ask<'_>,
+        query: QueryFn<'_>,
         context: GroupContext<'_>,
         admit: Admit<'_>,
     ) -> Result<Evaluation, RuleError> {
         let result = vector(time_ms, result)?;
         match self.kind {
             RuleKind::Recording => self.record(result),
-            RuleKind::Alerting => self.alert(time_ms, result, before, ask, context, admit),
+            RuleKind::Alerting => self.alert(time_ms, result, before, query, context, admit),
         }
     }
 
@@ -264,7 +264,7 @@ impl Compiled {
         time_ms: i64,
         result: Vec<VectorSample>,
         before: &[ActiveAlert],
-        ask: Ask<'_>,
+        query: QueryFn<'_>,
         context: GroupContext<'_>,
         admit: Admit<'_>,
     ) -> Result<Evaluation, RuleError> {
@@ -276,13 +276,14 @@ impl Compiled {
         };
         admit(size)?;
         let mut holding: BTreeMap<Labels, (f64, Annotations)> = BTreeMap::new();
-        // What is as before is shared with it at once, so that a large rule doesn't need twice its memory.
+        // Unchanged annotations are shared with the previous alerts at once, so that a large rule doesn't need twice
+        // its memory.
         let known: HashMap<&Labels, &Annotations> = before
             .iter()
             .map(|alert| (&alert.labels, &alert.annotations))
             .collect();
         for sample in result {
-            let (labels, annotations) = self.fill_in(time_ms, &sample, ask, context);
+            let (labels, annotations) = self.expand(time_ms, &sample, query, context);
             size.made += 1;
             size.bytes += alert_bytes(&labels, &annotations);
             admit(size)?;
@@ -337,7 +338,7 @@ impl Compiled {
         })
     }
 
-    /// An alert whose expression holds no more, if it fires on for a while.
+    /// The alert that `keep_firing_for` keeps after its expression has stopped holding, if any.
     fn kept(&self, time_ms: i64, alert: &ActiveAlert) -> Option<ActiveAlert> {
         if alert.state != AlertState::Firing || self.keep_firing_for_ms == 0 {
             return None;
@@ -352,16 +353,16 @@ impl Compiled {
         })
     }
 
-    /// Labels and annotations of the alert that a sample makes.
-    fn fill_in(
+    /// Expands the labels and annotations of the alert for one sample.
+    fn expand(
         &self,
         time_ms: i64,
         sample: &VectorSample,
-        ask: Ask<'_>,
+        query: QueryFn<'_>,
         context: GroupContext<'_>,
     ) -> (Labels, Annotations) {
         let functions = RuleFunctions {
-            ask,
+            query,
             time_ms,
             external_url: context.external_url,
         };
@@ -397,7 +398,7 @@ impl Compiled {
     }
 }
 
-/// Why a rule made nothing.
+/// Why the evaluation of a rule failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RuleError {
     /// The expression gives no samples.
@@ -413,7 +414,7 @@ pub enum RuleError {
         limit: u64,
         /// How many there are.
         found: usize,
-        /// Of what.
+        /// What is counted: series or alerts.
         what: &'static str,
     },
     /// The rule has more alerts than any may have.

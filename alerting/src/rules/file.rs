@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_go_template::Template;
 use quorate_query::parse::parse_duration;
 use quorate_query::{Features, parse_with};
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
 use serde::{Deserialize, Serialize};
 
 use super::functions::RuleFunctions;
-use crate::template::Template;
 
 /// Variables that templates of rules may use.
 pub(super) const VARIABLES: [&str; 4] = ["$labels", "$externalLabels", "$externalURL", "$value"];
@@ -35,9 +35,9 @@ const KEYS_OF_OTHER_RULERS: [(&str, &str); 4] = [
 pub struct RuleGroup {
     /// Its name.
     pub name: String,
-    /// How often it is evaluated, milliseconds; 0: as often as others.
+    /// The evaluation interval in milliseconds, or 0 for the default.
     pub interval_ms: i64,
-    /// How far queries look back in time, milliseconds; absent: as those of others.
+    /// The query offset in milliseconds, or `None` for the default.
     pub query_offset_ms: Option<i64>,
     /// The most series or alerts of one rule; 0 is no limit.
     pub limit: u64,
@@ -50,7 +50,7 @@ pub struct RuleGroup {
 /// A rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rule {
-    /// What it makes.
+    /// Whether it records series or raises alerts.
     pub kind: RuleKind,
     /// The metric that it records, or the alert.
     pub name: String,
@@ -58,21 +58,21 @@ pub struct Rule {
     pub expr: String,
     /// How long the expression has to hold before the alert fires, milliseconds.
     pub for_ms: i64,
-    /// How long the alert goes on when the expression holds no more, milliseconds.
+    /// How long the alert keeps firing after the expression has stopped holding, in milliseconds.
     pub keep_firing_for_ms: i64,
-    /// Labels of what it makes. Those of alerts are templates.
+    /// The labels to add. Those of an alerting rule are templates.
     pub labels: BTreeMap<String, String>,
-    /// Texts of the alert: templates.
+    /// The annotations, which are templates.
     pub annotations: BTreeMap<String, String>,
 }
 
-/// What a rule makes.
+/// The kinds of rules.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RuleKind {
-    /// Series.
+    /// A recording rule.
     #[default]
     Recording,
-    /// Alerts.
+    /// An alerting rule.
     Alerting,
 }
 
@@ -81,11 +81,11 @@ pub enum RuleKind {
 pub struct Reading {
     /// Which experimental parts of PromQL are known.
     pub features: Features,
-    /// Unknown keys are not errors.
+    /// Whether unknown keys are accepted.
     pub ignores_unknown_keys: bool,
 }
 
-/// Reads a rule file of Prometheus. The errors are all that are in it.
+/// Parses a Prometheus rule file, and reports all of its errors.
 pub fn read_rules(text: &str, reading: Reading) -> Result<Vec<RuleGroup>, Vec<Diagnostic>> {
     gather(text, |roots, diagnostics| {
         if let Some(second) = roots.get(1) {
@@ -109,7 +109,7 @@ pub fn read_rule_group(text: &str, reading: Reading) -> Result<RuleGroup, Vec<Di
     })
 }
 
-/// Has the documents of a rule file read. Fails with all errors, in order of their places.
+/// Parses a rule file and passes its documents to `read`. Fails with all diagnostics, sorted by position.
 pub(super) fn gather<T>(
     text: &str,
     read: impl FnOnce(&[Node], &Diagnostics) -> T,
@@ -121,7 +121,7 @@ pub(super) fn gather<T>(
             what: error.message,
         }]
     })?;
-    // The documents are parsed already, so only the collecting of errors is wanted here.
+    // The documents are parsed already, so this only collects the diagnostics.
     Diagnostics::gather("", |_, diagnostics| read(&roots, diagnostics))
 }
 
@@ -129,7 +129,7 @@ pub(super) fn gather<T>(
 pub(super) struct Reader<'a> {
     pub(super) diagnostics: &'a Diagnostics,
     reading: Reading,
-    /// `None` where nobody would see a warning: keys that have no effect are errors then.
+    /// `None` if the caller can't show warnings. Keys without effect are errors then.
     warnings: Option<Vec<Diagnostic>>,
 }
 
@@ -267,7 +267,7 @@ fn read_rule(node: &Node, number: usize, reader: &Reader<'_>) -> Rule {
     rule
 }
 
-/// What is wrong with the parts of a rule together.
+/// Checks the fields of a rule against each other.
 fn errors_of(rule: &Rule) -> Vec<String> {
     let mut wrong = Vec::new();
     if rule.kind == RuleKind::Recording && !rule.name.is_empty() {
@@ -306,7 +306,7 @@ fn errors_of(rule: &Rule) -> Vec<String> {
 }
 
 /// Reads a label or an annotation of an alert.
-pub(super) fn template(alert: &str, text: &str) -> Result<Template, crate::template::TemplateError> {
+pub(super) fn template(alert: &str, text: &str) -> Result<Template, quorate_go_template::TemplateError> {
     Template::parse(
         &format!("__alert_{alert}"),
         text,
@@ -319,7 +319,7 @@ fn is_label_name(name: &str) -> bool {
     !name.is_empty() && name != "__name__"
 }
 
-/// Rules that make the same: those of one name and the same labels, as `promtool` warns of them.
+/// Finds rules with the same name and the same labels, as `promtool` does.
 pub fn duplicates(groups: &[RuleGroup]) -> Vec<(&str, &BTreeMap<String, String>)> {
     let (mut seen, mut named) = (BTreeSet::new(), BTreeSet::new());
     let mut found = Vec::new();

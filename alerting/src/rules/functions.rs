@@ -1,17 +1,20 @@
 //! What templates in rules may call, besides Go's own functions.
 
 use jiff::Timestamp;
+use quorate_go_template::go::{format_significant, show_time, title};
+use quorate_go_template::{
+    Bounds, Budget, ExecError, Functions, List, ListKind, MapKind, Value, count_texts,
+};
 use quorate_query::parse::parse_duration;
 use quorate_query::value::VectorSample;
 
-use crate::go::{format_significant, show_time, title};
-use crate::template::{Bounds, Budget, Failure, Functions, List, ListKind, MapKind, Value, count_texts};
+use crate::function_error::FunctionError;
 use crate::text;
 
 /// The fields of a sample that `query` found.
 const SAMPLE: &[&str] = &["Labels", "Value"];
 
-/// What a query counts besides its result. Its own time is bounded by whoever answers it.
+/// The steps that a query costs besides its result. The [`QueryFn`] bounds its duration.
 const QUERY_STEPS: usize = 100;
 
 const NAMES: &[&str] = &[
@@ -46,24 +49,27 @@ const NAMES: &[&str] = &[
     "value",
 ];
 
-/// Evaluates an expression of a template.
-pub type Ask<'a> = &'a dyn Fn(&str) -> Result<Vec<VectorSample>, String>;
+/// Evaluates the PromQL of a template's `query`.
+pub type QueryFn<'a> = &'a dyn Fn(&str) -> Result<Vec<VectorSample>, QueryError>;
+
+/// Why a [`QueryFn`] failed. Its type depends on who runs the query; the template only shows it.
+pub type QueryError = Box<dyn std::error::Error + Send + Sync>;
 
 /// The functions for one evaluation.
 pub struct RuleFunctions<'a> {
-    /// Answers `query`.
-    pub ask: Ask<'a>,
+    /// Implements `query`.
+    pub query: QueryFn<'a>,
     /// When the rule is evaluated, Unix milliseconds.
     pub time_ms: i64,
-    /// Where people reach the cluster.
+    /// The external URL of the cluster.
     pub external_url: &'a str,
 }
 
 impl RuleFunctions<'_> {
-    /// For reading templates only.
+    /// Functions that serve only for parsing templates.
     pub fn for_reading() -> RuleFunctions<'static> {
         RuleFunctions {
-            ask: &|_| Ok(Vec::new()),
+            query: &|_| Ok(Vec::new()),
             time_ms: 0,
             external_url: "",
         }
@@ -75,12 +81,11 @@ impl Functions for RuleFunctions<'_> {
         NAMES.contains(&name)
     }
 
-    fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
-        let called = self.call_within(name, arguments, &mut Budget::new(Bounds::default()));
-        called.map_err(|failure| failure.to_string())
+    fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, ExecError> {
+        self.call_within(name, arguments, &mut Budget::new(Bounds::default()))
     }
 
-    fn call_within(&self, name: &str, arguments: &[Value], budget: &mut Budget) -> Result<Value, Failure> {
+    fn call_within(&self, name: &str, arguments: &[Value], budget: &mut Budget) -> Result<Value, ExecError> {
         count_texts(arguments, budget)?;
         match (name, arguments) {
             ("query", [Value::Text(query)]) => self.query(query, budget),
@@ -91,11 +96,11 @@ impl Functions for RuleFunctions<'_> {
 }
 
 impl RuleFunctions<'_> {
-    fn simple(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
+    fn simple(&self, name: &str, arguments: &[Value]) -> Result<Value, FunctionError> {
         if name == "args" {
             let named = (0..).map(|at| format!("arg{at}")).zip(arguments.iter().cloned());
             return Ok(Value::Map(
-                crate::template::Map {
+                quorate_go_template::Map {
                     kind: MapKind::Any,
                     entries: named.collect(),
                 }
@@ -111,7 +116,7 @@ impl RuleFunctions<'_> {
             ("pathPrefix", []) => Ok(Value::from(path_of(self.external_url))),
             ("first", [Value::List(list)]) => match list.items.first() {
                 Some(first) => Ok(first.clone()),
-                None => Err("first() called on vector with no elements".to_owned()),
+                None => Err(FunctionError::EmptyVector),
             },
             ("label", [Value::Text(name), sample]) => Ok(label_of(sample, name)),
             ("strvalue", [sample]) => Ok(label_of(sample, "__value__")),
@@ -120,20 +125,20 @@ impl RuleFunctions<'_> {
                 let (sign, size) = duration
                     .strip_prefix('-')
                     .map_or((1.0, &**duration), |size| (-1.0, size));
-                let millis = parse_duration(size).map_err(|error| error.to_string())?;
+                let millis = parse_duration(size)?;
                 Ok(Value::Float(sign * millis as f64 / 1_000.0))
             }
             (_, [one]) => match one.as_text().and_then(|text| text_function(name, text)) {
                 Some(value) => Ok(value),
                 None => number_function(name, text::to_float(one)?),
             },
-            _ => Err(format!("wrong arguments: got {}", arguments.len())),
+            _ => Err(FunctionError::ArgumentCount(arguments.len())),
         }
     }
 
-    fn query(&self, query: &str, budget: &mut Budget) -> Result<Value, Failure> {
+    fn query(&self, query: &str, budget: &mut Budget) -> Result<Value, ExecError> {
         budget.steps(QUERY_STEPS)?;
-        let samples = (self.ask)(query)?;
+        let samples = (self.query)(query).map_err(ExecError::Function)?;
         let labels = || samples.iter().flat_map(|sample| sample.labels.iter());
         let bytes = labels().map(|(name, value)| name.len() + value.len()).sum();
         budget.room_for_maps(2 * samples.len(), labels().count(), bytes)?;
@@ -145,7 +150,7 @@ impl RuleFunctions<'_> {
     }
 }
 
-fn sort_by_label(label: &str, samples: &List, budget: &mut Budget) -> Result<Value, Failure> {
+fn sort_by_label(label: &str, samples: &List, budget: &mut Budget) -> Result<Value, ExecError> {
     let count = samples.items.len();
     budget.work(count * label.len())?;
     budget.room_for_items(3 * count)?;
@@ -200,18 +205,15 @@ fn text_function(name: &str, one: &str) -> Option<Value> {
     }))
 }
 
-fn number_function(name: &str, number: f64) -> Result<Value, String> {
+fn number_function(name: &str, number: f64) -> Result<Value, FunctionError> {
     let moment = || {
         let nanoseconds = number * 1e9;
         if !(i64::MIN as f64..=i64::MAX as f64).contains(&nanoseconds) {
-            let number = format_significant(number, 4);
-            return Err(format!(
-                "{number} seconds since 1970 are no time between the years 1678 and 2262"
-            ));
+            return Err(FunctionError::TimestampOutOfRange(number));
         }
-        let moment =
-            Timestamp::from_millisecond(nanoseconds as i64 / 1_000_000).map_err(|error| error.to_string())?;
-        Ok::<_, String>(moment.to_zoned(jiff::tz::TimeZone::UTC))
+        let moment = Timestamp::from_millisecond(nanoseconds as i64 / 1_000_000)
+            .map_err(|_| FunctionError::TimestampOutOfRange(number))?;
+        Ok(moment.to_zoned(jiff::tz::TimeZone::UTC))
     };
     Ok(Value::from(match name {
         "humanize" => humanize(number),
@@ -221,7 +223,7 @@ fn number_function(name: &str, number: f64) -> Result<Value, String> {
         "humanizeTimestamp" => show_time(&moment()?),
         "toTime" => return Ok(Value::Time(moment()?.into())),
         "toDuration" => return Ok(Value::Duration((number * 1e9) as i64)),
-        _ => return Err("wrong arguments".to_owned()),
+        _ => return Err(FunctionError::Arguments),
     }))
 }
 

@@ -1,4 +1,4 @@
-//! Rules: reading them, and what their evaluation makes.
+//! Parsing and evaluation of rules.
 
 mod difference;
 mod documents;
@@ -15,7 +15,7 @@ pub use evaluate::{
     STALE, series_of_alerts,
 };
 pub use file::{MAX_RULE_BYTES, Reading, Rule, RuleGroup, RuleKind, duplicates, read_rule_group, read_rules};
-pub use functions::{Ask, RuleFunctions};
+pub use functions::{QueryError, QueryFn, RuleFunctions};
 pub use schedule::{next_tick, offset_ms};
 pub use write::{write_rule_group, write_rules};
 

@@ -4,7 +4,7 @@
 /// Ticks are moved by whole seconds: groups of the same second share their reads, writes and commits.
 const STEP_MS: u64 = 1_000;
 
-/// By how much the ticks of a group are moved. `name` should name it in the whole cluster.
+/// The offset of a group's evaluations within its interval. `name` should be unique in the cluster.
 pub fn offset_ms(name: &str, interval_ms: i64) -> i64 {
     // FNV-1a: specified, and the same in every version.
     let mut hash: u64 = 0xcbf2_9ce4_8422_2325;

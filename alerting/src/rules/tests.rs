@@ -12,16 +12,16 @@ fn all_errors_of_a_file_are_reported_at_once() {
     let text = "groups:\n- name: a\n  rules:\n  - alert: A\n    expr: up ==\n    labels: {x: '{{ $lable }}'}\n  - record: b\n    \
                 expr: 1\n    for: 5m\n  intervall: 1m\n- name: a\n";
     let diagnostics = read_rules(text, READING).unwrap_err();
-    let told: Vec<String> = diagnostics.iter().map(ToString::to_string).collect();
-    assert_eq!(told.len(), 5, "{told:#?}");
-    for (told, part) in told.iter().zip([
+    let messages: Vec<String> = diagnostics.iter().map(ToString::to_string).collect();
+    assert_eq!(messages.len(), 5, "{messages:#?}");
+    for (messages, part) in messages.iter().zip([
         "undefined variable \"$lable\"",
         "could not parse expression",
         "invalid field 'for' in recording rule",
         "unknown key `intervall`",
         "\"a\" is repeated",
     ]) {
-        assert!(told.contains(part), "{told}");
+        assert!(messages.contains(part), "{messages}");
     }
 }
 

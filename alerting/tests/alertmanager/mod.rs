@@ -10,7 +10,7 @@ mod webhook;
 
 use std::collections::BTreeMap;
 
-use quorate_alerting::notify::{Context, Notifications, NotifyConfig, Remarks, fingerprint};
+use quorate_alerting::notify::{Context, DeliveryDetails, Notifications, NotifyConfig, fingerprint};
 use quorate_series::Labels;
 use scenario::{SECONDS, Scenario};
 use serde_json::Value;
@@ -23,12 +23,12 @@ fn the_same_people_are_told_the_same_at_the_same_second() {
     let seed = std::env::var("QUORATE_ALERTMANAGER_SEED")
         .ok()
         .map(|seed| seed.parse().unwrap());
-    let theirs = seed.map_or_else(|| include_str!("told.txt").to_owned(), real::told);
+    let theirs = seed.map_or_else(|| include_str!("told.txt").to_owned(), real::notified);
     if seed == Some(RECORDED_SEED) {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/alertmanager/told.txt");
         std::fs::write(file, &theirs).unwrap();
     }
-    let ours = told(seed.unwrap_or(RECORDED_SEED));
+    let ours = notified(seed.unwrap_or(RECORDED_SEED));
     let mut surplus: BTreeMap<&str, i32> = BTreeMap::new();
     for (text, sign) in [(&ours, 1), (&theirs, -1)] {
         text.lines()
@@ -47,11 +47,11 @@ fn the_same_people_are_told_the_same_at_the_same_second() {
     assert!(ours.lines().count() > 500);
 }
 
-fn told(seed: u64) -> String {
+fn notified(seed: u64) -> String {
     let config = NotifyConfig::read(CONFIG, &[]).unwrap();
     let begin_ms = 1_800_000_000_000;
     let scenario = Scenario::new(seed, begin_ms);
-    let (mut state, mut ids, mut told) = (Notifications::default(), 0.., String::new());
+    let (mut state, mut ids, mut notified) = (Notifications::default(), 0.., String::new());
     let mut new_id = || ids.next().unwrap().to_string();
     for silence in &scenario.silences {
         state.silences.put(new_id(), silence.clone(), begin_ms);
@@ -71,11 +71,11 @@ fn told(seed: u64) -> String {
             let place = state.intents.get(&id).unwrap().integration as usize;
             let notification = state.claim(&id, context).unwrap();
             let integration = &config.receivers[&notification.receiver][place];
-            told += &line(second, &webhook::body(&config, integration, &notification));
-            state.delivered(&id, 1, Remarks::default(), context);
+            notified += &line(second, &webhook::body(&config, integration, &notification));
+            state.delivered(&id, 1, DeliveryDetails::default(), context);
         }
     }
-    told
+    notified
 }
 
 /// A webhook's message in short: second, receiver, the alerts in order (`+` fires, `-` is over), and a hash of the rest

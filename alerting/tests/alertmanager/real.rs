@@ -14,7 +14,7 @@ use super::scenario::{SECONDS, Scenario};
 use super::{CONFIG, line};
 
 /// What it tells, sorted.
-pub(crate) fn told(seed: u64) -> String {
+pub(crate) fn notified(seed: u64) -> String {
     let listen = || TcpListener::bind("127.0.0.1:0").unwrap();
     let (folder, hook) = (tempfile::tempdir().unwrap(), listen());
     let address = listen().local_addr().unwrap();

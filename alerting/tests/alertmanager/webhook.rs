@@ -12,7 +12,7 @@ use serde_json::Value;
 
 pub(crate) fn body(config: &NotifyConfig, integration: &Integration, notification: &Notification) -> Value {
     let hook = Hook::default();
-    let sending = pin!(integration.send(config, notification, notification.decided_at_ms, &hook));
+    let sending = pin!(config.send(integration, notification, notification.decided_at_ms, &hook));
     assert!(sending.poll(&mut Context::from_waker(Waker::noop())).is_ready());
     serde_json::from_slice(hook.0.get().unwrap()).unwrap()
 }

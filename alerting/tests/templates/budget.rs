@@ -177,7 +177,7 @@ fn results_of_queries_are_counted() {
         histogram: None,
     };
     let functions = RuleFunctions {
-        ask: &|count| Ok(vec![sample.clone(); count.parse().unwrap()]),
+        query: &|count| Ok(vec![sample.clone(); count.parse().unwrap()]),
         ..RuleFunctions::for_reading()
     };
     let run = |source| {

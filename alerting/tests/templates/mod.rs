@@ -4,10 +4,11 @@ mod budget;
 #[path = "../../fuzz/src/checks.rs"]
 mod checks;
 mod go;
+mod language;
 mod seeds;
 
 use quorate_alerting::notify::NotifyFunctions;
-use quorate_alerting::template::{Bounds, ListKind, MapKind, Template, TemplateError, Templates, Value};
+use quorate_go_template::{Bounds, ListKind, MapKind, Template, TemplateError, Templates, Value};
 
 /// 2026-03-04 05:06:07.089 UTC, a Wednesday.
 const STARTS_AT_MS: i64 = 1_772_600_767_089;

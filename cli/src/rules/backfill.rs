@@ -81,7 +81,7 @@ async fn backfill(
     while let Some(piece) = pieces.next().await? {
         let mut series: HashMap<Labels, Vec<(i64, RuleResult)>> = HashMap::new();
         for (time_ms, result) in piece {
-            let ask = |_: &str| Err("a recording rule has no templates".to_owned());
+            let ask = |_: &str| Err("a recording rule has no templates".into());
             let samples =
                 match compiled.evaluate(time_ms, Value::Vector(result), &[], &ask, GroupContext::default()) {
                     Ok(evaluation) => evaluation.samples,

@@ -121,7 +121,7 @@ async fn replay(
     while let Some(piece) = pieces.next().await? {
         for (queried_ms, result) in piece {
             let tick_ms = queried_ms.saturating_add(offset_ms);
-            let ask = |expr: &str| ask(client, expr, tick_ms);
+            let ask = |expr: &str| Ok(ask(client, expr, tick_ms)?);
             let evaluated = compiled.evaluate(
                 tick_ms,
                 Value::Vector(result),

@@ -6,4 +6,4 @@ mod selectors;
 mod tests;
 
 pub use rule::Relabelling;
-pub use selectors::{Selectors, parse_series};
+pub use selectors::{Selectors, SeriesError, parse_series};

@@ -58,7 +58,7 @@ impl Relabelling {
         let diagnostics = fields.diagnostics();
         let rules = fields.list(key).iter().filter_map(|node| {
             Rule::read(Fields::of(node, diagnostics))
-                .map_err(|what| diagnostics.at(node, what))
+                .map_err(|error| diagnostics.at(node, error.to_string()))
                 .ok()
         });
         Relabelling(rules.collect())
@@ -69,14 +69,31 @@ impl Relabelling {
         self.0.is_empty()
     }
 
-    /// Changes the labels. `false`: what they name is dropped.
+    /// Applies the rules to the labels. Returns `false` if the series or target is dropped.
     pub fn apply(&self, labels: &mut LabelsBuilder) -> bool {
         self.0.iter().all(|rule| rule.apply(labels))
     }
 }
 
+/// Why a rule is invalid.
+#[derive(Debug, thiserror::Error)]
+enum RuleError {
+    #[error("`regex`: {0}")]
+    Regex(quorate_series::GoRegexError),
+    #[error("`action`: expected one of {}, found {:?}", ACTIONS.join(", "), .0)]
+    UnknownAction(String),
+    #[error("action hashmod needs a `modulus` above 0")]
+    NoModulus,
+    /// The rule lacks a key that its action needs, or has one that it doesn't take.
+    #[error("action {action} {requirement}")]
+    Keys {
+        action: String,
+        requirement: &'static str,
+    },
+}
+
 impl Rule {
-    fn read(mut fields: Fields<'_>) -> Result<Rule, String> {
+    fn read(mut fields: Fields<'_>) -> Result<Rule, RuleError> {
         let name = fields.text_or("action", "replace").to_ascii_lowercase();
         let condition = Selectors::read(&mut fields, "if");
         let mut sources = fields.strings("source_labels");
@@ -90,12 +107,8 @@ impl Rule {
         let modulus = fields.count("modulus");
         fields.finish();
 
-        let regex = GoRegex::new_anchored(&pattern).map_err(|error| format!("`regex`: {error}"))?;
-        let template = |text: &str| {
-            regex
-                .replacement(text)
-                .map_err(|error| format!("`regex`: {error}"))
-        };
+        let regex = GoRegex::new_anchored(&pattern).map_err(RuleError::Regex)?;
+        let template = |text: &str| regex.replacement(text).map_err(RuleError::Regex);
         let action = match name.as_str() {
             "replace" => Action::Replace {
                 name: template(&target)?,
@@ -104,28 +117,24 @@ impl Rule {
             "keep" | "drop" => Action::KeepIfMatch(name == "keep"),
             "keep_metrics" | "drop_metrics" => {
                 if !sources.is_empty() || (pattern == "(.*)" && condition.sets().is_empty()) {
-                    return Err(format!(
-                        "action {name} needs `regex` or `if`, and takes no `source_labels`"
-                    ));
+                    return Err(RuleError::Keys {
+                        action: name,
+                        requirement: "needs `regex` or `if`, and takes no `source_labels`",
+                    });
                 }
                 sources.push("__name__".into());
                 Action::KeepIfMatch(name == "keep_metrics")
             }
             "keepequal" | "dropequal" => Action::KeepIfEqual(name == "keepequal"),
             "labelkeep" | "labeldrop" => Action::KeepLabelsIfMatch(name == "labelkeep"),
-            "hashmod" => Action::HashMod(modulus.ok_or("action hashmod needs a `modulus` above 0")? as u64),
+            "hashmod" => Action::HashMod(modulus.ok_or(RuleError::NoModulus)? as u64),
             "labelmap" => Action::LabelMap(template(&replacement)?),
             "lowercase" => Action::Lowercase,
             "uppercase" => Action::Uppercase,
-            _ => {
-                return Err(format!(
-                    "`action`: expected one of {}, found {name:?}",
-                    ACTIONS.join(", ")
-                ));
-            }
+            _ => return Err(RuleError::UnknownAction(name)),
         };
         let has_more = separator != ";" || replacement != "$1" || modulus.is_some();
-        let wrong = match action {
+        let unmet = match action {
             Action::KeepLabelsIfMatch(_) if has_more || !sources.is_empty() || !target.is_empty() => {
                 Some("takes only `regex`")
             }
@@ -138,8 +147,11 @@ impl Rule {
             Action::Lowercase | Action::Uppercase if replacement != "$1" => Some("takes no `replacement`"),
             _ => None,
         };
-        match wrong {
-            Some(wrong) => Err(format!("action {name} {wrong}")),
+        match unmet {
+            Some(requirement) => Err(RuleError::Keys {
+                action: name,
+                requirement,
+            }),
             None => Ok(Rule {
                 condition,
                 sources,
@@ -153,7 +165,7 @@ impl Rule {
 
     fn apply(&self, labels: &mut LabelsBuilder) -> bool {
         if !self.condition.select(labels) {
-            // Who keeps what meets a condition wants nothing else.
+            // `keep` with a condition drops everything that doesn't meet the condition.
             return !matches!(self.action, Action::KeepIfMatch(true));
         }
         let values: Vec<&str> = self

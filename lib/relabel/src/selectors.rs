@@ -32,11 +32,25 @@ impl Selectors {
 }
 
 /// The labels of a series like `up{job="node"}`.
-pub fn parse_series(text: &str) -> Result<Labels, String> {
-    let matchers = parse_selector(text).map_err(|error| error.to_string())?;
+pub fn parse_series(text: &str) -> Result<Labels, SeriesError> {
+    let matchers = parse_selector(text)?;
     if let Some(matcher) = matchers.iter().find(|matcher| matcher.op() != MatchOp::Eq) {
-        return Err(format!("expected a label and its value, found {matcher}"));
+        return Err(SeriesError::NotEquality(matcher.to_string()));
     }
     Labels::from_pairs(matchers.iter().map(|matcher| (matcher.name(), matcher.value())))
-        .map_err(|error| error.to_string())
+        .map_err(SeriesError::Labels)
+}
+
+/// Why a text doesn't name a series.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum SeriesError {
+    /// It is not a selector.
+    #[error(transparent)]
+    Syntax(#[from] quorate_query::ParseError),
+    /// This matcher has another operator than `=`.
+    #[error("expected a label and its value, found {0}")]
+    NotEquality(String),
+    /// The labels are invalid.
+    #[error(transparent)]
+    Labels(quorate_series::LabelError),
 }

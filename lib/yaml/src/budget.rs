@@ -1,4 +1,4 @@
-//! How much a text may make the parser do, and the words for a text that asks for more.
+//! Limits on the parser's work, and the messages for a text that exceeds them.
 //!
 //! The parser's own defaults refuse good files: many comments in a row, one anchor that is used often, a long list.
 //! What does harm is a small text that aliases multiply, so the limits here grow with the size of the text.

@@ -1,11 +1,11 @@
 //! What is wrong with a text that can't be parsed.
 
-/// Why the text is no YAML document.
+/// Why a text is not a valid YAML document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SyntaxError {
-    /// From 1.
+    /// Counted from 1.
     pub line: u64,
-    /// From 1.
+    /// Counted from 1.
     pub column: u64,
     /// What is wrong, in one line that quotes nothing of the text.
     pub message: String,

@@ -12,7 +12,7 @@ const NO_YAML: &str = "this is no valid YAML";
 const INDENT: &str =
     "this line doesn't fit the lines above; indent it as far as the keys or dashes beside it";
 
-/// What is wrong with `text`. `otherwise` is said if it is good YAML that the reader has no use for.
+/// Explains a parser error. `otherwise` is the message for valid YAML of the wrong shape.
 pub(crate) fn explain(error: &Error, text: &str, otherwise: &str) -> SyntaxError {
     let mut explained = SyntaxError::of(error, String::new());
     if let Some(message) = budget::exceeded(error, text) {
@@ -31,7 +31,7 @@ pub(crate) fn explain(error: &Error, text: &str, otherwise: &str) -> SyntaxError
         other => of_value(other).unwrap_or(otherwise).to_owned(),
     };
     let number = usize::try_from(explained.line).unwrap_or(usize::MAX);
-    // The line of the error, behind the one above it.
+    // The line of the error, and the line above it.
     let near: Vec<&str> = text.lines().take(number).skip(number.saturating_sub(2)).collect();
     if near.last().is_some_and(|line| line.starts_with("```")) {
         "this line is Markdown, and no YAML; remove the lines with ```".clone_into(&mut explained.message);

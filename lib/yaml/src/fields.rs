@@ -1,4 +1,4 @@
-//! Reads a mapping key by key. What nobody asked for is an error.
+//! Reads a mapping key by key. A key that is never read is an error.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashSet};
@@ -6,12 +6,12 @@ use std::fmt;
 
 use crate::{Key, Node, Value};
 
-/// Something wrong in a document.
+/// An error or a warning, with its position in a document.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Diagnostic {
-    /// From 1.
+    /// Counted from 1.
     pub line: u64,
-    /// From 1.
+    /// Counted from 1.
     pub column: u64,
     /// What is wrong, and what would be right.
     pub what: String,
@@ -23,27 +23,27 @@ impl fmt::Display for Diagnostic {
     }
 }
 
-/// All that is wrong in a document.
+/// Collects the diagnostics of a document.
 #[derive(Debug, Default)]
 pub struct Diagnostics(RefCell<Vec<Diagnostic>>);
 
 impl Diagnostics {
-    /// Notes an error at the place of a node.
+    /// Reports an error at the position of a node.
     pub fn at(&self, node: &Node, what: impl Into<String>) {
         self.note(node.line, node.column, what.into());
     }
 
-    /// Notes an error at the place of a key.
+    /// Reports an error at the position of a key.
     pub fn at_key(&self, key: &Key, what: impl Into<String>) {
         self.note(key.line, key.column, what.into());
     }
 
-    /// Notes errors that were found apart.
+    /// Adds diagnostics that were collected elsewhere.
     pub fn extend(&self, diagnostics: Vec<Diagnostic>) {
         self.0.borrow_mut().extend(diagnostics);
     }
 
-    /// All errors, in order of their places.
+    /// All diagnostics, sorted by position.
     pub fn into_sorted(self) -> Vec<Diagnostic> {
         let mut all = self.0.into_inner();
         all.sort();
@@ -54,7 +54,7 @@ impl Diagnostics {
         self.0.borrow_mut().push(Diagnostic { line, column, what });
     }
 
-    /// Parses `text` and has it read; fails with all errors, in order of their places.
+    /// Parses `text` and passes it to `read`. Fails with all diagnostics, sorted by position.
     pub fn gather<T>(text: &str, read: impl FnOnce(&Node, &Diagnostics) -> T) -> Result<T, Vec<Diagnostic>> {
         let root = Node::parse(text).map_err(|error| {
             vec![Diagnostic {
@@ -113,12 +113,12 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Where errors are noted.
+    /// The collector of this document's diagnostics.
     pub fn diagnostics(&self) -> &'a Diagnostics {
         self.diagnostics
     }
 
-    /// Notes an error of the whole mapping.
+    /// Reports an error of the whole mapping.
     pub fn error(&self, what: impl Into<String>) {
         self.diagnostics.at(self.node, what);
     }
@@ -276,14 +276,14 @@ impl<'a> Fields<'a> {
         map
     }
 
-    /// Notes what nobody asked for.
+    /// Reports each key that was not read as unknown.
     pub fn finish(self) {
         for (key, _) in &self.entries {
             self.diagnostics.at_key(key, key.unknown());
         }
     }
 
-    /// The entries that nobody asked for, as not errors.
+    /// Returns the entries that were not read, without reporting them.
     pub fn rest(self) -> Vec<(&'a Key, &'a Node)> {
         self.entries
     }

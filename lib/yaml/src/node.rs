@@ -16,11 +16,11 @@ pub const MAX_FILE_BYTES: usize = 1 << 20;
 /// One value of the document.
 #[derive(Debug, Clone)]
 pub struct Node {
-    /// From 1.
+    /// Counted from 1.
     pub line: u64,
-    /// From 1.
+    /// Counted from 1.
     pub column: u64,
-    /// What stands there.
+    /// The value.
     pub value: Value,
     /// A number or boolean as it was written: `1.10` is no version 1.1.
     written: Option<String>,
@@ -44,9 +44,9 @@ pub enum Value {
 /// A key of a mapping.
 #[derive(Debug, Clone)]
 pub struct Key {
-    /// From 1.
+    /// Counted from 1.
     pub line: u64,
-    /// From 1.
+    /// Counted from 1.
     pub column: u64,
     /// The key's text.
     pub name: String,
@@ -56,7 +56,7 @@ pub struct Key {
 const NO_TREE: &str = "a text that begins with {, [ or !! needs quotes";
 
 impl Key {
-    /// The words for a key that nobody asked for.
+    /// The message for an unknown key.
     pub fn unknown(&self) -> String {
         let visible = self.name.replace(NO_BREAK_SPACE, "<no-break space>");
         format!("unknown key `{visible}`")

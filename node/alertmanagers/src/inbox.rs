@@ -1,4 +1,4 @@
-//! The evaluations of a tenant that its task hasn't looked at yet.
+//! The evaluations of a tenant that wait for its task.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -10,14 +10,14 @@ use quorate_api::RuleAlerts;
 #[derive(Default)]
 pub(crate) struct Inbox {
     by_rule: HashMap<Arc<str>, VecDeque<RuleAlerts>>,
-    /// Alerts and evaluations.
+    /// The number of alerts plus the number of evaluations.
     weight: usize,
-    /// Whether the lead has ended before these evaluations.
-    pub has_lead_ended: bool,
+    /// Whether this node lost the leadership before these evaluations.
+    pub has_leadership_ended: bool,
 }
 
 impl Inbox {
-    /// Returns how many earlier evaluations of the rule had to make room.
+    /// Returns how many earlier evaluations of the rule were dropped.
     pub(crate) fn push(&mut self, evaluation: RuleAlerts, max_weight: usize) -> u64 {
         let waiting = self.by_rule.entry(evaluation.rule.clone()).or_default();
         self.weight += 1 + evaluation.alerts.len();
@@ -34,13 +34,13 @@ impl Inbox {
 
     pub(crate) fn after_lead() -> Inbox {
         Inbox {
-            has_lead_ended: true,
+            has_leadership_ended: true,
             ..Inbox::default()
         }
     }
 
-    /// Those of each rule are in their order. Deleted rules come first: one that has moved then ends its alerts before it
-    /// begins them again.
+    /// Returns the evaluations, in order for each rule. Deleted rules come first, so a rule that has moved resolves its
+    /// alerts before it fires them again.
     pub(crate) fn into_evaluations(self) -> impl Iterator<Item = RuleAlerts> {
         let mut rules: Vec<_> = self.by_rule.into_values().collect();
         rules.sort_by_key(|waiting| !waiting.back().is_some_and(|last| last.is_deleted));

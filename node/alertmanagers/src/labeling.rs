@@ -1,4 +1,4 @@
-//! The labels with which an alert leaves its rule.
+//! External labels and `alert_relabel_configs`.
 
 use std::collections::BTreeMap;
 

@@ -46,7 +46,8 @@ pub struct Alertmanagers {
 }
 
 impl Alertmanagers {
-    /// Without settings. A tenant's rules have at most `max_alerts` alerts. Its tasks run on the current runtime.
+    /// Creates an instance without any tenant. A tenant's rules have at most `max_alerts` alerts. The tasks run on the
+    /// current runtime.
     pub fn new(clock: Arc<dyn Clock>, discovery: ScrapeOptions, max_alerts: usize) -> Alertmanagers {
         let shared = Shared {
             clock,

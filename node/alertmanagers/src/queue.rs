@@ -49,7 +49,7 @@ impl Queue {
         self.order.len()
     }
 
-    /// Returns how many old alerts had to make room.
+    /// Returns how many old alerts were dropped.
     pub(crate) fn push(&mut self, alert: Arc<Alert>) -> u64 {
         self.bytes += alert.bytes();
         match self.alerts.entry(alert.labels.clone()) {
@@ -77,7 +77,7 @@ impl Queue {
             }
         }
         if self.order.is_empty() {
-            // The room that a storm took is given back.
+            // Releases the memory that a burst of alerts took.
             self.order.shrink_to(MAX_BATCH_ALERTS);
             self.alerts.shrink_to(MAX_BATCH_ALERTS);
         }

@@ -12,9 +12,9 @@ use crate::alert::{Alert, RESOLVED_RETENTION_MS, text_bytes};
 
 /// Prometheus's `--rules.alert.resend-delay`.
 const RESEND_MS: i64 = 60_000;
-/// A firing alert ends so many intervals after its tick, so that some evaluations or requests may fail.
+/// A firing alert ends this many intervals after its tick, so that some evaluations or requests may fail.
 const VALID_INTERVALS: i64 = 4;
-/// A tick counts as caught up on if the next one has been due for so long.
+/// A tick counts as late if the next one has been due for this long.
 const LATE_MS: i64 = 2_000;
 /// Longest time for which resolved alerts wait for a leader to catch up.
 const MAX_HOLD_MS: i64 = 60_000;

@@ -16,7 +16,7 @@ use crate::queue::{Batch, MAX_BATCH_ALERTS, Queue};
 /// The pause after a failure doubles from the first to the longest.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
-/// For how long a drop is among the problems.
+/// For how long dropped alerts are reported as a problem.
 const DROP_SHOWN_MS: i64 = 15 * 60_000;
 const FULL: &str = "its queue was full; it holds twice alerting.max_alerts, and 512 MiB";
 const REDIRECTED: &str =
@@ -37,7 +37,7 @@ pub(crate) struct Sender {
 pub(crate) struct Counts {
     pub queued: u64,
     pub sent: u64,
-    /// In requests that failed, each time.
+    /// The alerts in failed requests, counted for each attempt.
     pub failed: u64,
     pub dropped: u64,
 }
@@ -47,14 +47,14 @@ struct State {
     counts: Counts,
     /// Why the last request failed, if it did.
     error: Option<String>,
-    /// When and why.
+    /// The time and the reason of the last drop.
     last_drop: Option<(i64, String)>,
 }
 
-struct Failure {
+struct PostError {
     why: String,
     /// Whether the same request may succeed later.
-    may_pass: bool,
+    is_retryable: bool,
 }
 
 impl Sender {
@@ -75,7 +75,7 @@ impl Sender {
     }
 
     pub(crate) fn push(&self, alerts: &[Arc<Alert>]) {
-        // In parts, so that nobody waits long for the lock.
+        // Alerts are queued in chunks, so that the lock is never held for long.
         for part in alerts.chunks(MAX_BATCH_ALERTS) {
             let mut state = self.state.lock();
             let dropped = part.iter().map(|alert| state.queue.push(alert.clone())).sum();
@@ -84,7 +84,7 @@ impl Sender {
         }
     }
 
-    /// Another node sends from now on, and may know better.
+    /// Clears the queue, because the new leader sends from now on and may have newer states.
     pub(crate) fn lead_ended(&self) {
         let mut state = self.state.lock();
         state.queue.clear();
@@ -121,7 +121,7 @@ impl Sender {
         loop {
             let batch = self.next_batch().await;
             let outcome = self.post(&set, &batch).await;
-            let is_retried = outcome.as_ref().is_err_and(|failure| failure.may_pass);
+            let is_retried = outcome.as_ref().is_err_and(|failure| failure.is_retryable);
             self.note(batch, outcome);
             if is_retried {
                 tokio::time::sleep(pause).await;
@@ -146,36 +146,39 @@ impl Sender {
         }
     }
 
-    async fn post(&self, set: &AlertmanagerSet, batch: &Batch) -> Result<(), Failure> {
+    async fn post(&self, set: &AlertmanagerSet, batch: &Batch) -> Result<(), PostError> {
         let alerts: Vec<&Alert> = batch.alerts.iter().map(Arc::as_ref).collect();
-        let body = serde_json::to_vec(&alerts).map_err(|error| Failure {
+        let body = serde_json::to_vec(&alerts).map_err(|error| PostError {
             why: error.to_string(),
-            may_pass: false,
+            is_retryable: false,
         })?;
         let answer = set.post(&self.url, body.into()).await;
-        let answer = answer.map_err(|why| Failure { why, may_pass: true })?;
+        let answer = answer.map_err(|error| PostError {
+            why: error.to_string(),
+            is_retryable: true,
+        })?;
         let status = answer.status;
         if !status.is_success() {
-            // The body isn't shown: who sees this may not be allowed to ask there.
-            return Err(Failure {
+            // The body isn't shown, because a user who sees the error may have no access to that server.
+            return Err(PostError {
                 why: format!("server returned HTTP status {status}"),
-                may_pass: status.is_server_error() || matches!(status.as_u16(), 408 | 429),
+                is_retryable: status.is_server_error() || matches!(status.as_u16(), 408 | 429),
             });
         }
         // A redirect by 301 or 302, as from http to https, makes a GET of the request. That succeeds, and stores nothing.
         if answer.body.starts_with(b"[") {
-            return Err(Failure {
+            return Err(PostError {
                 why: REDIRECTED.into(),
-                may_pass: false,
+                is_retryable: false,
             });
         }
         Ok(())
     }
 
-    fn note(&self, batch: Batch, outcome: Result<(), Failure>) {
+    fn note(&self, batch: Batch, outcome: Result<(), PostError>) {
         let (mut state, count) = (self.state.lock(), batch.alerts.len() as u64);
         let (tenant, alertmanager) = (&*self.tenant, &self.url);
-        let Err(Failure { why, may_pass }) = outcome else {
+        let Err(PostError { why, is_retryable }) = outcome else {
             state.counts.sent += count;
             if state.error.take().is_some() {
                 tracing::info!(tenant, alertmanager, "an Alertmanager takes alerts again");
@@ -191,7 +194,7 @@ impl Sender {
                 "can't send alerts to an Alertmanager"
             );
         }
-        if may_pass {
+        if is_retryable {
             let dropped = state.queue.put_back(batch);
             self.note_dropped(&mut state, dropped, FULL);
         } else {

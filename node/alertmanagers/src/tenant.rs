@@ -32,7 +32,7 @@ pub(crate) struct Tenant {
     _task: AbortOnDropHandle<()>,
 }
 
-/// What the task and its callers both use.
+/// The state that the task shares with its callers.
 #[derive(Default)]
 struct Exchange {
     inbox: Mutex<Inbox>,
@@ -196,7 +196,7 @@ impl Task {
 
     fn read_inbox(&mut self) {
         let inbox = std::mem::take(&mut *self.exchange.inbox.lock());
-        if inbox.has_lead_ended {
+        if inbox.has_leadership_ended {
             off_worker(true, || {
                 self.rules = Rules::default();
                 self.sets
@@ -254,7 +254,7 @@ impl RunningSet {
     }
 }
 
-/// The index of a set whose discovery has news. `None` without sets.
+/// Waits for a set whose discovery has changed, and returns its index. `None` if there is no set.
 async fn changed_set(sets: &mut [RunningSet]) -> Option<usize> {
     let changes = sets.iter_mut().enumerate().map(|(at, set)| async move {
         set.discovery.changed().await;

@@ -88,7 +88,7 @@ impl Cleaning {
             server,
             labels,
             is_input,
-        }) = self.apply(&parse_series(series)?)
+        }) = self.apply(&parse_series(series).map_err(|error| error.to_string())?)
         else {
             return Ok(vec!["is dropped".into()]);
         };

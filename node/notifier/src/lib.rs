@@ -13,9 +13,9 @@ pub use quorate_alerting::notify::Outcome;
 use quorate_alerting::notify::{Integration, Notification, NotifyConfig, Verdict};
 use quorate_outgoing::{Client, HttpConfig};
 
-use crate::transport::{NodeTransport, step_aside};
+use crate::transport::{NodeTransport, block_in_place};
 
-/// A notification with more alerts is rendered while the runtime's other tasks move to another thread.
+/// A notification with more alerts is rendered after the runtime has moved its other tasks to another thread.
 const MAX_INLINE_ALERTS: usize = 100;
 /// A request gets this long to report its own timeout, which names the server, or the status that it has already.
 const GRACE: Duration = Duration::from_millis(100);
@@ -37,7 +37,7 @@ pub struct Attempt<'a> {
     pub now_ms: i64,
 }
 
-/// Sends by HTTP and mail. Connections and tokens are used again.
+/// Sends notifications by HTTP and SMTP. It reuses connections and tokens.
 pub struct Notifier {
     /// Where relative paths in configurations begin.
     folder: PathBuf,
@@ -70,11 +70,11 @@ impl Notifier {
             .min(attempt.timeout)
             .min(MAX_TIMEOUT);
         let transport = NodeTransport::new(self, timeout);
-        let mut sending = pin!(integration.send(config, notification, now_ms, &transport));
+        let mut sending = pin!(config.send(integration, notification, now_ms, &transport));
         let is_large = notification.alerts.len() > MAX_INLINE_ALERTS;
         let sending = std::future::poll_fn(|context| {
             if is_large {
-                step_aside(|| sending.as_mut().poll(context))
+                block_in_place(|| sending.as_mut().poll(context))
             } else {
                 sending.as_mut().poll(context)
             }

@@ -65,11 +65,12 @@ impl<'a> NodeTransport<'a> {
         if let Some(client) = self.notifier.clients.lock().get(config) {
             return Ok(client.clone());
         }
-        // Certificates are read from the disk, and can be mended there.
+        // Certificates are read from disk, where an operator can repair them.
         let (own, folder) = (config.clone(), self.notifier.folder.clone());
-        let client =
-            aside(move || Client::new(&own, &folder).map_err(|error| format!("http_config: {error}")))
-                .await?;
+        let client = spawn_blocking(move || {
+            Client::new(&own, &folder).map_err(|error| format!("http_config: {error}"))
+        })
+        .await?;
         let mut clients = self.notifier.clients.lock();
         if clients.len() >= MAX_CLIENTS {
             clients.clear();
@@ -121,7 +122,7 @@ impl Transport for NodeTransport<'_> {
 
     fn read_file<'a>(&'a self, path: &'a str) -> Pending<'a, Result<String, Verdict>> {
         let path = self.notifier.folder.join(path);
-        self.waiting(aside(move || {
+        self.waiting(spawn_blocking(move || {
             read_text(&path).map_err(|error| format!("can't read {}: {error}", path.display()))
         }))
     }
@@ -150,7 +151,7 @@ impl Transport for NodeTransport<'_> {
             .lock()
             .saturating_duration_since(std::time::Instant::now());
         if RENDER_TIME.saturating_sub(left) > MAX_INLINE_TIME {
-            step_aside(work)
+            block_in_place(work)
         } else {
             work()
         }
@@ -183,16 +184,16 @@ fn read_text(path: &Path) -> std::io::Result<String> {
     Ok(text)
 }
 
-/// Computes while the other tasks of this thread, such as heartbeats, move to another one.
-pub(crate) fn step_aside<T>(work: impl FnOnce() -> T) -> T {
+/// Runs CPU-bound work after moving this thread's other tasks, such as heartbeats, to another thread.
+pub(crate) fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
     match Handle::current().runtime_flavor() {
         RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
         _ => work(),
     }
 }
 
-/// Does what waits for a disk on another thread. A file can be mended, so another attempt follows a failure.
-async fn aside<T: Send + 'static>(
+/// Runs file I/O on a blocking thread. An operator can repair a file, so a failure is retried.
+async fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, String> + Send + 'static,
 ) -> Result<T, Verdict> {
     let done = tokio::task::spawn_blocking(work).await;

@@ -1,6 +1,6 @@
 //! Questions and changes as they travel between nodes.
 
-use quorate_alerting::notify::{Delivery, Fate};
+use quorate_alerting::notify::{Delivery, IntentState};
 use quorate_api::{ApiError, RulerRequest, RulerResponse};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
@@ -18,7 +18,7 @@ pub(crate) enum Ask {
         intent: String,
         attempts: u32,
         /// `None`: it arrived.
-        failure: Option<(Fate, String)>,
+        failure: Option<(IntentState, String)>,
     },
     /// Of a new leader: succeeds if no notification is on its way from this node.
     IsQuiet,
@@ -63,13 +63,12 @@ impl Ask {
         lz4_flex::block::compress_prepend_size(&bytes)
     }
 
-    pub(crate) fn decode_answer(&self, bytes: &[u8]) -> Result<RulerResponse, String> {
+    pub(crate) fn decode_answer(&self, bytes: &[u8]) -> Result<RulerResponse, DecodeError> {
         let Ask::Packed { .. } = self else {
-            return postcard::from_bytes(bytes).map_err(|error| error.to_string());
+            return Ok(postcard::from_bytes(bytes)?);
         };
-        let bytes = lz4_flex::block::decompress_size_prepended(bytes).map_err(|error| error.to_string())?;
-        let (mut answer, deliveries): (RulerResponse, Vec<Vec<Delivery>>) =
-            postcard::from_bytes(&bytes).map_err(|error| error.to_string())?;
+        let bytes = lz4_flex::block::decompress_size_prepended(bytes)?;
+        let (mut answer, deliveries): (RulerResponse, Vec<Vec<Delivery>>) = postcard::from_bytes(&bytes)?;
         if let RulerResponse::Alerts(alerts) = &mut answer {
             for (alert, deliveries) in alerts.iter_mut().zip(deliveries) {
                 alert.deliveries = deliveries;
@@ -92,4 +91,13 @@ pub(crate) fn is_question(request: &RulerRequest) -> bool {
 pub(crate) struct Call {
     pub(crate) ask: Ask,
     pub(crate) reply: oneshot::Sender<Result<RulerResponse, ApiError>>,
+}
+
+/// Why the response of another node can't be decoded.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DecodeError {
+    #[error(transparent)]
+    Decompress(#[from] lz4_flex::block::DecompressError),
+    #[error(transparent)]
+    Deserialize(#[from] postcard::Error),
 }

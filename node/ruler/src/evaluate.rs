@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use prometheus_client::metrics::counter::Counter;
 use quorate_alerting::rules::{
-    ActiveAlert, AlertState, AlertsSize, Evaluation, GroupContext, RuleError, RuleGroup, RuleKind,
-    RuleResult, STALE, series_of_alerts,
+    ActiveAlert, AlertState, AlertsSize, Evaluation, GroupContext, QueryError, RuleError, RuleGroup,
+    RuleKind, RuleResult, STALE, series_of_alerts,
 };
 use quorate_api::{
     AlertLabeling, ApiError, ExternalAlerting, ParsedQuery, RuleAnswer, RuleQueries, RuleQuery, off_worker,
@@ -132,6 +132,11 @@ pub(crate) struct Scope {
     pub(crate) room: Arc<Room>,
     pub(crate) series: AlertSeries,
 }
+
+/// The `query` of a template has a result that templates can't use.
+#[derive(Debug, thiserror::Error)]
+#[error("the query gives no vector or scalar")]
+struct NoVector;
 
 /// A rule of a job.
 struct Step<'a> {
@@ -284,7 +289,7 @@ impl Evaluator {
                         recall_ms: job.last_tick_ms.filter(|_| is_unknown),
                         done,
                     }),
-                    Err(error) => done.error.clone_from(error),
+                    Err(error) => done.error = error.to_string(),
                 }
             }
         }
@@ -295,9 +300,9 @@ impl Evaluator {
     /// Makes alerts and samples of a rule's answer. A rule that fails keeps its alerts, and writes nothing.
     fn finish(&self, scope: &Scope, step: &mut Step<'_>, recalled: Option<RuleAnswer>, answer: RuleAnswer) {
         let (started, version, tick_ms, done) = (Instant::now(), step.version, step.tick_ms, &mut *step.done);
-        let ask = |expr: &str| {
-            let timeout = version.time_left(started).map_err(|error| error.to_string())?;
-            self.ask(&scope.tenant, expr, tick_ms, timeout)
+        let query = |expr: &str| {
+            let timeout = version.time_left(started)?;
+            self.template_query(&scope.tenant, expr, tick_ms, timeout)
         };
         let context = GroupContext {
             external_labels: scope.labeling.as_ref().map(|labeling| labeling.external_labels()),
@@ -329,7 +334,7 @@ impl Evaluator {
         };
         let compiled = &step.planned.compiled;
         let mut evaluate =
-            |value| compiled.evaluate_within(tick_ms, value, &before, &ask, context, &mut admit);
+            |value| compiled.evaluate_within(tick_ms, value, &before, &query, context, &mut admit);
         let written = done.written.get_or_insert_with(|| {
             let recalled = recalled.and_then(|answer| evaluate(answer.value.ok()?).ok());
             let recorded = recalled.unwrap_or_default().samples.into_iter();
@@ -360,15 +365,15 @@ impl Evaluator {
     }
 
     /// Answers `query` in a template. Blocks.
-    fn ask(
+    fn template_query(
         &self,
         tenant: &Arc<str>,
         expr: &str,
         time_ms: i64,
         timeout: Duration,
-    ) -> Result<Vec<VectorSample>, String> {
+    ) -> Result<Vec<VectorSample>, QueryError> {
         let query = ParsedQuery::parse(expr.to_owned(), self.queries.features());
-        let query = Arc::new(query.map_err(|error| error.to_string())?);
+        let query = Arc::new(query?);
         let query = RuleQuery {
             query,
             time_ms,
@@ -384,7 +389,7 @@ impl Evaluator {
                 value,
                 histogram: None,
             }]),
-            _ => Err("the query gives no vector or scalar".to_owned()),
+            _ => Err(NoVector.into()),
         }
     }
 }

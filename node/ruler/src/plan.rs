@@ -14,7 +14,7 @@ use quorate_series::Matcher;
 /// A rule that is ready to be evaluated.
 pub(crate) struct Planned {
     /// It was checked when it came, but this node may know less of PromQL.
-    pub(crate) query: Result<Arc<ParsedQuery>, String>,
+    pub(crate) query: Result<Arc<ParsedQuery>, quorate_query::ParseError>,
     pub(crate) compiled: Compiled,
     /// From 0, without gaps.
     pub(crate) stage: usize,
@@ -29,12 +29,12 @@ pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
     let mut planned = Vec::with_capacity(group.rules.len());
     for rule in &group.rules {
         let query = ParsedQuery::parse(rule.expr.clone(), features);
-        let query = query.map(Arc::new).map_err(|error| error.to_string());
+        let query = query.map(Arc::new);
         let compiled = Compiled::new(group, rule);
         let reads = query
             .as_deref()
             .ok()
-            .filter(|_| !compiled.asks())
+            .filter(|_| !compiled.has_queries())
             .and_then(metrics_read);
         let writes = metrics_written(rule);
         let reads_from = reads.as_ref().map_or(Some(&all_readable), |metrics| {

@@ -57,7 +57,7 @@ pub(crate) async fn look(
     };
     let is_long = !rows.is_empty();
     let tenant = off_worker(is_long, || rows::load(rows, now_ms));
-    let tenant = tenant.map_err(|what| ApiError::new(ErrorCode::Internal, what))?;
+    let tenant = tenant.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
     let url = watch.url_of(tenant_name);
     if let RulerRequest::Test { receiver } = request {
         return Ok(RulerResponse::Tested(

@@ -6,12 +6,12 @@ mod keys;
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
+use quorate_go_template::{self as template, Functions, Template};
 use quorate_query::parse::parse_duration;
 use quorate_yaml::{Key, Node, Value};
 
 use self::keys::Form;
 use super::TemplateFile;
-use crate::template::{self, Functions, Template};
 
 /// The functions of those releases, besides Go's own.
 const FUNCTIONS: &str = "append base64decode base64encode date dict humanizeDuration join list match now reReplaceAll \
@@ -208,8 +208,8 @@ impl Functions for OlderFunctions {
         is_known
     }
 
-    fn call(&self, name: &str, _: &[template::Value]) -> Result<template::Value, String> {
-        Err(format!("{name} is not run here"))
+    fn call(&self, _: &str, _: &[template::Value]) -> Result<template::Value, template::ExecError> {
+        Err(template::ExecError::NotCallable)
     }
 }
 

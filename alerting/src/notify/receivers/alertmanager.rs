@@ -20,12 +20,13 @@ pub(super) struct Alertmanager {
 impl Receiver for Alertmanager {
     const KIND: &'static str = "alertmanager";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &[];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let url = keys.secret_url("url");
         Alertmanager {
             http: keys.http_config(globals),
-            url: keys.need(url, "url", ""),
+            url: keys.require(url, "url", ""),
         }
     }
 

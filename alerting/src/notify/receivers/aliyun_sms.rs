@@ -31,6 +31,7 @@ pub(super) struct AliyunSms {
 impl Receiver for AliyunSms {
     const KIND: &'static str = "aliyun_sms";
     const SEND_RESOLVED: bool = false;
+    const SECRET_KEYS: &'static [&'static str] = &["access_key_secret"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let secret = keys.secret("access_key_secret");
@@ -39,11 +40,11 @@ impl Receiver for AliyunSms {
             api_url: keys
                 .url("api_url")
                 .unwrap_or_else(|| "https://dysmsapi.aliyuncs.com/".to_owned()),
-            access_key_id: keys.needed_string("access_key_id"),
-            access_key_secret: keys.need(secret, "access_key_secret", ""),
-            to: keys.needed_template("to"),
-            sign_name: keys.needed_string("sign_name"),
-            template_code: keys.needed_string("template_code"),
+            access_key_id: keys.required_string("access_key_id"),
+            access_key_secret: keys.require(secret, "access_key_secret", ""),
+            to: keys.required_template("to"),
+            sign_name: keys.required_string("sign_name"),
+            template_code: keys.required_string("template_code"),
             template_parameters: keys.template_map("template_parameters"),
             drops_on_doubt: keys.drops_on_doubt(),
         }
@@ -66,7 +67,7 @@ impl Receiver for AliyunSms {
         // A nonce that was seen in the last 15 minutes is refused, so each attempt has its own.
         let nonce = format!("{}-{}", sending.notification.id, sending.now_ms);
         let request = self.signed(&query, &secret, nonce, sending.now_ms);
-        let answer = sending.ask(&self.http, request).await?;
+        let answer = sending.request(&self.http, request).await?;
         match answer.json()["Code"].as_str() {
             Some(code) if code.starts_with("Throttling") || code == "isp.SYSTEM_ERROR" => {
                 Err(answer.later(sending.now_ms))

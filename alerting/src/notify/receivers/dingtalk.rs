@@ -31,6 +31,7 @@ pub(super) struct DingTalk {
 impl Receiver for DingTalk {
     const KIND: &'static str = "dingtalk";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["secret", "webhook_url"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         DingTalk {
@@ -66,6 +67,6 @@ impl Receiver for DingTalk {
             "at": {"atMobiles": mobiles, "isAtAll": self.at_all},
         });
         let answer = sending.deliver(&self.http, sending.post(url, &body)).await?;
-        wechat::judge(&answer, &BUSY, sending.now_ms)
+        wechat::check_response(&answer, &BUSY, sending.now_ms)
     }
 }

@@ -29,6 +29,7 @@ pub(super) struct Discord {
 impl Receiver for Discord {
     const KIND: &'static str = "discord";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["webhook_url"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         Discord {

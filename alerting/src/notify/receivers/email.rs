@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use quorate_http_config::TlsConfig;
 
 use super::keys::Secret;
+use super::mail::{Mail, MailEncryption, MailLogin};
 use super::{Globals, Keys, Receiver, Sending, Verdict};
 use crate::notify::render::{Limit, Text};
 
@@ -18,57 +19,6 @@ const PART: Limit = Limit::Bytes(2 << 20);
 const HEADER: Limit = Limit::Bytes(32 << 10);
 /// The port on which servers expect TLS from the first byte (RFC 8314).
 const IMPLICIT_TLS_PORT: u16 = 465;
-
-/// A mail and how it is sent. It has no `Debug`, because it holds secrets.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Mail {
-    /// The name or IP address of the server that takes it.
-    pub host: String,
-    /// The server's port.
-    pub port: u16,
-    /// What this side calls itself.
-    pub hello: String,
-    /// When the connection is encrypted.
-    pub encryption: MailEncryption,
-    /// Whom to trust, and our own certificate.
-    pub tls_config: TlsConfig,
-    /// It is used if the server offers a login.
-    pub login: Option<MailLogin>,
-    /// The sender's address for the envelope.
-    pub from: String,
-    /// The recipients' addresses for the envelope. Headers add none.
-    pub to: Vec<String>,
-    /// All headers but those of MIME, not yet encoded.
-    pub headers: BTreeMap<String, String>,
-    /// The plain text; empty if there is none.
-    pub text: String,
-    /// The same as HTML; empty if there is none.
-    pub html: String,
-}
-
-/// When the connection to a mail server is encrypted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MailEncryption {
-    /// From its first byte.
-    Implicit,
-    /// After STARTTLS, which the server has to offer.
-    StartTls,
-    /// Only if a password needs it.
-    Optional,
-}
-
-/// The credentials for a mail server. Those that aren't configured are empty.
-#[derive(Clone, PartialEq, Eq)]
-pub struct MailLogin {
-    /// For whom the user acts, in PLAIN.
-    pub identity: String,
-    /// Who logs in.
-    pub username: String,
-    /// For PLAIN and LOGIN.
-    pub password: String,
-    /// For CRAM-MD5.
-    pub secret: String,
-}
 
 pub(super) struct Email {
     to: Text,
@@ -102,11 +52,12 @@ enum Threading {
 impl Receiver for Email {
     const KIND: &'static str = "email";
     const SEND_RESOLVED: bool = false;
+    const SECRET_KEYS: &'static [&'static str] = &["auth_password", "auth_secret"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let from = keys.optional_template("from").filter(|from| !from.is_empty());
-        let from = keys.need(from.or(globals.smtp_from.clone()), "from", "smtp_from");
-        let to = keys.needed_template("to");
+        let from = keys.require(from.or(globals.smtp_from.clone()), "from", "smtp_from");
+        let to = keys.required_template("to");
         for text in [&from, &to] {
             if let Some(Err(error)) = text.literal().map(Mailbox::parse_list) {
                 keys.warn(format!("no mail can be sent with this `{}`: {error}", text.key()));
@@ -127,7 +78,7 @@ impl Receiver for Email {
         let tls_config = keys.tls_config("tls_config");
         let threading = keys.section("threading", read_threading).flatten();
         let own_html = keys.optional_template("html");
-        // A plain part of ours would not say what the user's own HTML says.
+        // The default plain text would not match the user's own HTML.
         let text = if own_html.as_ref().is_none_or(Text::is_empty) {
             r#"{{ template "email.default.text" . }}"#
         } else {
@@ -263,7 +214,7 @@ fn read_smarthost(keys: &mut Keys<'_>, globals: &Globals) -> (String, u16) {
             Default::default()
         })
     });
-    keys.need(parts, "smarthost", "smtp_smarthost")
+    keys.require(parts, "smarthost", "smtp_smarthost")
 }
 
 fn read_login(keys: &mut Keys<'_>, globals: &Globals) -> Option<Login> {
@@ -298,7 +249,7 @@ fn read_threading(keys: &mut Keys<'_>) -> Option<Threading> {
     match by_date.as_deref() {
         Some("none") => return Some(Threading::All),
         Some("daily") | None => {}
-        Some(other) => keys.object(format!("`thread_by_date` takes none or daily, found {other:?}")),
+        Some(other) => keys.reject(format!("`thread_by_date` takes none or daily, found {other:?}")),
     }
     Some(Threading::Daily)
 }
@@ -325,12 +276,12 @@ fn read_headers(keys: &mut Keys<'_>, to: &Text, has_threading: bool) -> BTreeMap
                 continue;
             }
             "References" | "In-Reply-To" if has_threading => {
-                keys.object(format!("`threading` sets the header {name}; keep one of the two"));
+                keys.reject(format!("`threading` sets the header {name}; keep one of the two"));
             }
             _ => {}
         }
         if headers.insert(name.clone(), text).is_some() {
-            keys.object(format!("the header {name} stands here twice"));
+            keys.reject(format!("the header {name} stands here twice"));
         }
     }
     let subject = || Text::built_in("subject", r#"{{ template "email.default.subject" . }}"#);

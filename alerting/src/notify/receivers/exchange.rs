@@ -8,7 +8,7 @@ use quorate_http_config::HttpConfig;
 use serde::Serialize;
 use serde_json::Value as Json;
 
-use super::Mail;
+use super::mail::Mail;
 use crate::text::escape_query;
 
 /// Work that a [`Transport`] does.
@@ -35,7 +35,7 @@ pub trait Transport: Sync {
     /// Whether there is time left to run another template.
     fn may_render(&self) -> bool;
 
-    /// Runs a template, where it keeps no other work waiting.
+    /// Runs a template on a thread where it blocks no other work.
     fn compute(&self, work: &mut dyn FnMut()) {
         work();
     }
@@ -141,12 +141,12 @@ impl Answer {
         }
     }
 
-    /// A refusal that may pass.
+    /// A temporary failure.
     pub(super) fn later(&self, now_ms: i64) -> Verdict {
         Verdict::Later(self.show()).retry_after(&self.retry_after, now_ms)
     }
 
-    /// A refusal that stays.
+    /// A permanent failure.
     pub(super) fn never(&self) -> Verdict {
         Verdict::Never(self.show())
     }
@@ -160,18 +160,18 @@ impl Answer {
     }
 }
 
-/// What became of an attempt.
+/// Whether an attempt delivered its notification, and whether to retry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It arrived.
+    /// It was delivered.
     Delivered,
-    /// It didn't, and may later. The text says why.
+    /// It failed, and a retry may succeed. The text says why.
     Later(String),
-    /// It didn't, and the receiver wants no request for so long.
+    /// It failed, and the receiver asks for this delay before the next request.
     RetryAfter(String, Duration),
     /// There was no answer: it may have arrived.
     Unknown(String),
-    /// It didn't, and the same request never will.
+    /// It failed, and a retry would fail too.
     Never(String),
 }
 
@@ -205,13 +205,13 @@ impl Verdict {
     }
 }
 
-/// What came of an attempt.
+/// The result of an attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
     /// Whether it arrived.
     pub verdict: Verdict,
     /// What the next notification of the group needs, as its `receipt`: at most 1 KiB, and no secret.
     pub receipt: Option<String>,
-    /// What people should know although something was sent: a template is broken, or alerts were left out.
+    /// A warning about a notification that was sent: a template is broken, or alerts were left out.
     pub warning: Option<String>,
 }

@@ -27,6 +27,7 @@ pub(super) struct Feishu {
 impl Receiver for Feishu {
     const KIND: &'static str = "feishu";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["secret", "webhook_url"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         Feishu {

@@ -1,4 +1,4 @@
-//! The section `global`: what integrations use where they say nothing themselves.
+//! The section `global`, with the defaults of integrations.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use quorate_http_config::{HttpConfig, TlsConfig};
 use quorate_query::parse::parse_duration;
 use quorate_yaml::{Diagnostic, Diagnostics, Node, Value};
 
-use super::keys::{Findings, Keys, Secret};
+use super::keys::{Keys, Report, Secret};
 use crate::notify::render::Text;
 
 /// Each integration copies what it uses of `global`. These bound the memory of all of them, and allow 10,000 beside a
@@ -56,8 +56,8 @@ pub(in crate::notify) struct Globals {
 
 impl Globals {
     /// Reads the section; an absent one is a node without a value.
-    pub(in crate::notify) fn read(node: &Node, findings: &Findings) -> Globals {
-        let mut keys = Keys::of(node, "global", findings);
+    pub(in crate::notify) fn read(node: &Node, report: &Report) -> Globals {
+        let mut keys = Keys::of(node, "global", report);
         let url =
             |keys: &mut Keys<'_>, name, default: &str| keys.url(name).unwrap_or_else(|| default.to_owned());
         let globals = Globals {
@@ -65,8 +65,8 @@ impl Globals {
                 .fields
                 .read("resolve_timeout", parse_duration)
                 .unwrap_or(300_000),
-            http_config: sound(keys.fields.take("http_config"), findings, HttpConfig::read).map(Arc::new),
-            smtp_tls_config: sound(keys.fields.take("smtp_tls_config"), findings, TlsConfig::read),
+            http_config: sound(keys.fields.take("http_config"), report, HttpConfig::read).map(Arc::new),
+            smtp_tls_config: sound(keys.fields.take("smtp_tls_config"), report, TlsConfig::read),
             smtp_from: keys.optional_template("smtp_from"),
             smtp_hello: keys.string("smtp_hello"),
             smtp_smarthost: keys.string("smtp_smarthost"),
@@ -121,7 +121,7 @@ impl Globals {
         globals
     }
 
-    /// Counts an integration, and answers whether it may be read.
+    /// Counts an integration against the memory limit, and returns whether it may be read.
     pub(super) fn admits(&self, integration: &Node, diagnostics: &Diagnostics) -> bool {
         let (before, most) = (self.integrations.get(), self.max_integrations);
         self.integrations.set(before + 1);
@@ -153,10 +153,20 @@ fn text_bytes(node: &Node) -> usize {
 /// A section or its default, unless it has an error.
 fn sound<T: Default>(
     node: Option<&Node>,
-    all: &Findings,
+    all: &Report,
     read: fn(&Node, &Diagnostics) -> T,
 ) -> Result<T, Diagnostic> {
-    let own = Findings::default();
+    let own = Report::default();
     let section = node.map(|node| read(node, &own.diagnostics)).unwrap_or_default();
     all.add(own).map_or(Ok(section), Err)
+}
+
+impl Keys<'_> {
+    /// `http_config`, or else that of `global`.
+    pub(super) fn http_config(&mut self, globals: &Globals) -> Arc<HttpConfig> {
+        match self.own_http_config() {
+            Some(own) => Arc::new(own),
+            None => self.inherit("http_config", &globals.http_config),
+        }
+    }
 }

@@ -22,6 +22,7 @@ pub(super) struct IncidentIo {
 impl Receiver for IncidentIo {
     const KIND: &'static str = "incidentio";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["alert_source_token"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let (url, token) = (keys.secret_url("url"), keys.secret("alert_source_token"));
@@ -35,7 +36,7 @@ impl Receiver for IncidentIo {
         keys.unused("metadata", "Alertmanager 0.34 has no such key");
         IncidentIo {
             http: own.map_or_else(|| keys.inherit("http_config", &globals.http_config), Arc::new),
-            url: keys.need(url, "url", ""),
+            url: keys.require(url, "url", ""),
             max_alerts: keys.count("max_alerts"),
             timeout: keys.duration("timeout"),
             token,

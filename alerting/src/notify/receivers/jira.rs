@@ -69,15 +69,16 @@ struct Transition {
 impl Receiver for Jira {
     const KIND: &'static str = "jira";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &[];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let api_url = keys.url("api_url").or(globals.jira_api_url.clone());
-        let api_url = keys.need(api_url, "api_url", "jira_api_url");
+        let api_url = keys.require(api_url, "api_url", "jira_api_url");
         let jira = Jira {
             http: keys.http_config(globals),
             search_url: search_url(keys, &api_url),
-            project: keys.needed_template("project"),
-            issue_type: keys.needed_template("issue_type"),
+            project: keys.required_template("project"),
+            issue_type: keys.required_template("issue_type"),
             summary: Field::read(keys, "summary", r#"{{ template "jira.default.summary" . }}"#),
             description: Field::read(
                 keys,
@@ -119,11 +120,14 @@ impl Receiver for Jira {
         let body = json!({"fields": self.issue_fields(sending, project, label, issue.is_none())?});
         let Some(issue) = issue else {
             let request = Request::json(Method::Post, join_url(&self.api_url, "issue"), &body);
-            return self.ask(sending, "creating the issue", request).await.map(drop);
+            return self
+                .request(sending, "creating the issue", request)
+                .await
+                .map(drop);
         };
         let url = join_url(&self.api_url, &format!("issue/{}", escape_path(&issue.key)));
         let step = format!("updating {}", issue.key);
-        self.ask(sending, &step, Request::json(Method::Put, url, &body))
+        self.request(sending, &step, Request::json(Method::Put, url, &body))
             .await?;
         let transition = match issue.fields["status"]["statusCategory"]["key"].as_str() {
             Some("done") if sending.is_firing() => &self.reopen_transition,
@@ -221,7 +225,7 @@ impl Jira {
         let text = sending
             .render
             .data(text, FIELD)
-            .unwrap_or_else(|stand_in| stand_in);
+            .unwrap_or_else(|fallback| fallback.0);
         let text = Some(text.trim()).filter(|text| !text.is_empty())?;
         let document = serde_json::from_str(text).ok().filter(Json::is_object);
         Some(document.unwrap_or_else(|| {
@@ -242,7 +246,7 @@ impl Jira {
             )));
         };
         let request = Request::json(Method::Post, url, &json!({"transition": {"id": transition.id}}));
-        self.ask(sending, &step, request).await.map(drop)
+        self.request(sending, &step, request).await.map(drop)
     }
 
     /// A request that changes nothing, so that a lost answer leaves no doubt.
@@ -253,7 +257,7 @@ impl Jira {
         request: Request,
     ) -> Result<T, Verdict> {
         let body = self
-            .ask(sending, step, request)
+            .request(sending, step, request)
             .await
             .map_err(|verdict| match verdict {
                 Verdict::Unknown(why) => Verdict::Later(why),
@@ -267,7 +271,7 @@ impl Jira {
     }
 
     /// The body of the answer. An error names the step.
-    async fn ask(&self, sending: &Sending<'_>, step: &str, request: Request) -> Result<String, Verdict> {
+    async fn request(&self, sending: &Sending<'_>, step: &str, request: Request) -> Result<String, Verdict> {
         // The names of transitions depend on the language.
         let answer = sending
             .deliver(&self.http, request.header("Accept-Language", "en"))

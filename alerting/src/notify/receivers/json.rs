@@ -3,7 +3,7 @@
 use quorate_yaml::{Node, Value};
 use serde_json::Value as Json;
 
-use crate::notify::render::{Limit, Renderer, Text};
+use crate::notify::render::{Fallback, Limit, Renderer, Text};
 
 /// How deep a rendered text may nest and still count as a structure.
 const MAX_DEPTH: usize = 32;
@@ -50,7 +50,7 @@ impl JsonTemplate {
                     ));
                     rendered.into()
                 }
-                Err(stand_in) => stand_in.into(),
+                Err(Fallback(fallback)) => fallback.into(),
             },
             JsonTemplate::List(items) => items.iter().map(|item| item.render(render, limit)).collect(),
             JsonTemplate::Map(entries) => {

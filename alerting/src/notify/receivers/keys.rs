@@ -9,33 +9,32 @@ use quorate_http_config::{HttpConfig, TlsConfig};
 use quorate_query::parse::parse_duration;
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node};
 
-use super::Globals;
 use super::json::JsonTemplate;
 use crate::notify::render::Text;
 
 /// What a configuration that was read back from the cluster has in the place of a secret.
 const MASK: &str = "<secret>";
 
-/// What reading has found, by how much it matters.
+/// The diagnostics of a configuration, by severity.
 #[derive(Default)]
-pub(in crate::notify) struct Findings {
-    /// What can't work. In a stored configuration, the integration that has it fails at each attempt.
+pub(in crate::notify) struct Report {
+    /// Errors that keep an integration from working. In a stored configuration, that integration fails at each attempt.
     pub(in crate::notify) diagnostics: Diagnostics,
-    /// What is refused when a file is checked or applied. A stored configuration works in spite of it.
-    pub(in crate::notify) objections: Diagnostics,
-    /// What is accepted, but has no effect.
+    /// Errors that refuse a new configuration. A stored one works in spite of them.
+    pub(in crate::notify) rejections: Diagnostics,
+    /// Keys that are accepted but have no effect.
     pub(in crate::notify) warnings: Diagnostics,
     /// An error of `global` that an integration inherits. It is listed once, with `global`.
     inherited: OnceCell<Diagnostic>,
 }
 
-impl Findings {
-    /// Takes over what was found in a part of the file, and returns its first error.
-    pub(super) fn add(&self, part: Findings) -> Option<Diagnostic> {
+impl Report {
+    /// Merges the report of a part of the file, and returns its first error.
+    pub(super) fn add(&self, part: Report) -> Option<Diagnostic> {
         let diagnostics = part.diagnostics.into_sorted();
         let first = diagnostics.first().cloned().or(part.inherited.into_inner());
         self.diagnostics.extend(diagnostics);
-        self.objections.extend(part.objections.into_sorted());
+        self.rejections.extend(part.rejections.into_sorted());
         self.warnings.extend(part.warnings.into_sorted());
         first
     }
@@ -76,35 +75,35 @@ impl Secret {
 
 /// The keys of an integration, of a mapping in it, or of `global`.
 pub(super) struct Keys<'a> {
-    /// For what has no method here.
+    /// The underlying mapping, for keys that need no method here.
     pub(super) fields: Fields<'a>,
     /// Such as `slack_configs`.
     section: &'a str,
-    findings: &'a Findings,
+    report: &'a Report,
 }
 
 impl<'a> Keys<'a> {
-    pub(super) fn of(node: &'a Node, section: &'a str, findings: &'a Findings) -> Keys<'a> {
+    pub(super) fn of(node: &'a Node, section: &'a str, report: &'a Report) -> Keys<'a> {
         Keys {
-            fields: Fields::of(node, &findings.diagnostics),
+            fields: Fields::of(node, &report.diagnostics),
             section,
-            findings,
+            report,
         }
     }
 
     /// Notes what keeps the integration from working.
     pub(super) fn error(&self, what: impl std::fmt::Display) {
-        self.note(&self.findings.diagnostics, what);
+        self.note(&self.report.diagnostics, what);
     }
 
     /// Notes what is refused in a new file, while a stored one goes on working with it.
-    pub(super) fn object(&self, what: impl std::fmt::Display) {
-        self.note(&self.findings.objections, what);
+    pub(super) fn reject(&self, what: impl std::fmt::Display) {
+        self.note(&self.report.rejections, what);
     }
 
     /// Notes what is accepted but has no effect.
     pub(super) fn warn(&self, what: impl std::fmt::Display) {
-        self.note(&self.findings.warnings, what);
+        self.note(&self.report.warnings, what);
     }
 
     fn note(&self, list: &Diagnostics, what: impl std::fmt::Display) {
@@ -115,12 +114,12 @@ impl<'a> Keys<'a> {
     pub(super) fn unused(&mut self, name: &str, why: &str) {
         if let Some(node) = self.fields.take(name) {
             let what = format!("{}: `{name}` has no effect: {why}", self.section);
-            self.findings.warnings.at(node, what);
+            self.report.warnings.at(node, what);
         }
     }
 
     /// A value that has to be there. `global` is the key that could stand for it, or empty.
-    pub(super) fn need<T: Default>(&self, value: Option<T>, name: &str, global: &str) -> T {
+    pub(super) fn require<T: Default>(&self, value: Option<T>, name: &str, global: &str) -> T {
         value.unwrap_or_else(|| {
             match global {
                 "" => self.error(format!("missing {name}")),
@@ -135,9 +134,9 @@ impl<'a> Keys<'a> {
         Some(self.fields.text(name)).filter(|text| !text.is_empty())
     }
 
-    pub(super) fn needed_string(&mut self, name: &str) -> String {
+    pub(super) fn required_string(&mut self, name: &str) -> String {
         let text = self.string(name);
-        self.need(text, name, "")
+        self.require(text, name, "")
     }
 
     pub(super) fn flag(&mut self, name: &str) -> Option<bool> {
@@ -176,9 +175,9 @@ impl<'a> Keys<'a> {
     }
 
     /// A template that has to be there and not be empty.
-    pub(super) fn needed_template(&mut self, name: &'static str) -> Text {
+    pub(super) fn required_template(&mut self, name: &'static str) -> Text {
         let text = self.optional_template(name).filter(|text| !text.is_empty());
-        self.need(text, name, "")
+        self.require(text, name, "")
     }
 
     /// A list of templates.
@@ -193,13 +192,13 @@ impl<'a> Keys<'a> {
             return BTreeMap::new();
         };
         let mut map = BTreeMap::new();
-        for (key, value) in Fields::of(node, &self.findings.objections).rest() {
+        for (key, value) in Fields::of(node, &self.report.rejections).rest() {
             match (value.text(), &value.value) {
                 (Some(text), _) => drop(map.insert(key.name.clone(), self.parse(value, name, text))),
                 (None, quorate_yaml::Value::Null) => drop(map.insert(key.name.clone(), Text::default())),
                 (None, _) => {
                     let what = format!("`{}` takes a single value, found {}", key.name, value.kind());
-                    self.findings.objections.at(value, what);
+                    self.report.rejections.at(value, what);
                 }
             }
         }
@@ -216,7 +215,7 @@ impl<'a> Keys<'a> {
 
     fn parse(&self, node: &Node, name: &'static str, text: &str) -> Text {
         Text::parse(name, text).unwrap_or_else(|error| {
-            self.findings.diagnostics.at(node, error.to_string());
+            self.report.diagnostics.at(node, error.to_string());
             Text::built_in(name, "?")
         })
     }
@@ -233,13 +232,13 @@ impl<'a> Keys<'a> {
         if text.contains(MASK) {
             let what =
                 format!("`{name}` reads {MASK}: nothing is delivered until the real one is in its place");
-            self.findings.warnings.at(node, what);
+            self.report.warnings.at(node, what);
         } else if !is_http_url(text) {
             let what = format!("`{name}` takes an address that begins with http:// or https://");
-            self.findings.diagnostics.at(node, what);
+            self.report.diagnostics.at(node, what);
         } else if text.contains("{{") {
             let what = format!("`{name}` is no template: its braces are sent as they are");
-            self.findings.warnings.at(node, what);
+            self.report.warnings.at(node, what);
         }
     }
 
@@ -271,7 +270,7 @@ impl<'a> Keys<'a> {
             match text.split_once("{{") {
                 None if text != MASK => keys.check_url(node, name, text),
                 None => {}
-                // The rest can be judged only when it is rendered.
+                // The rest can be checked only after rendering.
                 Some((start, _)) => {
                     if let Some((scheme, _)) = start.split_once("://") {
                         keys.check_url(node, name, &format!("{scheme}://host"));
@@ -287,7 +286,7 @@ impl<'a> Keys<'a> {
         } else if Text::parse(name, text).is_err() {
             // The parser's message quotes the text.
             let what = format!("`{name}` has `{{{{` in it, but is no valid template");
-            self.findings.diagnostics.at(node, what);
+            self.report.diagnostics.at(node, what);
         }
     }
 
@@ -320,32 +319,24 @@ impl<'a> Keys<'a> {
     /// `webhook_url`, which has to be there.
     pub(super) fn webhook_url(&mut self) -> Secret {
         let url = self.secret_url("webhook_url");
-        self.need(url, "webhook_url", "")
-    }
-
-    /// `http_config`, or else that of `global`.
-    pub(super) fn http_config(&mut self, globals: &Globals) -> Arc<HttpConfig> {
-        match self.own_http_config() {
-            Some(own) => Arc::new(own),
-            None => self.inherit("http_config", &globals.http_config),
-        }
+        self.require(url, "webhook_url", "")
     }
 
     pub(super) fn own_http_config(&mut self) -> Option<HttpConfig> {
         let node = self.fields.take("http_config")?;
-        Some(HttpConfig::read(node, &self.findings.diagnostics))
+        Some(HttpConfig::read(node, &self.report.diagnostics))
     }
 
     pub(super) fn tls_config(&mut self, name: &str) -> Option<TlsConfig> {
         let node = self.fields.take(name)?;
-        Some(TlsConfig::read(node, &self.findings.diagnostics))
+        Some(TlsConfig::read(node, &self.report.diagnostics))
     }
 
     /// A section of `global`. If that has an error, the integration has it too.
     pub(super) fn inherit<T: Clone + Default>(&self, name: &str, section: &Result<T, Diagnostic>) -> T {
         section.clone().unwrap_or_else(|diagnostic| {
             let what = format!("in `{name}` of `global`: {}", diagnostic.what);
-            self.findings
+            self.report
                 .inherited
                 .get_or_init(|| Diagnostic { what, ..diagnostic });
             T::default()
@@ -366,17 +357,17 @@ impl<'a> Keys<'a> {
 
     fn below<T>(&self, node: &Node, name: &str, read: impl FnOnce(&mut Keys<'_>) -> T) -> T {
         let section = format!("{}.{name}", self.section);
-        let mut keys = Keys::of(node, &section, self.findings);
+        let mut keys = Keys::of(node, &section, self.report);
         let value = read(&mut keys);
         keys.finish();
         value
     }
 
-    /// Objects to the keys that nobody has taken.
+    /// Rejects all keys that were not read.
     pub(super) fn finish(self) {
         for (key, _) in self.fields.rest() {
             let what = format!("unknown key `{}` in {}", key.name, self.section);
-            self.findings.objections.at_key(key, what);
+            self.report.rejections.at_key(key, what);
         }
     }
 }

@@ -58,6 +58,7 @@ struct Priority {
 impl Receiver for Mattermost {
     const KIND: &'static str = "mattermost";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["webhook_url"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let url = keys
@@ -76,7 +77,7 @@ impl Receiver for Mattermost {
         };
         Mattermost {
             http: keys.http_config(globals),
-            webhook_url: keys.need(url, "webhook_url", "mattermost_webhook_url"),
+            webhook_url: keys.require(url, "webhook_url", "mattermost_webhook_url"),
             channel: keys.template("channel", ""),
             username: keys.template("username", r#"{{ template "mattermost.default.username" . }}"#),
             icon_url: keys.template("icon_url", ""),

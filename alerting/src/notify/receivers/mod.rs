@@ -1,5 +1,5 @@
-//! The services that get notifications. Each has a file with a struct for its keys and an implementation of
-//! [`Receiver`].
+//! The services that receive notifications. To add one, write a file with a struct for its keys and an implementation
+//! of [`Receiver`], and add it to [`KINDS`].
 //!
 //! A receiver renders its texts and makes its requests anew in each attempt. It reaches the network and files only
 //! through a [`Transport`], so this crate needs no runtime.
@@ -9,6 +9,7 @@ mod globals;
 mod json;
 mod keys;
 mod logins;
+mod mail;
 mod sending;
 mod signature;
 
@@ -43,14 +44,16 @@ use std::time::Duration;
 
 use quorate_yaml::{Fields, Node};
 
-pub use email::{AddressError, Mail, MailEncryption, MailLogin, Mailbox};
+pub use email::{AddressError, Mailbox};
 pub use exchange::{Answer, Method, Outcome, Pending, Request, Transport, Verdict};
 pub(super) use globals::Globals;
-pub(super) use keys::Findings;
 use keys::Keys;
+pub(super) use keys::Report;
+pub use mail::{Mail, MailEncryption, MailLogin};
 use sending::Sending;
 
-use super::{Notification, NotifyConfig};
+use super::notification::Notification;
+use super::render::RouteTemplates;
 
 /// One kind of service, with the keys of one item of its `KIND_configs`.
 trait Receiver: Sized + Send + Sync + 'static {
@@ -58,8 +61,11 @@ trait Receiver: Sized + Send + Sync + 'static {
     const KIND: &'static str;
     /// The default of `send_resolved`.
     const SEND_RESOLVED: bool;
+    /// The keys whose values are masked when the configuration is shown. `url`, `api_url` and the secrets of
+    /// `http_config` are always masked.
+    const SECRET_KEYS: &'static [&'static str];
 
-    /// Takes its keys, and notes what is wrong with them. A key that it doesn't take is an error.
+    /// Reads its keys and reports their errors. A key that it doesn't read is an error.
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self;
 
     /// Renders the notification and delivers it, in as many requests as that takes.
@@ -76,34 +82,52 @@ trait Receiver: Sized + Send + Sync + 'static {
     }
 }
 
-type ReadKind = fn(&mut Fields<'_>, &Globals, &Findings) -> Vec<Integration>;
+/// A [`Receiver`] without its type.
+struct Kind {
+    read: fn(&mut Fields<'_>, &Globals, &Report) -> Vec<Integration>,
+    secret_keys: &'static [&'static str],
+}
+
+impl Kind {
+    const fn of<R: Receiver>() -> Kind {
+        Kind {
+            read: read_kind::<R>,
+            secret_keys: R::SECRET_KEYS,
+        }
+    }
+}
+
+/// Whether any kind of receiver keeps a secret under this key.
+pub(super) fn is_secret_key(key: &str) -> bool {
+    KINDS.iter().any(|kind| kind.secret_keys.contains(&key))
+}
 
 /// Stored state names an integration by its place in the receiver, so new kinds go to the end.
-const KINDS: &[ReadKind] = &[
-    read_kind::<webhook::Webhook>,
-    read_kind::<email::Email>,
-    read_kind::<slack::Slack>,
-    read_kind::<pagerduty::PagerDuty>,
-    read_kind::<opsgenie::OpsGenie>,
-    read_kind::<telegram::Telegram>,
-    read_kind::<discord::Discord>,
-    read_kind::<msteams::Teams>,
-    read_kind::<msteamsv2::TeamsV2>,
-    read_kind::<wechat::WeChat>,
-    read_kind::<victorops::VictorOps>,
-    read_kind::<pushover::Pushover>,
-    read_kind::<webex::Webex>,
-    read_kind::<rocketchat::RocketChat>,
-    read_kind::<mattermost::Mattermost>,
-    read_kind::<sns::Sns>,
-    read_kind::<jira::Jira>,
-    read_kind::<incidentio::IncidentIo>,
-    read_kind::<alertmanager::Alertmanager>,
-    read_kind::<wecom_robot::WeComRobot>,
-    read_kind::<dingtalk::DingTalk>,
-    read_kind::<feishu::Feishu>,
-    read_kind::<twilio::Twilio>,
-    read_kind::<aliyun_sms::AliyunSms>,
+const KINDS: &[Kind] = &[
+    Kind::of::<webhook::Webhook>(),
+    Kind::of::<email::Email>(),
+    Kind::of::<slack::Slack>(),
+    Kind::of::<pagerduty::PagerDuty>(),
+    Kind::of::<opsgenie::OpsGenie>(),
+    Kind::of::<telegram::Telegram>(),
+    Kind::of::<discord::Discord>(),
+    Kind::of::<msteams::Teams>(),
+    Kind::of::<msteamsv2::TeamsV2>(),
+    Kind::of::<wechat::WeChat>(),
+    Kind::of::<victorops::VictorOps>(),
+    Kind::of::<pushover::Pushover>(),
+    Kind::of::<webex::Webex>(),
+    Kind::of::<rocketchat::RocketChat>(),
+    Kind::of::<mattermost::Mattermost>(),
+    Kind::of::<sns::Sns>(),
+    Kind::of::<jira::Jira>(),
+    Kind::of::<incidentio::IncidentIo>(),
+    Kind::of::<alertmanager::Alertmanager>(),
+    Kind::of::<wecom_robot::WeComRobot>(),
+    Kind::of::<dingtalk::DingTalk>(),
+    Kind::of::<feishu::Feishu>(),
+    Kind::of::<twilio::Twilio>(),
+    Kind::of::<aliyun_sms::AliyunSms>(),
 ];
 
 /// [`Receiver::send`] for a receiver of any kind.
@@ -125,7 +149,7 @@ pub struct Integration {
     kind: &'static str,
     timeout: Option<Duration>,
     drops_on_doubt: bool,
-    /// A stored configuration may hold an integration with an error, which is the error here.
+    /// `Err` holds the diagnostic of an invalid integration, which a stored configuration may contain.
     receiver: Result<Arc<dyn AnyReceiver>, Arc<str>>,
 }
 
@@ -138,13 +162,11 @@ impl fmt::Debug for Integration {
 
 impl Integration {
     /// Reads all `KIND_configs` of a receiver.
-    pub(super) fn read_all(
-        fields: &mut Fields<'_>,
-        globals: &Globals,
-        findings: &Findings,
-    ) -> Vec<Integration> {
+    pub(super) fn read_all(fields: &mut Fields<'_>, globals: &Globals, report: &Report) -> Vec<Integration> {
         let kinds = KINDS.iter();
-        kinds.flat_map(|read| read(fields, globals, findings)).collect()
+        kinds
+            .flat_map(|kind| (kind.read)(fields, globals, report))
+            .collect()
     }
 
     /// The name of its kind, such as `slack`.
@@ -163,14 +185,14 @@ impl Integration {
     }
 
     /// Renders a notification and tries once to deliver it. `now_ms` is Unix milliseconds, for signatures.
-    pub async fn send(
+    pub(super) async fn send(
         &self,
-        config: &NotifyConfig,
+        templates: RouteTemplates<'_>,
         notification: &Notification,
         now_ms: i64,
         transport: &dyn Transport,
     ) -> Outcome {
-        let mut sending = Sending::new(config, notification, now_ms, transport);
+        let mut sending = Sending::new(templates, notification, now_ms, transport);
         let sent = match &self.receiver {
             Ok(receiver) => receiver.send_boxed(&mut sending).await,
             Err(diagnostic) => Err(Verdict::Never(format!(
@@ -181,10 +203,10 @@ impl Integration {
     }
 }
 
-fn read_kind<R: Receiver>(fields: &mut Fields<'_>, globals: &Globals, all: &Findings) -> Vec<Integration> {
+fn read_kind<R: Receiver>(fields: &mut Fields<'_>, globals: &Globals, all: &Report) -> Vec<Integration> {
     let section = format!("{}_configs", R::KIND);
     let read = |node: &Node| {
-        let own = Findings::default();
+        let own = Report::default();
         let mut keys = Keys::of(node, &section, &own);
         let send_resolved = keys.flag("send_resolved").unwrap_or(R::SEND_RESOLVED);
         let receiver = R::read(&mut keys, globals);

@@ -25,6 +25,7 @@ pub(super) struct Teams {
 impl Receiver for Teams {
     const KIND: &'static str = "msteams";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["webhook_url"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         Teams {

@@ -20,6 +20,7 @@ pub(super) struct TeamsV2 {
 impl Receiver for TeamsV2 {
     const KIND: &'static str = "msteamsv2";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["webhook_url"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let mut http = keys.http_config(globals);

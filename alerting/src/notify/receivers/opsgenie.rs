@@ -45,6 +45,7 @@ struct Responder {
 impl Receiver for OpsGenie {
     const KIND: &'static str = "opsgenie";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["api_key"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let api_key = keys
@@ -55,7 +56,7 @@ impl Receiver for OpsGenie {
             api_url: keys
                 .url("api_url")
                 .unwrap_or_else(|| globals.opsgenie_api_url.clone()),
-            api_key: keys.need(api_key, "api_key", "opsgenie_api_key"),
+            api_key: keys.require(api_key, "api_key", "opsgenie_api_key"),
             message: keys.template("message", r#"{{ template "opsgenie.default.message" . }}"#),
             description: keys.template(
                 "description",

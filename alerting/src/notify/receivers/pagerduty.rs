@@ -51,6 +51,7 @@ struct KeysOfV2 {
 impl Receiver for PagerDuty {
     const KIND: &'static str = "pagerduty";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["routing_key", "service_key"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let client = keys.template("client", r#"{{ template "pagerduty.default.client" . }}"#);
@@ -78,7 +79,7 @@ impl Receiver for PagerDuty {
             }
             None => {
                 let key = keys.templated_secret("routing_key");
-                let key = keys.need(key, "routing_key or service_key", "");
+                let key = keys.require(key, "routing_key or service_key", "");
                 (key, Some(KeysOfV2::read(keys, &client)), URL_V2)
             }
         };
@@ -107,7 +108,9 @@ impl Receiver for PagerDuty {
             Some(_) => event["payload"]["custom_details"] = details,
             None => event["details"] = details,
         }
-        let answer = sending.ask(&self.http, sending.post(&self.url, &event)).await?;
+        let answer = sending
+            .request(&self.http, sending.post(&self.url, &event))
+            .await?;
         // Version 1 says 403 when it gets too many events.
         if self.v2.is_none() && answer.status == 403 {
             return Err(answer.later(sending.now_ms));
@@ -125,7 +128,7 @@ fn read_details(keys: &mut Keys<'_>) -> JsonTemplate {
         Some(JsonTemplate::Map(own)) => own,
         None => Vec::new(),
         Some(_) => {
-            keys.object("`details` takes a mapping");
+            keys.reject("`details` takes a mapping");
             Vec::new()
         }
     };

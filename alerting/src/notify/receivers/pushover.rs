@@ -37,6 +37,7 @@ pub(super) struct Pushover {
 impl Receiver for Pushover {
     const KIND: &'static str = "pushover";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["token", "user_key"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let (user_key, token) = (keys.templated_secret("user_key"), keys.templated_secret("token"));
@@ -46,8 +47,8 @@ impl Receiver for Pushover {
         }
         Pushover {
             http: keys.http_config(globals),
-            user_key: keys.need(user_key, "user_key", ""),
-            token: keys.need(token, "token", ""),
+            user_key: keys.require(user_key, "user_key", ""),
+            token: keys.require(token, "token", ""),
             title: keys.template("title", r#"{{ template "pushover.default.title" . }}"#),
             message: keys.template("message", r#"{{ template "pushover.default.message" . }}"#),
             url: keys.template("url", r#"{{ template "pushover.default.url" . }}"#),

@@ -54,6 +54,7 @@ struct Button {
 impl Receiver for RocketChat {
     const KIND: &'static str = "rocketchat";
     const SEND_RESOLVED: bool = false;
+    const SECRET_KEYS: &'static [&'static str] = &["token", "token_id"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let token = keys.secret("token").or(globals.rocketchat_token.clone());
@@ -67,8 +68,8 @@ impl Receiver for RocketChat {
             api_url: keys
                 .url("api_url")
                 .unwrap_or_else(|| globals.rocketchat_api_url.clone()),
-            token: keys.need(token, "token", "rocketchat_token"),
-            token_id: keys.need(token_id, "token_id", "rocketchat_token_id"),
+            token: keys.require(token, "token", "rocketchat_token"),
+            token_id: keys.require(token_id, "token_id", "rocketchat_token_id"),
             channel: keys.template("channel", ""),
             emoji: keys.template("emoji", r#"{{ template "rocketchat.default.emoji" . }}"#),
             icon_url: keys.template("icon_url", r#"{{ template "rocketchat.default.iconurl" . }}"#),

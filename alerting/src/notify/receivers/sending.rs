@@ -1,4 +1,4 @@
-//! What a receiver has at hand during one attempt.
+//! The context of a receiver during one attempt.
 
 use std::sync::OnceLock;
 
@@ -9,8 +9,8 @@ use super::exchange::{Answer, Method, Outcome, Request, Transport, Verdict};
 use super::keys::{Secret, Source, is_http_url};
 use super::logins;
 use super::signature::sha256_hex;
-use crate::notify::render::{Renderer, Text};
-use crate::notify::{Notification, NotifyConfig};
+use crate::notify::notification::Notification;
+use crate::notify::render::{Renderer, RouteTemplates, Text};
 use crate::text::{cut, escape_path, escape_query};
 
 /// An error is stored and shown, so a service's answer is cut to this length.
@@ -35,13 +35,13 @@ pub(super) struct Sending<'a> {
 
 impl<'a> Sending<'a> {
     pub(super) fn new(
-        config: &'a NotifyConfig,
+        templates: RouteTemplates<'a>,
         notification: &'a Notification,
         now_ms: i64,
         transport: &'a dyn Transport,
     ) -> Sending<'a> {
         Sending {
-            render: Renderer::new(config, notification, Some(transport)),
+            render: Renderer::new(templates, notification, Some(transport)),
             notification,
             now_ms,
             transport,
@@ -174,14 +174,14 @@ impl<'a> Sending<'a> {
     }
 
     /// The answer, whatever its status.
-    pub(super) async fn ask(&self, config: &HttpConfig, request: Request) -> Result<Answer, Verdict> {
+    pub(super) async fn request(&self, config: &HttpConfig, request: Request) -> Result<Answer, Verdict> {
         self.http_config.get_or_init(|| config.clone());
         self.transport.http(config, request).await
     }
 
     /// The answer, if its status is 2xx.
     pub(super) async fn deliver(&self, config: &HttpConfig, request: Request) -> Result<Answer, Verdict> {
-        self.ask(config, request).await?.accepted(self.now_ms)
+        self.request(config, request).await?.accepted(self.now_ms)
     }
 
     pub(super) async fn finish(mut self, sent: Result<(), Verdict>) -> Outcome {

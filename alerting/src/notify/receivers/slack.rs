@@ -15,7 +15,7 @@ use crate::notify::Reason;
 use crate::notify::render::{Limit, Renderer, Text};
 
 const TITLE: Limit = Limit::Chars(1_024);
-/// Slack drops what is beyond this without a word.
+/// Slack silently drops text beyond this length.
 const TEXT: Limit = Limit::Chars(40_000);
 
 pub(super) struct Slack {
@@ -83,6 +83,7 @@ struct Posted {
 impl Receiver for Slack {
     const KIND: &'static str = "slack";
     const SEND_RESOLVED: bool = false;
+    const SECRET_KEYS: &'static [&'static str] = &["app_token"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let (endpoint, http) = read_endpoint(keys, globals);
@@ -137,19 +138,19 @@ impl Receiver for Slack {
         if let Some(posted) = receipt.and_then(|receipt| serde_json::from_str::<Posted>(receipt).ok()) {
             let update = with_optional(body.clone(), json!(posted));
             let answer = self.call(sending, Some("chat.update"), &update).await?;
-            // Somebody may have deleted the message. Then the news goes into a new one.
+            // A user may have deleted the message. Then the update is posted as a new one.
             let error = &answer.json()["error"];
             if !matches!(
                 error.as_str(),
                 Some("message_not_found" | "cant_update_message" | "edit_window_closed")
             ) {
-                judge(&answer, sending.now_ms)?;
+                check_response(&answer, sending.now_ms)?;
                 sending.receipt.clone_from(&notification.receipt);
                 return Ok(());
             }
         }
         let answer = self.call(sending, None, &body).await?;
-        judge(&answer, sending.now_ms)?;
+        check_response(&answer, sending.now_ms)?;
         if self.update_message {
             let posted = serde_json::from_str::<Posted>(&answer.body).ok();
             sending.receipt = posted.map(|posted| json!(posted).to_string());
@@ -162,12 +163,12 @@ impl Receiver for Slack {
     }
 }
 
-/// An integration's own way to log in counts more than any of `global`.
+/// An integration's own credentials take precedence over those of `global`.
 fn read_endpoint(keys: &mut Keys<'_>, globals: &Globals) -> (Endpoint, Arc<HttpConfig>) {
     let (url, mut token) = (keys.secret_url("api_url"), keys.secret("app_token"));
     let (app_url, own_http) = (keys.url("app_url"), keys.own_http_config());
     if url.is_some() && token.is_some() {
-        keys.object("at most one of api_url & app_token must be configured");
+        keys.reject("at most one of api_url & app_token must be configured");
     }
     let has_own_login = own_http.as_ref().is_some_and(|http| http.authorization.is_some());
     if url.is_none() && !(has_own_login && globals.slack_api_url.is_some()) {
@@ -179,11 +180,11 @@ fn read_endpoint(keys: &mut Keys<'_>, globals: &Globals) -> (Endpoint, Arc<HttpC
             keys.warn("`app_url` has no effect without app_token");
         }
         let url = url.or(globals.slack_api_url.clone());
-        let url = keys.need(url, "api_url or app_token", "slack_api_url or slack_app_token");
+        let url = keys.require(url, "api_url or app_token", "slack_api_url or slack_app_token");
         return (Endpoint::Url(url), http);
     };
     if http.authorization.is_some() {
-        keys.object("at most one of app_token & http_config.authorization must be configured");
+        keys.reject("at most one of app_token & http_config.authorization must be configured");
     }
     let url = app_url.unwrap_or_else(|| globals.slack_app_url.clone());
     (Endpoint::App { url, token }, http)
@@ -244,7 +245,7 @@ impl Slack {
 }
 
 /// Slack refuses with status 200. Other chat servers that take its requests answer with JSON of their own.
-fn judge(answer: &Answer, now_ms: i64) -> Result<(), Verdict> {
+fn check_response(answer: &Answer, now_ms: i64) -> Result<(), Verdict> {
     let json = answer.json();
     match json["error"].as_str() {
         _ if answer.is_cut || answer.body.trim() == "ok" || (json.is_object() && json["ok"] != false) => {
@@ -271,7 +272,7 @@ impl Field {
     pub(super) fn read_complete(keys: &mut Keys<'_>, short: Option<bool>) -> Field {
         let field = Field::read(keys, short);
         if field.title.is_empty() || field.value.is_empty() {
-            keys.object("a field needs title and value");
+            keys.reject("a field needs title and value");
         }
         field
     }
@@ -296,8 +297,8 @@ impl Action {
             }
         }
         let action = Action {
-            kind: keys.needed_template("type"),
-            text: keys.needed_template("text"),
+            kind: keys.required_template("type"),
+            text: keys.required_template("text"),
             style: keys.template("style", ""),
             name: keys.template("name", ""),
             value: keys.template("value", ""),
@@ -335,7 +336,7 @@ impl Confirmation {
     fn read(keys: &mut Keys<'_>) -> Confirmation {
         let text = keys.template("text", "");
         if text.is_empty() {
-            keys.object("missing text");
+            keys.reject("missing text");
         }
         Confirmation {
             text,

@@ -43,6 +43,7 @@ pub(super) struct Sns {
 impl Receiver for Sns {
     const KIND: &'static str = "sns";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["secret_key"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let given = DESTINATIONS.iter().filter_map(|(key, parameter)| {

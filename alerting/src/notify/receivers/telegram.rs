@@ -29,6 +29,7 @@ pub(super) struct Telegram {
 impl Receiver for Telegram {
     const KIND: &'static str = "telegram";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["bot_token"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let bot_token = keys.secret("bot_token").or(globals.telegram_bot_token.clone());
@@ -39,26 +40,26 @@ impl Receiver for Telegram {
             .and_then(Secret::inline)
             .is_some_and(|id| !is_chat(id))
         {
-            keys.object("`chat_id` takes the number of a chat, or the @name of a channel");
+            keys.reject("`chat_id` takes the number of a chat, or the @name of a channel");
         }
         let message_thread_id = keys.string("message_thread_id").filter(|id| id != "0");
         if message_thread_id
             .as_ref()
             .is_some_and(|id| id.parse::<i64>().is_err())
         {
-            keys.object("`message_thread_id` takes a number");
+            keys.reject("`message_thread_id` takes a number");
         }
         let parse_mode = keys.fields.text_or("parse_mode", "HTML");
         if !matches!(parse_mode.as_str(), "" | "HTML" | "Markdown" | "MarkdownV2") {
-            keys.object("`parse_mode` takes HTML, Markdown, MarkdownV2, or '' for plain text");
+            keys.reject("`parse_mode` takes HTML, Markdown, MarkdownV2, or '' for plain text");
         }
         Telegram {
             http: keys.http_config(globals),
             api_url: keys
                 .url("api_url")
                 .unwrap_or_else(|| globals.telegram_api_url.clone()),
-            bot_token: keys.need(bot_token, "bot_token", "telegram_bot_token"),
-            chat_id: keys.need(chat_id, "chat_id", ""),
+            bot_token: keys.require(bot_token, "bot_token", "telegram_bot_token"),
+            chat_id: keys.require(chat_id, "chat_id", ""),
             message: keys.template("message", r#"{{ template "telegram.default.message" . }}"#),
             disable_notifications: keys.flag("disable_notifications").unwrap_or_default(),
             message_thread_id,
@@ -87,7 +88,7 @@ impl Receiver for Telegram {
             )
         };
         let request = sending.post(&url, &body(&text, &self.parse_mode));
-        let mut answer = sending.ask(&self.http, request).await?;
+        let mut answer = sending.request(&self.http, request).await?;
         if answer.status == 400 && answer.body.contains("parse entities") && !self.parse_mode.is_empty() {
             let mode = &self.parse_mode;
             sending.render.warn(format!(
@@ -95,7 +96,7 @@ impl Receiver for Telegram {
             ));
             let plain = sending.render.cut(&self.message, MESSAGE);
             answer = sending
-                .ask(&self.http, sending.post(&url, &body(&plain, "")))
+                .request(&self.http, sending.post(&url, &body(&plain, "")))
                 .await?;
         }
         let json = answer.json();

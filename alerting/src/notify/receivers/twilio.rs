@@ -27,6 +27,7 @@ pub(super) struct Twilio {
 impl Receiver for Twilio {
     const KIND: &'static str = "twilio";
     const SEND_RESOLVED: bool = false;
+    const SECRET_KEYS: &'static [&'static str] = &["auth_token"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let auth_token = keys.secret("auth_token");
@@ -39,9 +40,9 @@ impl Receiver for Twilio {
             api_url: keys
                 .url("api_url")
                 .unwrap_or_else(|| "https://api.twilio.com/".to_owned()),
-            account_sid: keys.needed_string("account_sid"),
-            auth_token: keys.need(auth_token, "auth_token", ""),
-            to: keys.needed_template("to"),
+            account_sid: keys.required_string("account_sid"),
+            auth_token: keys.require(auth_token, "auth_token", ""),
+            to: keys.required_template("to"),
             message: keys.template("message", r#"{{ template "__subject" . }}"#),
             drops_on_doubt: keys.drops_on_doubt(),
             from,

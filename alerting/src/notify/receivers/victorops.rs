@@ -39,6 +39,7 @@ pub(super) struct VictorOps {
 impl Receiver for VictorOps {
     const KIND: &'static str = "victorops";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["api_key"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let api_key = keys.secret("api_key").or(globals.victorops_api_key.clone());
@@ -47,7 +48,7 @@ impl Receiver for VictorOps {
             .iter()
             .filter(|name| custom_fields.contains_key(**name))
         {
-            keys.object(format!(
+            keys.reject(format!(
                 "`{name}` is a field of every message and can't be in custom_fields"
             ));
         }
@@ -56,8 +57,8 @@ impl Receiver for VictorOps {
             api_url: keys
                 .url("api_url")
                 .unwrap_or_else(|| globals.victorops_api_url.clone()),
-            api_key: keys.need(api_key, "api_key", "victorops_api_key"),
-            routing_key: keys.needed_template("routing_key"),
+            api_key: keys.require(api_key, "api_key", "victorops_api_key"),
+            routing_key: keys.required_template("routing_key"),
             message_type: keys.template("message_type", "CRITICAL"),
             state_message: keys.template(
                 "state_message",

@@ -20,19 +20,20 @@ pub(super) struct Webex {
 impl Receiver for Webex {
     const KIND: &'static str = "webex";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &[];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let http = keys.http_config(globals);
         let has_token = http.bearer_token.is_some() || http.bearer_token_file.is_some();
         if !has_token && http.authorization.is_none() && http.oauth2.is_none() {
-            keys.object("missing http_config.authorization, with the token of the bot");
+            keys.reject("missing http_config.authorization, with the token of the bot");
         }
         Webex {
             http,
             api_url: keys
                 .url("api_url")
                 .unwrap_or_else(|| globals.webex_api_url.clone()),
-            room_id: keys.needed_template("room_id"),
+            room_id: keys.required_template("room_id"),
             message: keys.template("message", r#"{{ template "webex.default.message" . }}"#),
         }
     }

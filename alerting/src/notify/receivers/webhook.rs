@@ -24,12 +24,13 @@ pub(super) struct Webhook {
 impl Receiver for Webhook {
     const KIND: &'static str = "webhook";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &[];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let url = keys.templated_url("url");
         Webhook {
             http: keys.http_config(globals),
-            url: keys.need(url, "url", ""),
+            url: keys.require(url, "url", ""),
             max_alerts: keys.count("max_alerts"),
             timeout: keys.duration("timeout"),
             payload: keys.json("payload"),

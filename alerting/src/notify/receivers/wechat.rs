@@ -35,6 +35,7 @@ pub(super) struct WeChat {
 impl Receiver for WeChat {
     const KIND: &'static str = "wechat";
     const SEND_RESOLVED: bool = false;
+    const SECRET_KEYS: &'static [&'static str] = &["api_secret"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         let api_secret = keys
@@ -50,8 +51,8 @@ impl Receiver for WeChat {
             api_url: keys
                 .url("api_url")
                 .unwrap_or_else(|| globals.wechat_api_url.clone()),
-            api_secret: keys.need(api_secret, "api_secret", "wechat_api_secret"),
-            corp_id: keys.need(
+            api_secret: keys.require(api_secret, "api_secret", "wechat_api_secret"),
+            corp_id: keys.require(
                 corp_id.or(globals.wechat_api_corp_id.clone()),
                 "corp_id",
                 "wechat_api_corp_id",
@@ -74,12 +75,12 @@ impl Receiver for WeChat {
         if let Some(token) = sending.transport.cached_token(&token_url) {
             let answer = self.post(sending, &token, &body).await?;
             if !OLD_TOKEN.contains(&code(&answer)) {
-                return judge(&answer, &BUSY, sending.now_ms);
+                return check_response(&answer, &BUSY, sending.now_ms);
             }
         }
         let token = self.new_token(sending, &token_url).await?;
         let answer = self.post(sending, &token, &body).await?;
-        judge(&answer, &[&BUSY[..], &OLD_TOKEN].concat(), sending.now_ms)
+        check_response(&answer, &[&BUSY[..], &OLD_TOKEN].concat(), sending.now_ms)
     }
 }
 
@@ -105,7 +106,7 @@ impl WeChat {
             Verdict::Unknown(why) => Verdict::Later(why),
             other => other,
         })?;
-        judge(&answer, &BUSY, sending.now_ms)?;
+        check_response(&answer, &BUSY, sending.now_ms)?;
         let json = answer.json();
         let token = json["access_token"].as_str().filter(|token| !token.is_empty());
         let token = token.ok_or_else(|| {
@@ -119,7 +120,7 @@ impl WeChat {
         sending.hide(token);
         let login = format!("access_token={}", escape_query(token));
         let url = with_query(&join_url(&self.api_url, "message/send"), &login);
-        let answer = sending.ask(&self.http, sending.post(url, body)).await?;
+        let answer = sending.request(&self.http, sending.post(url, body)).await?;
         // WeChat itself always says 200, so Alertmanager takes any other status for a passing fault on the way.
         if answer.status != 200 {
             return Err(answer.later(sending.now_ms));
@@ -132,9 +133,9 @@ fn code(answer: &Answer) -> i64 {
     answer.json()["errcode"].as_i64().unwrap_or_default()
 }
 
-/// Judges an answer with `errcode`, as the robots of WeCom and DingTalk give it too. `passing` are the codes after which
-/// another attempt follows.
-pub(super) fn judge(answer: &Answer, passing: &[i64], now_ms: i64) -> Result<(), Verdict> {
+/// Checks a response with `errcode`, which the robots of WeCom and DingTalk use too. `passing` are the codes that are
+/// retried.
+pub(super) fn check_response(answer: &Answer, passing: &[i64], now_ms: i64) -> Result<(), Verdict> {
     match code(answer) {
         0 => Ok(()),
         code if passing.contains(&code) => Err(answer.later(now_ms)),

@@ -22,6 +22,7 @@ pub(super) struct WeComRobot {
 impl Receiver for WeComRobot {
     const KIND: &'static str = "wecom_robot";
     const SEND_RESOLVED: bool = true;
+    const SECRET_KEYS: &'static [&'static str] = &["webhook_url"];
 
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self {
         WeComRobot {
@@ -35,6 +36,6 @@ impl Receiver for WeComRobot {
         let url = sending.secret_url(&self.webhook_url).await?;
         let body = json!({"msgtype": "markdown", "markdown": {"content": sending.render.fit(&self.message, MESSAGE)}});
         let answer = sending.deliver(&self.http, sending.post(url, &body)).await?;
-        wechat::judge(&answer, &BUSY, sending.now_ms)
+        wechat::check_response(&answer, &BUSY, sending.now_ms)
     }
 }

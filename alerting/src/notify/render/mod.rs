@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 pub(super) use limit::Limit;
 pub(super) use text::{RouteFunctions, Text};
 
+use quorate_go_template::{Bounds, MapKind, TemplateError, Templates, Value};
+
 use super::message::{MAX_TEMPLATE_ALERTS, Message, OMITTED, TemplateData};
-use super::{Notification, NotifyConfig, Transport};
-use crate::template::{Bounds, MapKind, TemplateError, Value};
+use super::{Notification, Transport};
 
 /// Steps that a template gets for each alert, beyond the usual budget.
 const STEPS_PER_ALERT: u32 = 500;
@@ -19,8 +20,8 @@ const MAX_TOTAL_BYTES: usize = 64 << 20;
 /// A value that is no prose, such as a colour, a key or an address.
 const MAX_VALUE_BYTES: usize = 64 << 10;
 /// The list of labels that stands for a broken template.
-const MAX_STAND_IN_BYTES: usize = 4_000;
-const MAX_STAND_IN_LABELS: usize = 50;
+const MAX_FALLBACK_BYTES: usize = 4_000;
+const MAX_FALLBACK_LABELS: usize = 50;
 const MAX_WARNINGS: usize = 4;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,7 +37,7 @@ enum Format {
 
 /// Why a template gave no text.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Failure {
+pub(super) enum RenderError {
     #[error(transparent)]
     Template(#[from] TemplateError),
     #[error("templates see the details of at most {MAX_TEMPLATE_ALERTS} alerts")]
@@ -45,11 +46,23 @@ pub(super) enum Failure {
     Exhausted,
 }
 
+/// The plain text that is sent in place of a broken template.
+pub(super) struct Fallback(pub(super) String);
+
+/// The parts of the configuration that the texts of a notification can refer to.
+#[derive(Clone, Copy)]
+pub(super) struct RouteTemplates<'a> {
+    /// The defined templates.
+    pub(super) defined: &'a Templates,
+    /// The `labels` of the notification's route; `None` if the route no longer exists.
+    pub(super) labels: Option<&'a BTreeMap<String, Text>>,
+}
+
 /// Renders texts for one attempt, and collects what people should know about them.
 pub(super) struct Renderer<'a> {
-    config: &'a NotifyConfig,
+    templates: RouteTemplates<'a>,
     message: Message<'a>,
-    /// It keeps the time during an attempt.
+    /// It limits the rendering time of an attempt.
     transport: Option<&'a dyn Transport>,
     /// Made for the first template, since a webhook usually has none.
     data: Option<TemplateData>,
@@ -63,12 +76,12 @@ pub(super) struct Renderer<'a> {
 
 impl<'a> Renderer<'a> {
     pub(super) fn new(
-        config: &'a NotifyConfig,
+        templates: RouteTemplates<'a>,
         notification: &'a Notification,
         transport: Option<&'a dyn Transport>,
     ) -> Renderer<'a> {
         Renderer {
-            config,
+            templates,
             message: Message::of(notification),
             transport,
             data: None,
@@ -121,22 +134,22 @@ impl<'a> Renderer<'a> {
         (!self.warnings.is_empty()).then(|| self.warnings.join("; "))
     }
 
-    /// A text for people, whose service names no limit.
+    /// Renders prose for a service that has no length limit.
     pub(super) fn text(&mut self, text: &Text) -> String {
         self.fit(text, Limit::DEFAULT)
     }
 
-    /// A text for people. If it is too long, it has fewer alerts and ends with "and N more".
+    /// Renders prose. If it is too long, it has fewer alerts and ends with "and N more".
     pub(super) fn fit(&mut self, text: &Text, limit: Limit) -> String {
-        self.for_people(text, Format::Plain, limit)
+        self.prose(text, Format::Plain, limit)
     }
 
     /// The same as HTML.
     pub(super) fn fit_html(&mut self, text: &Text, limit: Limit) -> String {
-        self.for_people(text, Format::Html, limit)
+        self.prose(text, Format::Html, limit)
     }
 
-    /// A text for people. If it is too long, it is cut where Alertmanager cuts it and ends with "…".
+    /// Renders prose. If it is too long, it is cut where Alertmanager cuts it and ends with "…".
     pub(super) fn cut(&mut self, text: &Text, limit: Limit) -> String {
         let whole = self.run(text, Format::Plain, None, limit.most());
         match whole {
@@ -147,24 +160,23 @@ impl<'a> Renderer<'a> {
             }
             Err(_) => self
                 .shorten(text, Format::Plain, limit, whole)
-                .unwrap_or_else(|failure| self.stand_in(text, Format::Plain, limit, &failure)),
+                .unwrap_or_else(|error| self.fallback(text, Format::Plain, limit, &error)),
         }
     }
 
-    /// A text that a program parses. If it is too long, it has fewer alerts. The error is a text for people that
-    /// stands for a broken template.
-    pub(super) fn data(&mut self, text: &Text, limit: Limit) -> Result<String, String> {
+    /// Renders a text that a program parses. If it is too long, it has fewer alerts.
+    pub(super) fn data(&mut self, text: &Text, limit: Limit) -> Result<String, Fallback> {
         let whole = self.run(text, Format::Data, None, limit.most());
         self.shorten(text, Format::Data, limit, whole)
-            .map_err(|failure| self.stand_in(text, Format::Plain, limit, &failure))
+            .map_err(|error| Fallback(self.fallback(text, Format::Plain, limit, &error)))
     }
 
     /// A value that the service interprets, such as a colour or a priority. A broken template gives the key's default,
     /// because the service would refuse prose.
     pub(super) fn value(&mut self, text: &Text) -> String {
-        self.short_value(text, Format::Data).unwrap_or_else(|failure| {
+        self.short_value(text, Format::Data).unwrap_or_else(|error| {
             self.warn(format!(
-                "`{}` has its default, since its template is broken: {failure}",
+                "`{}` has its default, since its template is broken: {error}",
                 text.key()
             ));
             self.short_value(&text.default_text(), Format::Data)
@@ -172,18 +184,18 @@ impl<'a> Renderer<'a> {
         })
     }
 
-    /// A value that nothing can stand for.
-    pub(super) fn exactly(&mut self, text: &Text) -> Result<String, Failure> {
+    /// Renders a value that has no fallback.
+    pub(super) fn exactly(&mut self, text: &Text) -> Result<String, RenderError> {
         self.short_value(text, Format::Data)
     }
 
     /// An address, in which values can't add to the path or the query.
-    pub(super) fn url(&mut self, text: &Text) -> Result<String, Failure> {
+    pub(super) fn url(&mut self, text: &Text) -> Result<String, RenderError> {
         self.short_value(text, Format::Url)
     }
 
     /// A text with all alerts, or the error of its template.
-    pub(super) fn whole(&mut self, text: &Text, is_html: bool) -> Result<String, Failure> {
+    pub(super) fn whole(&mut self, text: &Text, is_html: bool) -> Result<String, RenderError> {
         let format = if is_html { Format::Html } else { Format::Plain };
         self.run(text, format, None, MAX_TOTAL_BYTES / 4)
     }
@@ -196,15 +208,15 @@ impl<'a> Renderer<'a> {
             .collect()
     }
 
-    fn short_value(&mut self, text: &Text, format: Format) -> Result<String, Failure> {
+    fn short_value(&mut self, text: &Text, format: Format) -> Result<String, RenderError> {
         let whole = self.run(text, format, None, MAX_VALUE_BYTES);
         self.shorten(text, format, Limit::Bytes(MAX_VALUE_BYTES), whole)
     }
 
-    fn for_people(&mut self, text: &Text, format: Format, limit: Limit) -> String {
+    fn prose(&mut self, text: &Text, format: Format, limit: Limit) -> String {
         let whole = self.run(text, format, None, limit.most());
         self.shorten(text, format, limit, whole)
-            .unwrap_or_else(|failure| self.stand_in(text, format, limit, &failure))
+            .unwrap_or_else(|error| self.fallback(text, format, limit, &error))
     }
 
     /// `whole` if it is within the limit, or else the text with about as many alerts as fit.
@@ -213,13 +225,13 @@ impl<'a> Renderer<'a> {
         text: &Text,
         format: Format,
         limit: Limit,
-        whole: Result<String, Failure>,
-    ) -> Result<String, Failure> {
+        whole: Result<String, RenderError>,
+    ) -> Result<String, RenderError> {
         let all = self.message.alerts.len();
         let whole = match whole {
             Ok(whole) if limit.holds(&whole) => return Ok(whole),
             Ok(whole) => Some(whole),
-            Err(Failure::Template(error)) if !error.is_over_budget() && all <= MAX_TEMPLATE_ALERTS => {
+            Err(RenderError::Template(error)) if !error.is_over_budget() && all <= MAX_TEMPLATE_ALERTS => {
                 return Err(error.into());
             }
             Err(_) => None,
@@ -255,25 +267,25 @@ impl<'a> Renderer<'a> {
         })
     }
 
-    /// What people get instead of a broken template, so that nobody sleeps through an alert because of a typo.
-    fn stand_in(&mut self, text: &Text, format: Format, limit: Limit, failure: &Failure) -> String {
+    /// The plain text that replaces a broken template, so that a typo doesn't suppress an alert.
+    fn fallback(&mut self, text: &Text, format: Format, limit: Limit, error: &RenderError) -> String {
         self.warn(format!(
-            "`{}` is a plain text, since its template is broken: {failure}",
+            "`{}` is a plain text, since its template is broken: {error}",
             text.key()
         ));
         let alerts = self.message.alerts;
         let mut plain = format!("[{}:{}]", self.message.status().to_uppercase(), alerts.len());
         for (at, alert) in alerts.iter().enumerate() {
-            if plain.len() > MAX_STAND_IN_BYTES || self.total_bytes > MAX_TOTAL_BYTES {
+            if plain.len() > MAX_FALLBACK_BYTES || self.total_bytes > MAX_TOTAL_BYTES {
                 plain += &format!("; and {} more", alerts.len() - at);
                 break;
             }
             plain += if at == 0 { "" } else { ";" };
-            for (name, value) in alert.labels.iter().take(MAX_STAND_IN_LABELS) {
+            for (name, value) in alert.labels.iter().take(MAX_FALLBACK_LABELS) {
                 plain += &format!(" {name}={}", crate::text::cut(value, 200));
             }
         }
-        let why = crate::text::cut(&failure.to_string(), 300);
+        let why = crate::text::cut(&error.to_string(), 300);
         plain += &format!(" (the template of this text is broken: {why})");
         if format == Format::Html {
             plain = plain
@@ -297,7 +309,7 @@ impl<'a> Renderer<'a> {
         format: Format,
         only: Option<usize>,
         bytes: usize,
-    ) -> Result<String, Failure> {
+    ) -> Result<String, RenderError> {
         if let Some(literal) = text.literal() {
             return Ok(literal.to_owned());
         }
@@ -324,14 +336,14 @@ impl<'a> Renderer<'a> {
         dot: &Value,
         only: Option<usize>,
         bytes: usize,
-    ) -> (Result<String, Failure>, Option<String>) {
+    ) -> (Result<String, RenderError>, Option<String>) {
         let Some(template) = text.template() else {
             return (Ok(text.source().to_owned()), None);
         };
         if self.total_bytes > MAX_TOTAL_BYTES
             || self.transport.is_some_and(|transport| !transport.may_render())
         {
-            return (Err(Failure::Exhausted), None);
+            return (Err(RenderError::Exhausted), None);
         }
         let (usual, alerts) = (Bounds::default(), self.message.alerts.len());
         let bounds = Bounds {
@@ -339,7 +351,7 @@ impl<'a> Renderer<'a> {
             output_bytes: usual.output_bytes.max(bytes),
             ..Bounds::default()
         };
-        let templates = &self.config.templates;
+        let templates = self.templates.defined;
         let mut functions = RouteFunctions::new(self.message.notification.decided_at_ms, &self.route_labels);
         if let Some(shown) = only {
             let resolved = self
@@ -352,7 +364,7 @@ impl<'a> Renderer<'a> {
             let left_out = alerts.saturating_sub(shown);
             functions.left_out = [left_out.saturating_sub(resolved), left_out.min(resolved)];
         }
-        let mut rendered = Err(Failure::Exhausted);
+        let mut rendered = Err(RenderError::Exhausted);
         let mut work = || {
             let written = match format {
                 Format::Plain | Format::Data => template.text(templates, dot, &[], &functions, bounds),
@@ -361,9 +373,9 @@ impl<'a> Renderer<'a> {
             };
             rendered = match written {
                 Ok(text) if alerts > MAX_TEMPLATE_ALERTS && text.contains(OMITTED) => {
-                    Err(Failure::TooManyAlerts)
+                    Err(RenderError::TooManyAlerts)
                 }
-                other => other.map_err(Failure::from),
+                other => other.map_err(RenderError::from),
             };
         };
         match self.transport {
@@ -378,8 +390,8 @@ impl<'a> Renderer<'a> {
         if let Some(value) = &self.route_labels_value {
             return value.clone();
         }
-        let route = self.config.routes.get(self.message.notification.route);
-        let texts = route.map(|route| route.labels.clone()).unwrap_or_default();
+        let no_labels = BTreeMap::new();
+        let texts = self.templates.labels.unwrap_or(&no_labels);
         self.route_labels = texts.keys().map(|name| (name.clone(), None)).collect();
         let sources = Value::texts(
             MapKind::Labels,
@@ -403,8 +415,8 @@ impl<'a> Renderer<'a> {
                     (Err(_), Some(first)) if first != name && !waiting.contains(&first) => {
                         waiting.extend([name, first]);
                     }
-                    (Err(failure), _) => {
-                        self.warn(format!("the route label {name:?} is left out: {failure}"));
+                    (Err(error), _) => {
+                        self.warn(format!("the route label {name:?} is left out: {error}"));
                         self.route_labels.remove(&name);
                     }
                 }

@@ -4,8 +4,10 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_go_template::{ExecError, Functions, Template, TemplateError, Value};
+
+use crate::function_error::FunctionError;
 use crate::notify::functions::NotifyFunctions;
-use crate::template::{Functions, Template, TemplateError, Value};
 
 /// The value of a key, parsed when the configuration is read.
 #[derive(Clone, Debug, Default)]
@@ -94,10 +96,10 @@ impl Functions for RouteFunctions<'_> {
         name == "routeLabels" || COUNTS.contains(&name) || self.others.knows(name)
     }
 
-    fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
+    fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, ExecError> {
         if let Some(at) = COUNTS.iter().position(|count| *count == name) {
             let [Value::Int(shown)] = arguments else {
-                return Err(format!("{name} takes a number"));
+                return Err(FunctionError::CountArgument(COUNTS[at]).into());
             };
             return Ok(Value::Int(
                 shown.saturating_add_unsigned(self.left_out[at] as u64),
@@ -107,14 +109,14 @@ impl Functions for RouteFunctions<'_> {
             return self.others.call(name, arguments);
         }
         let [Value::Text(label)] = arguments else {
-            return Err("routeLabels takes the name of a label".to_owned());
+            return Err(FunctionError::RouteLabelArgument.into());
         };
         match self.labels.get(&**label) {
             None => Ok("".into()),
             Some(Some(value)) => Ok(value.as_str().into()),
             Some(None) => {
                 self.awaited.replace(Some(label.to_string()));
-                Err(format!("the route label {label:?} depends on itself"))
+                Err(FunctionError::RouteLabelCycle(label.clone()).into())
             }
         }
     }

@@ -7,15 +7,15 @@ use super::grouping::targets;
 use super::{Context, Notifications};
 use crate::notify::alert::{Alert, show_labels};
 use crate::notify::event::EventKind;
-use crate::notify::group::{GroupId, Told};
-use crate::notify::intent::{Fate, Intent};
+use crate::notify::group::{GroupId, LogEntry};
+use crate::notify::intent::{Intent, IntentState};
 use crate::notify::notification::Reason;
 use crate::notify::route::Route;
 use crate::text::cut;
 
 /// How long a notification may wait for its first attempt before a flush replaces it, and how long the end of an alert
 /// is kept for a failing receiver while the tenant is near its limits.
-const PATIENCE_MS: i64 = 15 * 60_000;
+const MAX_PENDING_MS: i64 = 15 * 60_000;
 /// The longest name of an inhibiting alert that a group keeps for each of its own, in characters.
 const MAX_SOURCE: usize = 200;
 const INHIBITED: &str = "inhibited by ";
@@ -51,8 +51,8 @@ pub(super) fn inhibited_by(source: &quorate_series::Labels) -> String {
     format!("{INHIBITED}{}", cut(&show_labels(source), MAX_SOURCE))
 }
 
-/// Why a receiver needs another notification if the `last` one has arrived, which nobody knows: it has to hear that an
-/// alert fires again, and that one has ended.
+/// Why another notification is due in case the `last` one, whose outcome is unknown, was delivered: an alert fires
+/// again, or one was resolved.
 fn reason_in_doubt(last: &Intent, unmuted: &Unmuted, send_resolved: bool) -> Option<Reason> {
     let is_named = |print| last.firing.contains(print) || last.resolved.contains(print);
     if !last.resolved.is_disjoint(&unmuted.firing) {
@@ -118,14 +118,14 @@ impl Notifications {
     fn flush_group(&mut self, id: &GroupId, context: Context<'_>, new_id: &mut dyn FnMut() -> String) {
         let now_ms = context.now_ms;
         if !self.index.unrouted.is_empty() || self.index.bytes > self.limits.max_bytes / 2 {
-            // An earlier flush has named these ends, and a receiver hasn't taken them.
+            // An earlier flush has reported these alerts as resolved, and a receiver hasn't accepted that yet.
             let named = self
                 .groups
                 .get(id)
                 .map(|group| group.leaving.clone())
                 .unwrap_or_default();
             self.leave(id, context, |alert| {
-                alert.is_resolved(now_ms - PATIENCE_MS) && named.contains(&alert.fingerprint())
+                alert.is_resolved(now_ms - MAX_PENDING_MS) && named.contains(&alert.fingerprint())
             });
         }
         let (Some((_, route)), Some(members)) = (self.route_of(id, context), self.index.members.get(id))
@@ -139,13 +139,13 @@ impl Notifications {
         let alerts: Vec<Arc<Alert>> = alerts.collect();
         let resolved = alerts.iter().filter(|alert| alert.is_resolved(now_ms));
         let mut leaving: BTreeSet<u64> = resolved.map(|alert| alert.fingerprint()).collect();
-        let (unmuted, quiet) = self.sort_out(id, alerts, context);
+        let (unmuted, quiet) = self.partition_muted(id, alerts, context);
         let mut is_overdue = false;
         for place in (0..).take(context.integrations(&id.receiver).len()) {
             is_overdue |= !self.decide(id, place, route, &unmuted, context, new_id);
         }
         if is_overdue {
-            // An integration has not been sent their end yet.
+            // An integration has not yet been notified that they are resolved.
             leaving.clear();
         }
         self.set_timer(id, now_ms.saturating_add(route.group_interval_ms.max(1)));
@@ -164,11 +164,11 @@ impl Notifications {
                 group.quiet = quiet;
             });
         }
-        self.let_go(id, context);
+        self.forget_resolved(id, context);
     }
 
-    /// Parts the alerts of a group into those that are sent, and the others with their reasons.
-    fn sort_out(
+    /// Splits the alerts of a group into those that are sent and those that are muted, each with its reason.
+    fn partition_muted(
         &mut self,
         id: &GroupId,
         mut alerts: Vec<Arc<Alert>>,
@@ -210,7 +210,7 @@ impl Notifications {
                 return true;
             };
             match known.and_then(|known| known.get(&print)) {
-                // Which of several sources is named is no news.
+                // A change from one inhibiting alert to another is not worth an event.
                 Some(known) if known.starts_with(INHIBITED) && why.starts_with(INHIBITED) => {
                     why.clone_from(known)
                 }
@@ -275,8 +275,8 @@ impl Notifications {
             Some((name.clone(), intent))
         });
         let is_same = |last: &Intent| last.firing == unmuted.firing && last.resolved == unmuted.resolved;
-        if let Some((_, last)) = last.as_ref().filter(|(_, last)| last.fate == Fate::Open) {
-            let is_queued = !last.was_tried && now_ms - last.created_at_ms < PATIENCE_MS;
+        if let Some((_, last)) = last.as_ref().filter(|(_, last)| last.state == IntentState::Open) {
+            let is_queued = !last.was_tried && now_ms - last.created_at_ms < MAX_PENDING_MS;
             if is_same(last) || last.is_claimed || (is_queued && !unmuted.alerts.is_empty()) {
                 return is_same(last);
             }
@@ -286,10 +286,10 @@ impl Notifications {
             .map(|(_, last)| *last)
             .filter(|last| last.is_in_doubt);
         let in_doubt = doubted.and_then(|last| reason_in_doubt(last, unmuted, send_resolved));
-        let told = self.groups.get(id).and_then(|group| group.told.get(place));
+        let notified = self.groups.get(id).and_then(|group| group.notified.get(place));
         let repeat_until_ms = now_ms.saturating_sub(route.repeat_interval_ms);
-        let reason = Told::reason(
-            told,
+        let reason = LogEntry::reason(
+            notified,
             (&unmuted.firing, &unmuted.resolved),
             send_resolved,
             repeat_until_ms,
@@ -304,18 +304,19 @@ impl Notifications {
             .and_then(|name| self.remove_intent(&name));
         let Some(reason) = reason else { return true };
         if !send_resolved && unmuted.firing.is_empty() {
-            // Nothing is sent, but the next alert that fires is news again.
-            let told = Told {
+            // Nothing is sent, but the next alert that fires must cause a notification again.
+            let notified = LogEntry {
                 at_ms: now_ms,
                 firing: BTreeSet::new(),
                 resolved: unmuted.resolved.clone(),
             };
-            self.groups.change(id, |group| group.told.insert(place, told));
+            self.groups
+                .change(id, |group| group.notified.insert(place, notified));
             return true;
         }
         if in_doubt == Some(Reason::NewAlerts) {
-            // So it stays news if this attempt fails too.
-            self.groups.change(id, |group| group.told.remove(place));
+            // Without its log entry, the notification stays due if this attempt fails too.
+            self.groups.change(id, |group| group.notified.remove(place));
         }
         let intent = Intent {
             group: id.clone(),
@@ -324,7 +325,7 @@ impl Notifications {
             resolved: unmuted.resolved.clone(),
             created_at_ms: now_ms,
             reason,
-            fate: Fate::Open,
+            state: IntentState::Open,
             is_in_doubt: last.as_ref().is_some_and(|last| last.is_in_doubt),
             error: last.map(|last| last.error).unwrap_or_default(),
             is_claimed: false,

@@ -1,4 +1,4 @@
-//! Alerts come, are put into groups, and leave.
+//! Adds alerts to their groups and removes them again.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use super::{Context, Index, Notifications};
 use crate::notify::alert::{Alert, fingerprint, show_labels};
 use crate::notify::config::NotifyConfig;
 use crate::notify::event::EventKind;
-use crate::notify::group::{ByPlace, Group, GroupId, Told};
-use crate::notify::intent::Fate;
+use crate::notify::group::{ByIntegration, Group, GroupId, LogEntry};
+use crate::notify::intent::IntentState;
 use crate::notify::receivers::Integration;
 
 /// A group that an alert belongs to.
@@ -52,7 +52,7 @@ pub(super) fn targets(labels: &Labels, context: Context<'_>) -> Vec<Target> {
     targets
 }
 
-/// What an alert in this group counts for in `max_routed`.
+/// The weight of an alert in this group for `max_routed`.
 pub(super) fn weight(id: &GroupId, context: Context<'_>) -> usize {
     context.integrations(&id.receiver).len().max(1)
 }
@@ -92,7 +92,7 @@ impl Notifications {
             .map(|(id, group)| (group.next_flush_ms, id.clone()));
         self.index.due = due.collect();
         let mut alerts: Vec<Arc<Alert>> = self.alerts.iter().map(|(_, alert)| alert.clone()).collect();
-        // At the limit, those that had a place keep it.
+        // At the limit, the oldest alerts stay routed.
         alerts.sort_by_key(|alert| alert.starts_at_ms);
         for alert in &alerts {
             self.index.add(alert, context);
@@ -124,7 +124,7 @@ impl Notifications {
         let moves = old
             .receivers
             .iter()
-            .map(|(name, before)| (name.as_str(), new_places(before, context.integrations(name))));
+            .map(|(name, before)| (name.as_str(), new_positions(before, context.integrations(name))));
         let is_moved = |places: &[Option<u32>]| (0..).zip(places).any(|(before, now)| *now != Some(before));
         let moves: HashMap<&str, Vec<Option<u32>>> = moves.filter(|(_, places)| is_moved(places)).collect();
         let place = |id: &GroupId, before: u32| *moves.get(&*id.receiver)?.get(before as usize)?;
@@ -135,8 +135,8 @@ impl Notifications {
             .collect::<Vec<_>>()
         {
             self.groups.change(&id, |group| {
-                group.told.renumber(|before| place(&id, before));
-                group.remarks.renumber(|before| place(&id, before));
+                group.notified.renumber(|before| place(&id, before));
+                group.details.renumber(|before| place(&id, before));
             });
         }
         let intents = self
@@ -155,7 +155,7 @@ impl Notifications {
         let is_refused = |name: &String| {
             self.intents
                 .get(name)
-                .is_some_and(|intent| intent.fate != Fate::Open)
+                .is_some_and(|intent| intent.state != IntentState::Open)
         };
         let sooner = self.index.members.iter().filter_map(|(id, members)| {
             let group = self.groups.get(id).filter(|group| group.was_flushed)?;
@@ -174,14 +174,14 @@ impl Notifications {
         }
     }
 
-    /// Takes an alert, or news of one.
+    /// Adds or updates an alert.
     pub fn put(&mut self, mut alert: Alert, context: Context<'_>) {
         let known = self.alerts.get(&alert.labels).cloned();
         let firing = known.as_ref().filter(|known| !known.is_resolved(context.now_ms));
         let fires = !alert.is_resolved(context.now_ms);
         match firing {
             Some(firing) => alert.starts_at_ms = alert.starts_at_ms.min(firing.starts_at_ms),
-            // The end of something that nobody heard of.
+            // An unknown alert that is already resolved is ignored.
             None if !fires => return,
             None => {}
         }
@@ -255,10 +255,11 @@ impl Notifications {
         let Some(group) = self.groups.get(id) else {
             return true;
         };
-        let knows_end =
-            |told: &Told| told.at_ms >= alert.ends_at_ms && !told.firing.contains(&alert.fingerprint());
+        let knows_end = |notified: &LogEntry| {
+            notified.at_ms >= alert.ends_at_ms && !notified.firing.contains(&alert.fingerprint())
+        };
         let mut places = (0..).take(context.integrations(&id.receiver).len());
-        places.all(|place| group.told.get(place).is_some_and(knows_end))
+        places.all(|place| group.notified.get(place).is_some_and(knows_end))
     }
 
     /// Routes up to `most` of the alerts that waited for room.
@@ -286,7 +287,7 @@ impl Notifications {
         let waits = routes.iter().filter_map(|at| context.config.routes.get(*at));
         let wait_ms = waits.map(|route| route.group_wait_ms).min().unwrap_or_default();
         let first_flush_ms = match alert.starts_at_ms.saturating_add(wait_ms) {
-            // It has waited long enough elsewhere.
+            // The alert is older than `group_wait`, so the group is flushed at once.
             due_ms if due_ms < context.now_ms => context.now_ms,
             _ => context.now_ms.saturating_add(wait_ms),
         };
@@ -304,10 +305,10 @@ impl Notifications {
                 labels,
                 next_flush_ms: first_flush_ms,
                 was_flushed: false,
-                told: ByPlace::default(),
+                notified: ByIntegration::default(),
                 leaving: Default::default(),
                 quiet: BTreeMap::new(),
-                remarks: ByPlace::default(),
+                details: ByIntegration::default(),
             };
             return self.groups.put(id, group);
         };
@@ -333,8 +334,8 @@ impl Notifications {
         }
     }
 
-    /// Forgets resolved alerts once all that is said about them has arrived.
-    pub(super) fn let_go(&mut self, id: &GroupId, context: Context<'_>) {
+    /// Forgets resolved alerts once all their notifications are delivered.
+    pub(super) fn forget_resolved(&mut self, id: &GroupId, context: Context<'_>) {
         let is_done = self
             .index
             .members
@@ -388,8 +389,8 @@ impl Notifications {
     }
 }
 
-/// Where each of the integrations `before` stands `now`.
-fn new_places(before: &[Integration], now: &[Integration]) -> Vec<Option<u32>> {
+/// The position in `now` of each integration of `before`.
+fn new_positions(before: &[Integration], now: &[Integration]) -> Vec<Option<u32>> {
     let mut by_kind: HashMap<&str, Vec<u32>> = HashMap::new();
     for (place, integration) in (0..u32::try_from(now.len()).unwrap_or(u32::MAX)).zip(now).rev() {
         by_kind.entry(integration.kind()).or_default().push(place);

@@ -1,7 +1,7 @@
 //! The alerts of a tenant, and who is to be notified of them when.
 //!
-//! Nothing here sends. A flush of a group makes [`Intent`]s; whoever sends them says what became of them. No step
-//! looks at more than the alerts that it is about.
+//! Nothing here sends. A flush of a group creates [`Intent`]s, and the caller sends them and reports their outcomes. No
+//! step looks at more than the alerts that it is about.
 
 mod flush;
 mod grouping;
@@ -34,7 +34,7 @@ const MAX_TEXT: usize = 1_000;
 pub struct Context<'a> {
     /// The configuration.
     pub config: &'a NotifyConfig,
-    /// Where people reach the tenant's page.
+    /// The external URL of the tenant's web UI.
     pub external_url: &'a str,
     /// Unix milliseconds.
     pub now_ms: i64,
@@ -75,9 +75,9 @@ pub struct Notifications {
     pub groups: Rows<GroupId, Group>,
     /// Silences.
     pub silences: Silences,
-    /// What is being sent, by id.
+    /// The pending notifications, by id.
     pub intents: Rows<String, Intent>,
-    /// What happened, by number.
+    /// The alert history, by sequence number.
     pub events: Rows<u64, Event>,
     /// How much it may hold.
     pub limits: Limits,
@@ -88,7 +88,7 @@ pub struct Notifications {
     not_routed: u64,
 }
 
-/// What follows from the rows and the configuration.
+/// Indexes that are derived from the rows and the configuration.
 #[derive(Clone, Debug, Default)]
 struct Index {
     members: HashMap<GroupId, Members>,
@@ -112,12 +112,12 @@ struct Members {
     intents: Vec<String>,
     /// The last flush left out an integration that was busy, and is repeated when that is done.
     is_overdue: bool,
-    /// The last flush changed nothing but its timer, which isn't worth a write until the group has news.
+    /// The last flush changed only the timer, which is stored with the group's next real change.
     is_timer_unsaved: bool,
 }
 
 impl Notifications {
-    /// As they are stored. [`Notifications::regroup`] comes before any change.
+    /// Builds the state from stored rows. Call [`Notifications::regroup`] before any change.
     pub fn stored(
         alerts: Vec<(Labels, Arc<Alert>)>,
         groups: Vec<(GroupId, Group)>,
@@ -180,7 +180,7 @@ impl Notifications {
             id,
             receiver: receiver.to_owned(),
             route: route.unwrap_or_default(),
-            // Receivers that keep incidents tell them apart by it.
+            // Receivers that track incidents identify them by this key.
             group_key: format!("{{}}:{}", show_labels(&alert.labels)),
             group_labels: alert.labels.clone(),
             alerts: vec![alert.into()],

@@ -1,12 +1,12 @@
-//! Intents are taken for an attempt, and come back with what became of it.
+//! Claims intents for attempts, and records their outcomes.
 
 use std::sync::Arc;
 
 use super::{Context, MAX_TEXT, Notifications};
 use crate::notify::alert::Alert;
 use crate::notify::event::EventKind;
-use crate::notify::group::{Remarks, Told};
-use crate::notify::intent::{Fate, Intent};
+use crate::notify::group::{DeliveryDetails, LogEntry};
+use crate::notify::intent::{Intent, IntentState};
 use crate::notify::notification::Notification;
 use crate::notify::receivers::Integration;
 use crate::text::cut;
@@ -28,11 +28,12 @@ impl Notifications {
         let open = self
             .intents
             .iter()
-            .filter(|(_, intent)| intent.fate == Fate::Open && !intent.is_claimed);
+            .filter(|(_, intent)| intent.state == IntentState::Open && !intent.is_claimed);
         open.map(|(name, _)| name.clone()).collect()
     }
 
-    /// Claims all open intents for the leader before, which may still be sending them, and returns their ids.
+    /// Claims all open intents on behalf of the previous leader, which may still be sending them, and returns their
+    /// ids.
     pub fn hold_open_intents(&mut self) -> Vec<String> {
         let names = self.open_intents();
         for name in &names {
@@ -42,7 +43,7 @@ impl Notifications {
         names
     }
 
-    /// The leader before has let go of an intent without saying what became of it.
+    /// Releases an intent of the previous leader whose outcome is unknown.
     pub fn release(&mut self, name: &String, context: Context<'_>) {
         let Some(intent) = self.intents.get(name) else {
             return;
@@ -61,7 +62,7 @@ impl Notifications {
     /// Takes an intent for an attempt. `None`: there is nothing to send under this id.
     pub fn claim(&mut self, name: &String, context: Context<'_>) -> Option<Notification> {
         let intent = self.intents.get(name);
-        let intent = intent.filter(|intent| intent.fate == Fate::Open && !intent.is_claimed)?;
+        let intent = intent.filter(|intent| intent.state == IntentState::Open && !intent.is_claimed)?;
         let (id, integration) = (intent.group.clone(), integration_of(intent, context));
         let mut alerts = intent
             .alerts
@@ -70,7 +71,7 @@ impl Notifications {
         if !integration.is_some_and(|integration| integration.send_resolved) {
             alerts.retain(|alert| !alert.is_resolved(intent.created_at_ms));
         }
-        // Whoever silences a storm expects it to end, also for what waits in a queue.
+        // A new silence also applies to notifications that already wait in a queue.
         let is_silenced = |alert: &Arc<Alert>| {
             self.silences
                 .matching(&alert.labels, context.now_ms)
@@ -96,9 +97,9 @@ impl Notifications {
             external_url: context.external_url.into(),
             decided_at_ms: intent.created_at_ms,
             receipt: group
-                .remarks
+                .details
                 .get(intent.integration)
-                .and_then(|remarks| remarks.receipt.clone()),
+                .and_then(|details| details.receipt.clone()),
         };
         if integration.drops_on_doubt() {
             // The next leader must know that an attempt has begun.
@@ -143,26 +144,36 @@ impl Notifications {
     }
 
     /// Notes that a notification arrived.
-    pub fn delivered(&mut self, name: &String, attempts: u32, remarks: Remarks, context: Context<'_>) {
+    pub fn delivered(
+        &mut self,
+        name: &String,
+        attempts: u32,
+        details: DeliveryDetails,
+        context: Context<'_>,
+    ) {
         let tries = if attempts == 1 { "try" } else { "tries" };
         let mut detail = format!("after {attempts} {tries}");
-        if let Some(warning) = &remarks.warning {
+        if let Some(warning) = &details.warning {
             detail = format!("{detail}, but {warning}");
         }
-        self.close(name, EventKind::Notified, &detail, remarks, context);
+        self.close(name, EventKind::Notified, &detail, details, context);
     }
 
-    /// Notes that an attempt failed. With [`Fate::Open`] another one follows; else the next flush decides anew.
+    /// Notes that an attempt failed. With [`IntentState::Open`] another one follows; else the next flush decides anew.
     /// `may_have_arrived` is true if the receiver didn't answer.
     pub fn failed(
         &mut self,
         name: &String,
-        fate: Fate,
+        state: IntentState,
         may_have_arrived: bool,
         why: &str,
         context: Context<'_>,
     ) {
-        let Some(intent) = self.intents.get(name).filter(|intent| intent.fate == Fate::Open) else {
+        let Some(intent) = self
+            .intents
+            .get(name)
+            .filter(|intent| intent.state == IntentState::Open)
+        else {
             return;
         };
         let integration = integration_of(intent, context);
@@ -173,10 +184,10 @@ impl Notifications {
         let (id, error) = (intent.group.clone(), cut(why, MAX_TEXT));
         let is_in_doubt = may_have_arrived || (intent.is_in_doubt && !drops);
         // A receiver that is down for hours fills neither the history nor the log.
-        let is_news = !intent.was_tried || fate != Fate::Open;
+        let is_news = !intent.was_tried || state != IntentState::Open;
         if is_news || intent.is_in_doubt != is_in_doubt || intent.error != error {
             self.intents.change(name, |intent| {
-                (intent.fate, intent.is_in_doubt, intent.error) = (fate, is_in_doubt, error)
+                (intent.state, intent.is_in_doubt, intent.error) = (state, is_in_doubt, error)
             });
         }
         self.intents.change_unsaved(name, |intent| {
@@ -195,11 +206,11 @@ impl Notifications {
     /// `on_doubt: drop`: what may have arrived counts as delivered.
     fn give_up(&mut self, name: &String, why: &str, context: Context<'_>) {
         let warning = format!("may not have arrived, and is not repeated (on_doubt: drop): {why}");
-        let remarks = Remarks {
+        let details = DeliveryDetails {
             receipt: None,
             warning: Some(format!("it {warning}")),
         };
-        self.close(name, EventKind::Failed, &warning, remarks, context);
+        self.close(name, EventKind::Failed, &warning, details, context);
     }
 
     fn close(
@@ -207,7 +218,7 @@ impl Notifications {
         name: &String,
         kind: EventKind,
         detail: &str,
-        remarks: Remarks,
+        details: DeliveryDetails,
         context: Context<'_>,
     ) {
         let Some(intent) = self.remove_intent(name) else {
@@ -215,25 +226,25 @@ impl Notifications {
         };
         let integration = integration_of(&intent, context).map_or("a former integration", Integration::kind);
         let (id, place) = (intent.group, intent.integration);
-        let told = Told {
+        let notified = LogEntry {
             at_ms: intent.created_at_ms,
             firing: intent.firing,
             resolved: intent.resolved,
         };
         self.groups.change(&id, |group| {
-            let before = group.remarks.remove(place).unwrap_or_default();
-            let remarks = Remarks {
+            let before = group.details.remove(place).unwrap_or_default();
+            let details = DeliveryDetails {
                 // A group that fires again is another incident, with another message.
-                receipt: remarks
+                receipt: details
                     .receipt
                     .or(before.receipt)
-                    .filter(|_| !told.firing.is_empty()),
-                warning: remarks.warning.map(|warning| cut(&warning, MAX_TEXT)),
+                    .filter(|_| !notified.firing.is_empty()),
+                warning: details.warning.map(|warning| cut(&warning, MAX_TEXT)),
             };
-            if remarks != Remarks::default() {
-                group.remarks.insert(place, remarks);
+            if details != DeliveryDetails::default() {
+                group.details.insert(place, details);
             }
-            group.told.insert(place, told);
+            group.notified.insert(place, notified);
         });
         self.note(
             kind,
@@ -250,7 +261,7 @@ impl Notifications {
         if members.is_some_and(|members| std::mem::take(&mut members.is_overdue)) {
             self.set_timer(id, context.now_ms);
         }
-        self.let_go(id, context);
+        self.forget_resolved(id, context);
     }
 
     pub(super) fn remove_intent(&mut self, name: &String) -> Option<Intent> {

@@ -1,4 +1,4 @@
-//! What people are shown of each firing alert. It follows from the rows alone, so that any replica can answer.
+//! The status of each firing alert. It is derived from the rows alone, so that any replica can answer.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -80,7 +80,7 @@ impl Notifications {
         })
     }
 
-    /// The alerts that find no room when the oldest come first, as at the leader.
+    /// The alerts that exceed `max_routed` when the oldest are routed first, as at the leader.
     fn unrouted(&self, context: Context<'_>) -> HashSet<&Labels> {
         let routes = context.config.routes.iter();
         let most_of_one: usize = routes
@@ -141,9 +141,9 @@ impl Notifications {
             let has_room = |group: &&Group| {
                 is_routed
                     || group
-                        .told
+                        .notified
                         .get(place)
-                        .is_some_and(|told| told.firing.contains(&print))
+                        .is_some_and(|notified| notified.firing.contains(&print))
             };
             let Some(group) = self.groups.get(&target.id).filter(has_room) else {
                 return delivery(
@@ -153,16 +153,20 @@ impl Notifications {
                     0,
                 );
             };
-            if let Some(told) = group.told.get(place).filter(|told| told.firing.contains(&print)) {
+            if let Some(notified) = group
+                .notified
+                .get(place)
+                .filter(|notified| notified.firing.contains(&print))
+            {
                 let warning = group
-                    .remarks
+                    .details
                     .get(place)
-                    .and_then(|remarks| remarks.warning.as_deref());
+                    .and_then(|details| details.warning.as_deref());
                 return delivery(
                     kind,
                     DeliveryState::Delivered,
                     warning.unwrap_or_default(),
-                    told.at_ms,
+                    notified.at_ms,
                 );
             }
             match errors.get(&(&target.id, place)) {

@@ -113,7 +113,7 @@ impl AlertsService {
         for text in &wanted.matchers {
             matchers.extend(
                 parse_matchers(text)
-                    .map_err(bad)?
+                    .map_err(|error| bad(error.to_string()))?
                     .iter()
                     .map(SilenceMatcher::from),
             );

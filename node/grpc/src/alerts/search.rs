@@ -21,7 +21,7 @@ pub(super) fn search(
 ) -> Result<(Vec<ToldAlert>, AlertCounts), ApiError> {
     let mut matchers = Vec::new();
     for text in &wanted.matchers {
-        matchers.extend(parse_matchers(text).map_err(bad)?);
+        matchers.extend(parse_matchers(text).map_err(|error| bad(error.to_string()))?);
     }
     let state = BY_URGENCY
         .into_iter()

@@ -53,7 +53,7 @@ impl Mechanism {
                 let credentials = encode(&format!("{identity}\0{username}\0{password}"));
                 format!("AUTH PLAIN {credentials}")
             }
-            // Servers word their two questions differently, but all ask in this order.
+            // Servers word their two prompts differently, but all send them in this order.
             Mechanism::Login => {
                 session.command("AUTH LOGIN").await?.require(3, step)?;
                 session.command(&encode(username)).await?.require(3, step)?;

@@ -57,7 +57,7 @@ struct Delivery<'a> {
 
 /// Sends one mail. Relative paths in its `tls_config` begin at `folder`.
 ///
-/// As in Alertmanager, every refusal is worth another attempt: servers answer 5xx to much that passes.
+/// As in Alertmanager, every failure is retried, because servers answer 5xx to many temporary problems.
 pub(crate) async fn send(mail: Mail, folder: &Path, timeout: Duration) -> Verdict {
     let (mail, mut tls) = (&mail, mail.tls_config.clone());
     for file in [&mut tls.ca_file, &mut tls.cert_file, &mut tls.key_file] {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use quorate_alerting::notify::{Alert, NotifyConfig, Remarks, newer_feature};
+use quorate_alerting::notify::{Alert, DeliveryDetails, NotifyConfig, newer_feature};
 use quorate_alerting::rules::RuleGroup;
 use quorate_api::{ApiError, NotifySource, RulerRequest, RulerResponse, off_worker};
 use quorate_proto::ErrorCode;
@@ -40,7 +40,7 @@ impl Worker {
                 failure: None,
                 ..
             } => self.with_notifications(|notifications, context| {
-                notifications.delivered(&intent, attempts, Remarks::default(), context);
+                notifications.delivered(&intent, attempts, DeliveryDetails::default(), context);
             }),
             // An earlier release reports its failures too. The intent is still open here, and is sent.
             Ask::Outcome { .. } => {}

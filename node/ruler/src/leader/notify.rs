@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_alerting::notify::{Fate, Notifications, Remarks, Verdict};
+use quorate_alerting::notify::{DeliveryDetails, IntentState, Notifications, Verdict};
 
 use super::attempt::{self, Attempted, Sending, Turn};
 use super::outbox::Ticket;
@@ -15,7 +15,7 @@ fn ticket(notifications: &Notifications, id: String, attempts: u32) -> Option<Ti
     let intent = notifications
         .intents
         .get(&id)
-        .filter(|intent| intent.fate == Fate::Open)?;
+        .filter(|intent| intent.state == IntentState::Open)?;
     let first = intent.alerts.as_ref().and_then(|alerts| alerts.first());
     let labels = first.map(|alert| &alert.labels);
     let labels = labels.or_else(|| Some(&notifications.groups.get(&intent.group)?.labels))?;
@@ -101,24 +101,29 @@ impl Worker {
             let Some(outcome) = outcome else {
                 return notifications.unclaim(id);
             };
-            let (fate, may_have_arrived, why) = match outcome.verdict {
+            let (state, may_have_arrived, why) = match outcome.verdict {
                 Verdict::Delivered => {
                     let (receipt, warning) = (outcome.receipt, outcome.warning);
-                    return notifications.delivered(id, attempts, Remarks { receipt, warning }, context);
+                    return notifications.delivered(
+                        id,
+                        attempts,
+                        DeliveryDetails { receipt, warning },
+                        context,
+                    );
                 }
-                Verdict::Never(why) => (Fate::Failed, false, why),
-                Verdict::Later(why) => (Fate::Open, false, why),
-                Verdict::Unknown(why) => (Fate::Open, true, why),
+                Verdict::Never(why) => (IntentState::Failed, false, why),
+                Verdict::Later(why) => (IntentState::Open, false, why),
+                Verdict::Unknown(why) => (IntentState::Open, true, why),
                 Verdict::RetryAfter(why, wait) => {
                     pause = wait.min(LONGEST_PAUSE);
-                    (Fate::Open, false, why)
+                    (IntentState::Open, false, why)
                 }
             };
-            is_up = fate != Fate::Open;
+            is_up = state != IntentState::Open;
             if attempts.is_power_of_two() {
                 tracing::warn!(receiver = &*old.place.0, attempts, why, "a notification waits");
             }
-            notifications.failed(id, fate, may_have_arrived, &why, context);
+            notifications.failed(id, state, may_have_arrived, &why, context);
         });
         let pause_ms = i64::try_from(pause.as_millis()).unwrap_or_default();
         self.outbox.ended(&old.place, is_up, now_ms + pause_ms, now_ms);

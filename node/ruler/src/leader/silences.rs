@@ -32,7 +32,7 @@ impl Worker {
         } else {
             refuse::<String>
         };
-        silence.check().map_err(wrong)?;
+        silence.check().map_err(|error| wrong(error.to_string()))?;
         self.check_storable("a silence", &silence)?;
         if silence.ends_at_ms <= now_ms {
             return Err(refuse("end time can't be in the past"));

@@ -77,7 +77,7 @@ impl Worker {
     ) -> Result<(), ApiError> {
         let mut worker = match off_worker(!rows.is_empty(), || Worker::take_over(lead, name.clone(), rows)) {
             Ok(worker) => worker,
-            Err(what) => return refuse_all(&name, &what, calls).await,
+            Err(error) => return refuse_all(&name, &error, calls).await,
         };
         if is_seeded {
             worker.plant();
@@ -97,7 +97,7 @@ impl Worker {
         }
     }
 
-    fn take_over(lead: Arc<Lead>, name: Arc<str>, rows: rows::Stored) -> Result<Worker, String> {
+    fn take_over(lead: Arc<Lead>, name: Arc<str>, rows: rows::Stored) -> Result<Worker, rows::LoadError> {
         let mut tenant = rows::load(rows, lead.watch.clock.now_ms())?;
         tenant.notifications.limits = lead.watch.notification_limits();
         let mut worker = Worker {
@@ -277,9 +277,13 @@ fn labeling(lead: &Lead, tenant: &str) -> Option<Arc<dyn AlertLabeling>> {
 }
 
 /// A tenant whose rows can't be read keeps them, and costs no other tenant anything.
-async fn refuse_all(tenant: &str, what: &str, mut calls: mpsc::Receiver<Call>) -> Result<(), ApiError> {
+async fn refuse_all(
+    tenant: &str,
+    error: &rows::LoadError,
+    mut calls: mpsc::Receiver<Call>,
+) -> Result<(), ApiError> {
     let what =
-        format!("the stored rules and alerts of tenant {tenant} can't be read by this version ({what})");
+        format!("the stored rules and alerts of tenant {tenant} can't be read by this version ({error})");
     tracing::error!("{what}");
     while let Some(call) = calls.recv().await {
         let _ = call

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use quorate_alerting::notify::{Alert, Fate, Group, GroupId, Intent, Notifications, Reason, Silences};
+use quorate_alerting::notify::{Alert, Group, GroupId, Intent, IntentState, Notifications, Reason, Silences};
 use quorate_alerting::rules::ActiveAlert;
 use quorate_alerting::{Annotations, Rows};
 use quorate_cluster::table::{self, Blob, Row, STAGED, Table};
@@ -21,6 +21,17 @@ const FIRST: u8 = 1;
 const SECOND: u8 = 2;
 /// In place of the texts of a [`FirstIntent`]: the intent is open.
 const OPEN: &str = "open";
+
+/// Why the rows of a tenant can't be decoded, as when a newer version has written them.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LoadError {
+    #[error("a key: {0}")]
+    Key(postcard::Error),
+    #[error("a value has another version")]
+    Version,
+    #[error(transparent)]
+    Value(postcard::Error),
+}
 
 /// Keys with their values.
 pub(crate) type Stored = Vec<(Bytes, Bytes)>;
@@ -65,7 +76,7 @@ pub(crate) enum Kind {
 }
 
 /// An intent as format level 3 has it. An earlier release would send its texts, which this one doesn't store. So an open
-/// one is written as [`Fate::Unknown`], which that release decides anew at the next flush.
+/// one is written as [`IntentState::Unknown`], which that release decides anew at the next flush.
 #[derive(Debug, Serialize, Deserialize)]
 struct FirstIntent {
     group: GroupId,
@@ -75,12 +86,12 @@ struct FirstIntent {
     resolved: BTreeSet<u64>,
     created_at_ms: i64,
     expires_at_ms: i64,
-    fate: Fate,
+    state: IntentState,
 }
 
 impl From<&Intent> for FirstIntent {
     fn from(intent: &Intent) -> FirstIntent {
-        let is_open = intent.fate == Fate::Open;
+        let is_open = intent.state == IntentState::Open;
         FirstIntent {
             group: intent.group.clone(),
             integration: intent.integration,
@@ -89,10 +100,10 @@ impl From<&Intent> for FirstIntent {
             resolved: intent.resolved.clone(),
             created_at_ms: intent.created_at_ms,
             expires_at_ms: intent.created_at_ms,
-            fate: if is_open || intent.is_in_doubt {
-                Fate::Unknown
+            state: if is_open || intent.is_in_doubt {
+                IntentState::Unknown
             } else {
-                Fate::Failed
+                IntentState::Failed
             },
         }
     }
@@ -100,10 +111,10 @@ impl From<&Intent> for FirstIntent {
 
 impl From<FirstIntent> for Intent {
     fn from(first: FirstIntent) -> Intent {
-        let fate = if first.texts == OPEN {
-            Fate::Open
+        let state = if first.texts == OPEN {
+            IntentState::Open
         } else {
-            first.fate
+            first.state
         };
         Intent {
             reason: if first.firing.is_empty() {
@@ -116,9 +127,9 @@ impl From<FirstIntent> for Intent {
             firing: first.firing,
             resolved: first.resolved,
             created_at_ms: first.created_at_ms,
-            is_in_doubt: fate == Fate::Unknown,
-            fate,
-            error: if fate == Fate::Open {
+            is_in_doubt: state == IntentState::Unknown,
+            state,
+            error: if state == IntentState::Open {
                 ""
             } else {
                 "the last attempt failed"
@@ -201,14 +212,13 @@ impl Shared {
 }
 
 /// A tenant as its rows have it.
-pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, String> {
+pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, LoadError> {
     let (mut rules, mut progress, mut active, mut source) = (vec![], vec![], vec![], vec![]);
     let (mut alerts, mut groups, mut silences) = (vec![], vec![], vec![]);
     let (mut intents, mut events, mut unfinished) = (vec![], vec![], vec![]);
     let mut shared = Shared::default();
     for (key, value) in &rows {
-        let (_, about): (&str, About) =
-            postcard::from_bytes(key).map_err(|error| format!("a key: {error}"))?;
+        let (_, about): (&str, About) = postcard::from_bytes(key).map_err(LoadError::Key)?;
         match about {
             About::Rules(name) => rules.push((name, decode(FIRST, value)?)),
             About::Progress(name) => progress.push((name, decode(FIRST, value)?)),
@@ -223,8 +233,8 @@ pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, String> {
                 groups.push((id, shared.group(decode(FIRST, value)?)))
             }
             About::Group(id) => {
-                let (group, remarks) = decode(SECOND, value)?;
-                groups.push((id, shared.group(Group { remarks, ..group })));
+                let (group, details) = decode(SECOND, value)?;
+                groups.push((id, shared.group(Group { details, ..group })));
             }
             About::Silence(id) => silences.push((id, decode(FIRST, value)?)),
             About::Intent(id) if value.starts_with(&[FIRST]) => {
@@ -270,8 +280,8 @@ pub(crate) fn take_changes(tenant: &mut Tenant, name: &str, formats: Formats) ->
     let alert = |labels: Labels| About::Alert(Blob(Bytes::copy_from_slice(labels.as_bytes())));
     out.add(notifications.alerts.take_changes(), alert, first);
     out.add(notifications.groups.take_changes(), About::Group, |group| {
-        if is_level_6 && !group.remarks.is_empty() {
-            encode(SECOND, &(group, &group.remarks))
+        if is_level_6 && !group.details.is_empty() {
+            encode(SECOND, &(group, &group.details))
         } else {
             first(group)
         }
@@ -318,11 +328,9 @@ fn encode<T: Serialize>(version: u8, value: &T) -> Bytes {
         .into()
 }
 
-fn decode<T: DeserializeOwned>(version: u8, bytes: &[u8]) -> Result<T, String> {
-    let value = bytes
-        .strip_prefix(&[version])
-        .ok_or("a value has another version")?;
-    postcard::from_bytes(value).map_err(|error| error.to_string())
+fn decode<T: DeserializeOwned>(version: u8, bytes: &[u8]) -> Result<T, LoadError> {
+    let value = bytes.strip_prefix(&[version]).ok_or(LoadError::Version)?;
+    postcard::from_bytes(value).map_err(LoadError::Value)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-use quorate_alerting::notify::{ByPlace, Event, EventKind, Remarks, Told};
+use quorate_alerting::notify::{ByIntegration, DeliveryDetails, Event, EventKind, LogEntry};
 use quorate_alerting::rules::RuleGroup;
 
 use super::*;
@@ -65,8 +65,8 @@ fn kinds_are_the_numbers_in_keys() {
     }
 }
 
-fn first_place<T>(value: T) -> ByPlace<T> {
-    let mut values = ByPlace::default();
+fn first_place<T>(value: T) -> ByIntegration<T> {
+    let mut values = ByIntegration::default();
     values.insert(0, value);
     values
 }
@@ -74,7 +74,7 @@ fn first_place<T>(value: T) -> ByPlace<T> {
 fn notified_tenant() -> Tenant {
     let mut tenant = Tenant::default();
     tenant.unfinished.put(name(), 2);
-    let remarks = Remarks {
+    let details = DeliveryDetails {
         receipt: Some("x".into()),
         warning: None,
     };
@@ -82,10 +82,10 @@ fn notified_tenant() -> Tenant {
         labels: Labels::empty(),
         next_flush_ms: 1,
         was_flushed: true,
-        told: first_place(Told::default()),
+        notified: first_place(LogEntry::default()),
         leaving: [5].into(),
         quiet: BTreeMap::new(),
-        remarks: first_place(remarks),
+        details: first_place(details),
     };
     tenant.notifications.groups.put(group_id(), group);
     let intent = Intent {
@@ -95,7 +95,7 @@ fn notified_tenant() -> Tenant {
         resolved: BTreeSet::new(),
         created_at_ms: 2,
         reason: Reason::Repeat,
-        fate: Fate::Open,
+        state: IntentState::Open,
         is_in_doubt: true,
         error: "e".into(),
         is_claimed: false,
@@ -151,26 +151,31 @@ fn rows_of_level_6_have_the_same_bytes_for_ever() {
 #[test]
 fn below_level_6_only_rows_of_level_3_are_written() {
     let rows = saved(&mut notified_tenant(), Formats::Level3);
-    let intent = |texts: &[u8], fate| [&[1, 1, b'k', 1, b'r', 3][..], texts, &[1, 5, 0, 4, 4, fate]].concat();
+    let intent =
+        |texts: &[u8], state| [&[1, 1, b'k', 1, b'r', 3][..], texts, &[1, 5, 0, 4, 4, state]].concat();
     let golden = [
         row(b"\x05\x01k\x01r", &[1, 0, 2, 1, 1, 0, 0, 0, 0, 1, 5, 0]),
         row(b"\x07\x01i", &intent(b"\x04open", 2)),
         row(b"\x08\x04", &[1, 1, 2, 1, b's', 0, 0]),
     ];
     assert_eq!(rows, golden);
-    let fate = |rows| {
+    let state = |rows| {
         load(rows, 0)
             .unwrap()
             .notifications
             .intents
             .get(&"i".into())
             .unwrap()
-            .fate
+            .state
     };
-    assert_eq!(fate(rows), Fate::Open);
-    for (stored, expected) in [(0, Fate::Open), (1, Fate::Failed), (2, Fate::Unknown)] {
+    assert_eq!(state(rows), IntentState::Open);
+    for (stored, expected) in [
+        (0, IntentState::Open),
+        (1, IntentState::Failed),
+        (2, IntentState::Unknown),
+    ] {
         assert_eq!(
-            fate(vec![row(b"\x07\x01i", &intent(b"\x02{}", stored))]),
+            state(vec![row(b"\x07\x01i", &intent(b"\x02{}", stored))]),
             expected
         );
     }

@@ -14,17 +14,17 @@ use tokio::sync::watch;
 
 use crate::backend::ScrapeOptions;
 use crate::config::AlertmanagerSet;
-use crate::discovery::{ADDRESS, Discovery, Finding, check_address};
-use crate::http_client::escape_path;
-use crate::target::SCHEME;
+use crate::discovery::{ADDRESS, Discovered, Discovery, check_address};
+use crate::http_client::{HttpError, escape_path};
+use crate::target::{SCHEME, TargetError, checked_scheme};
 
 const PATH: &str = "__alerts_path__";
 /// Most Alertmanagers of a set that get alerts, and most dropped ones that are shown. Each has a queue.
 const MAX_ALERTMANAGERS: usize = 100;
-/// An answer names each alert that was refused.
+/// The largest response. It may be long, because it names each alert that was refused.
 const MAX_ANSWER_BYTES: usize = 4 << 20;
 
-/// What discovery and relabelling make of a set.
+/// The Alertmanagers of a set, after discovery and relabeling.
 #[derive(Debug, Default, Clone)]
 pub struct FoundAlertmanagers {
     /// The URLs that alerts are posted to.
@@ -38,7 +38,7 @@ pub struct FoundAlertmanagers {
 /// Follows the sources of a set until it is dropped.
 pub struct AlertmanagerDiscovery {
     set: Arc<AlertmanagerSet>,
-    findings: Vec<watch::Receiver<Option<Arc<Finding>>>>,
+    updates: Vec<watch::Receiver<Option<Arc<Discovered>>>>,
     _running: Vec<Arc<Discovery>>,
 }
 
@@ -47,22 +47,23 @@ impl AlertmanagerDiscovery {
     pub fn start(set: Arc<AlertmanagerSet>, options: &ScrapeOptions, failures: &Counter) -> Self {
         let start = |source: &Arc<_>| Discovery::start(Arc::clone(source), options.clone(), failures.clone());
         let running: Vec<_> = set.sources.iter().map(start).collect();
-        let mut findings: Vec<_> = running.iter().map(|discovery| discovery.findings()).collect();
+        let mut updates: Vec<_> = running.iter().map(|discovery| discovery.updates()).collect();
         // A source may have answered already on another thread, and a static one never does again.
-        for answered in findings.iter_mut().filter(|source| source.borrow().is_some()) {
+        for answered in updates.iter_mut().filter(|source| source.borrow().is_some()) {
             answered.mark_changed();
         }
         AlertmanagerDiscovery {
             set,
-            findings,
+            updates,
             _running: running,
         }
     }
 
-    /// Waits until a source has news for [`AlertmanagerDiscovery::found`].
+    /// Waits until [`AlertmanagerDiscovery::found`] may have changed.
     pub async fn changed(&mut self) {
-        let mut news: FuturesUnordered<_> = self.findings.iter_mut().map(watch::Receiver::changed).collect();
-        if !matches!(news.next().await, Some(Ok(()))) {
+        let mut changes: FuturesUnordered<_> =
+            self.updates.iter_mut().map(watch::Receiver::changed).collect();
+        if !matches!(changes.next().await, Some(Ok(()))) {
             std::future::pending().await
         }
     }
@@ -70,13 +71,13 @@ impl AlertmanagerDiscovery {
     /// What the sources have found so far. It relabels every target, which may take long.
     pub fn found(&mut self) -> FoundAlertmanagers {
         let (mut found, mut unusable) = (FoundAlertmanagers::default(), Vec::new());
-        let findings = self
-            .findings
+        let updates = self
+            .updates
             .iter_mut()
             .filter_map(|source| source.borrow_and_update().clone());
-        for finding in findings {
-            found.problems.extend(finding.problem.clone());
-            for target in &finding.targets {
+        for update in updates {
+            found.problems.extend(update.problem.clone());
+            for target in &update.targets {
                 let mut labels = self.set.before_relabelling(target);
                 if !self.set.relabelling.apply(&mut labels) {
                     let shown = url(&self.set.before_relabelling(target)).ok();
@@ -109,7 +110,7 @@ impl AlertmanagerDiscovery {
 
 impl AlertmanagerSet {
     /// Posts a JSON list of alerts to one of its URLs. An error says why there is no answer.
-    pub async fn post(&self, url: &str, alerts: Bytes) -> Result<Response, String> {
+    pub async fn post(&self, url: &str, alerts: Bytes) -> Result<Response, HttpError> {
         let headers = [("content-type", "application/json")];
         self.http
             .send(
@@ -133,15 +134,10 @@ impl AlertmanagerSet {
     }
 }
 
-fn url(labels: &LabelsBuilder) -> Result<String, String> {
+fn url(labels: &LabelsBuilder) -> Result<String, TargetError> {
     let [scheme, address, path] = [SCHEME, ADDRESS, PATH].map(|name| labels.get(name).unwrap_or_default());
     check_address(address)?;
-    let scheme = scheme.to_ascii_lowercase();
-    if scheme != "http" && scheme != "https" {
-        return Err(format!(
-            "{address}: {SCHEME} is {scheme:?}; expected http or https"
-        ));
-    }
+    let scheme = checked_scheme(address, scheme)?;
     let path = escape_path(path.strip_prefix('/').unwrap_or(path));
     Ok(format!("{scheme}://{address}/{path}"))
 }

@@ -1,6 +1,6 @@
 //! Turns classic histograms into native ones with custom buckets: `convert_classic_histograms_to_nhcb`.
 //!
-//! The series of a family are collected until the family ends, so their order on the page doesn't matter.
+//! The series of a family are collected until the family ends, so their order in the exposition doesn't matter.
 
 use std::borrow::Cow;
 
@@ -25,7 +25,7 @@ pub(crate) struct Classic {
     pub labels: Pairs,
     pub timestamp_ms: Option<i64>,
     pub reset_hint: i32,
-    /// They share a series, so only those with a time of their own are kept.
+    /// All exemplars end up on one series, so only those with their own timestamp are kept.
     pub exemplars: Vec<TextExemplar<'static>>,
     /// Upper bounds, with the observations up to each.
     buckets: Vec<(f64, f64)>,
@@ -33,14 +33,14 @@ pub(crate) struct Classic {
     sum: Option<f64>,
 }
 
-/// What a series says of its histogram.
+/// The role of a series in its histogram.
 enum Part {
     Bucket(f64),
     Count,
     Sum,
 }
 
-/// Collects the histograms of a page.
+/// Collects the histograms of one exposition.
 pub(crate) struct Collector {
     format: ExpositionFormat,
     /// The name of the current family, if it has histograms.
@@ -106,7 +106,7 @@ impl Collector {
     }
 
     fn histogram(&mut self, labels: Pairs, timestamp_ms: Option<i64>) -> &mut Classic {
-        // A page may show the same histogram at several times.
+        // An exposition may show the same histogram at several timestamps.
         let known = self.positions.get(&labels).copied().filter(|position| {
             let known = &self.collected[*position];
             known.timestamp_ms == timestamp_ms || !known.is_complete()
@@ -129,16 +129,16 @@ impl Collector {
         self.collected.len()
     }
 
-    /// Gives what was collected, in the order of the page.
+    /// Returns the collected histograms in the order of the exposition.
     pub(crate) fn take(&mut self) -> Vec<Classic> {
-        // To clear it would cost as much as its largest family, for each small one.
+        // A new map is cheaper: clearing the old one would cost its largest capacity again for each small family.
         self.positions = HashMap::new();
         std::mem::take(&mut self.collected)
     }
 }
 
 impl Classic {
-    /// Of a series that is repeated, the first value counts.
+    /// Adds a sample. If a series is repeated, its first value wins.
     fn add(&mut self, part: &Part, value: f64, exemplars: &[TextExemplar<'_>]) {
         match *part {
             // The sum turns -0 into 0, which is the same bound.
@@ -169,7 +169,7 @@ impl Classic {
     }
 
     /// The native histogram, or why its series make none. It puts the exemplars in the order of their times.
-    pub(crate) fn convert(&mut self) -> Result<Histogram, &'static str> {
+    pub(crate) fn convert(&mut self) -> Result<Histogram, ConversionError> {
         self.exemplars.sort_by_key(|exemplar| exemplar.timestamp_ms);
         self.buckets.sort_by(|one, other| one.0.total_cmp(&other.0));
         self.buckets.dedup_by_key(|(bound, _)| *bound);
@@ -181,14 +181,14 @@ impl Classic {
         let (mut below, mut counts, mut bounds) = (0.0, Vec::new(), Vec::new());
         for &(bound, up_to) in &self.buckets {
             if !up_to.is_finite() || up_to < below {
-                return Err("its buckets aren't cumulative counts");
+                return Err(ConversionError::NotCumulative);
             }
             counts.push(up_to - below);
             bounds.extend((bound != f64::INFINITY).then_some(bound));
             below = up_to;
         }
         if below != count {
-            return Err("its _count differs from its bucket le=\"+Inf\"");
+            return Err(ConversionError::CountDiffers);
         }
         let mut histogram = Histogram {
             schema: CUSTOM_SCHEMA,
@@ -204,8 +204,19 @@ impl Classic {
         };
         histogram
             .check_layout()
-            .map_err(|_| "its `le` labels are no upper bounds")?;
+            .map_err(|_| ConversionError::InvalidBounds)?;
         histogram.compact();
         Ok(histogram)
     }
+}
+
+/// Why the series of a classic histogram don't form a native one.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ConversionError {
+    #[error("its buckets aren't cumulative counts")]
+    NotCumulative,
+    #[error("its _count differs from its bucket le=\"+Inf\"")]
+    CountDiffers,
+    #[error("its `le` labels are no upper bounds")]
+    InvalidBounds,
 }

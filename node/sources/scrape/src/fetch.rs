@@ -1,4 +1,4 @@
-//! Asks a target for its page.
+//! Fetches the exposition of a target.
 
 use std::borrow::Cow;
 use std::io::Read as _;
@@ -9,10 +9,11 @@ use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use quorate_ingest::ExpositionFormat;
 
 use crate::config::Job;
+use crate::error::ScrapeError;
 use crate::target::Target;
 
-/// What a target has answered.
-pub(crate) struct Page {
+/// The body of a target's response.
+pub(crate) struct Exposition {
     pub body: Bytes,
     pub is_gzip: bool,
     pub format: ExpositionFormat,
@@ -24,7 +25,7 @@ pub(crate) async fn fetch(
     target: &Target,
     timeout: Duration,
     max_bytes: usize,
-) -> Result<Page, String> {
+) -> Result<Exposition, ScrapeError> {
     let max_bytes = job.settings.body_size_limit.unwrap_or(usize::MAX).min(max_bytes);
     let seconds = (timeout.as_millis() as f64 / 1_000.0).to_string();
     let headers = [
@@ -49,11 +50,14 @@ pub(crate) async fn fetch(
     };
     let media_type = header(CONTENT_TYPE);
     let named = format_of(job, media_type).or_else(|| format_of(job, job.fallback?.0));
-    // A target without metrics is up, whatever it calls its empty page.
-    let format = answer.body.is_empty().then_some(ExpositionFormat::Text).or(named).ok_or_else(|| {
-        format!("the Content-Type \"{media_type:.100}\" is no format of metrics; if the page has metrics, give the job `fallback_scrape_protocol: PrometheusText0.0.4`")
-    })?;
-    Ok(Page {
+    // A target with an empty body is up, whatever its Content-Type.
+    let format = answer
+        .body
+        .is_empty()
+        .then_some(ExpositionFormat::Text)
+        .or(named)
+        .ok_or_else(|| ScrapeError::ContentType(media_type.to_owned()))?;
+    Ok(Exposition {
         is_gzip: header(CONTENT_ENCODING).eq_ignore_ascii_case("gzip"),
         body: answer.body,
         format,
@@ -73,22 +77,19 @@ fn format_of(job: &Job, media_type: &str) -> Option<ExpositionFormat> {
     }
 }
 
-impl Page {
-    pub(crate) fn unpacked(&self) -> Result<Cow<'_, [u8]>, String> {
+impl Exposition {
+    pub(crate) fn decompressed(&self) -> Result<Cow<'_, [u8]>, ScrapeError> {
         if !self.is_gzip {
             return Ok(Cow::Borrowed(&self.body));
         }
         let mut bytes = Vec::new();
-        let mut unpacking = flate2::bufread::MultiGzDecoder::new(&self.body[..])
+        let mut decoder = flate2::bufread::MultiGzDecoder::new(&self.body[..])
             .take((self.max_bytes as u64).saturating_add(1));
-        unpacking
-            .read_to_end(&mut bytes)
-            .map_err(|error| format!("the page is no valid gzip: {error}"))?;
+        decoder.read_to_end(&mut bytes).map_err(ScrapeError::Gzip)?;
         if bytes.len() > self.max_bytes {
-            return Err(format!(
-                "the page is longer than {} bytes; see body_size_limit and scrape.max_body_bytes",
-                self.max_bytes
-            ));
+            return Err(ScrapeError::BodyTooLarge {
+                max_bytes: self.max_bytes,
+            });
         }
         Ok(Cow::Owned(bytes))
     }

@@ -11,7 +11,35 @@ use tokio::sync::OnceCell;
 
 use crate::keys::{Reading, rewrite};
 
-/// Made when it is first needed, and again after a failure: its certificates may come later.
+/// Why a request has no usable response. It never quotes the body: a user who sees the error may have no access to
+/// the server.
+#[derive(Debug, thiserror::Error)]
+pub enum HttpError {
+    /// The client can't be built, or the request failed.
+    #[error(transparent)]
+    Client(#[from] Error),
+    /// A header has a value that HTTP doesn't allow.
+    #[error("{name}: {source}")]
+    Header {
+        /// The name of the header.
+        name: &'static str,
+        /// What is wrong with its value.
+        source: http::header::InvalidHeaderValue,
+    },
+    /// A Unix socket accepts no connection.
+    #[error("can't connect to {}: {why}", path.display())]
+    Socket {
+        /// The path of the socket.
+        path: PathBuf,
+        /// The operating system's message.
+        why: String,
+    },
+    /// The status is not 200. The text is Prometheus's.
+    #[error("server returned HTTP status {0}")]
+    Status(StatusCode),
+}
+
+/// An HTTP client that is built at its first use, and again after a failure, because its certificates may appear later.
 #[derive(Debug, Clone)]
 pub(crate) struct HttpClient {
     pub config: HttpConfig,
@@ -72,23 +100,23 @@ impl HttpClient {
         }
     }
 
-    /// The answer, if its status is 200. An error never shows the body: who sees it may not be allowed to ask there.
+    /// Gets a URL, and fails unless the status is 200.
     pub(crate) async fn get(
         &self,
         url: &str,
         headers: &[(&'static str, &str)],
         timeout: Duration,
         max_answer_bytes: usize,
-    ) -> Result<Response, String> {
+    ) -> Result<Response, HttpError> {
         let get = (Method::GET, Bytes::new());
         let response = self.send(get, url, headers, timeout, max_answer_bytes).await?;
         match response.status {
             StatusCode::OK => Ok(response),
-            status => Err(format!("server returned HTTP status {status}")),
+            status => Err(HttpError::Status(status)),
         }
     }
 
-    /// The answer, whatever its status.
+    /// Sends a request, and returns the response whatever its status.
     pub(crate) async fn send(
         &self,
         (method, body): (Method, Bytes),
@@ -96,7 +124,7 @@ impl HttpClient {
         headers: &[(&'static str, &str)],
         timeout: Duration,
         max_answer_bytes: usize,
-    ) -> Result<Response, String> {
+    ) -> Result<Response, HttpError> {
         let client = self.client.get_or_try_init(async || {
             let (config, folder, socket) = (self.config.clone(), self.folder.clone(), self.socket.clone());
             let make = move || match socket {
@@ -105,7 +133,7 @@ impl HttpClient {
             };
             blocking(make).await
         });
-        let client = client.await.map_err(|error| error.to_string())?;
+        let client = client.await?;
         let mut request = Request {
             method,
             url: url.to_owned(),
@@ -115,17 +143,18 @@ impl HttpClient {
             max_answer_bytes,
         };
         for (name, value) in headers {
-            let value = HeaderValue::from_str(value).map_err(|error| format!("{name}: {error}"))?;
+            let value = HeaderValue::from_str(value).map_err(|source| HttpError::Header { name, source })?;
             request.headers.insert(*name, value);
         }
         client
             .send(request)
             .await
             .map_err(|error| match (&self.socket, error) {
-                (Some(path), Error::Connect { why, .. }) => {
-                    format!("can't connect to {}: {why}", path.display())
-                }
-                (_, error) => error.to_string(),
+                (Some(path), Error::Connect { why, .. }) => HttpError::Socket {
+                    path: path.clone(),
+                    why,
+                },
+                (_, error) => error.into(),
             })
     }
 }
@@ -150,7 +179,7 @@ pub(crate) fn escape_path(path: &str) -> String {
     path.bytes().map(escape).collect()
 }
 
-/// Does what takes long or waits for a disk, aside: heartbeats run on the same workers.
+/// Runs slow or blocking work on another thread, because heartbeats run on the runtime's workers.
 pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match tokio::task::spawn_blocking(work)
         .await

@@ -1,10 +1,47 @@
-//! Kinds of values that keys have all over Prometheus's file.
+//! Parsers for the values that occur throughout a Prometheus configuration.
 
 use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use quorate_config::text_input::read_text;
 use quorate_yaml::{Diagnostics, Fields, MAX_FILE_BYTES, Node, Value};
+
+/// Why the value of a key can't be parsed.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ValueError {
+    #[error("expected {expected}, found {found:?}")]
+    Malformed { expected: &'static str, found: String },
+    #[error("expected one of {}, found {found:?}", names.join(", "))]
+    UnknownName { names: Vec<&'static str>, found: String },
+}
+
+impl ValueError {
+    pub(crate) fn expected(expected: &'static str, found: &str) -> ValueError {
+        ValueError::Malformed {
+            expected,
+            found: found.to_owned(),
+        }
+    }
+}
+
+/// A path that nodes may not read. The message follows the path or its key.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "is outside of the folders that nodes read for scraping, {allowed:?}; move it, or add its folder to `scrape.folders` on every node"
+)]
+pub(crate) struct ForbiddenPath {
+    allowed: Vec<PathBuf>,
+}
+
+/// Why a file that the configuration names can't be read.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum FileError {
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    /// It is too large, or not a regular file.
+    #[error("expected a file of at most {limit}{max_bytes} bytes")]
+    Unsuitable { limit: &'static str, max_bytes: usize },
+}
 
 /// How a configuration is read.
 #[derive(Debug, Clone, Default)]
@@ -20,16 +57,16 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// Where a file is that the configuration names at `node`.
+    /// Resolves a path that the configuration names at `node`, and reports it if it is forbidden.
     pub(crate) fn file(&self, node: &Node, name: &str, diagnostics: &Diagnostics) -> Option<PathBuf> {
         self.locate(name)
             .map_err(|why| diagnostics.at(node, format!("{name} {why}")))
             .ok()
     }
 
-    /// Where a file is, or the end of a sentence on why it may not be read. Links count as what they are called: only
-    /// who controls the machine can make one.
-    pub(crate) fn locate(&self, name: &str) -> Result<PathBuf, String> {
+    /// Resolves a path, unless it is outside of the allowed folders. Symbolic links are not resolved, because only
+    /// somebody who controls the machine can create one.
+    pub(crate) fn locate(&self, name: &str) -> Result<PathBuf, ForbiddenPath> {
         let path = self.folder.join(name);
         let Some(allowed) = &self.allowed else {
             return Ok(path);
@@ -40,35 +77,37 @@ impl Reading {
         if !climbs && allowed.iter().any(|folder| path.starts_with(folder)) {
             return Ok(path);
         }
-        Err(format!(
-            "is outside of the folders that nodes read for scraping, {allowed:?}; move it, or add its folder to `scrape.folders` on every node"
-        ))
+        Err(ForbiddenPath {
+            allowed: allowed.clone(),
+        })
     }
 }
 
 /// The text of a small file that a key names. It waits for the disk.
-pub(crate) fn read_file(path: &Path) -> Result<String, String> {
+pub(crate) fn read_file(path: &Path) -> Result<String, FileError> {
     read_file_within(path, MAX_FILE_BYTES, "")
 }
 
 /// The text of a file, in any form that people's programs save it in. `limit` stands before `max_bytes` in the error.
-pub(crate) fn read_file_within(path: &Path, max_bytes: usize, limit: &str) -> Result<String, String> {
+pub(crate) fn read_file_within(
+    path: &Path,
+    max_bytes: usize,
+    limit: &'static str,
+) -> Result<String, FileError> {
     // To open a pipe would wait for ever.
-    let about = path.metadata().map_err(|error| error.to_string())?;
+    let about = path.metadata()?;
     if !about.is_file() || about.len() > max_bytes as u64 {
-        return Err(format!("expected a file of at most {limit}{max_bytes} bytes"));
+        return Err(FileError::Unsuitable { limit, max_bytes });
     }
-    std::fs::File::open(path)
-        .and_then(|file| read_text(file, max_bytes as u64))
-        .map_err(|error| error.to_string())
+    Ok(read_text(std::fs::File::open(path)?, max_bytes as u64)?)
 }
 
-/// Also as YAML 1.1 spells it, which Prometheus reads.
-pub(crate) fn parse_flag(text: &str) -> Result<bool, String> {
+/// Parses a boolean, also in the spellings of YAML 1.1, which Prometheus accepts.
+pub(crate) fn parse_flag(text: &str) -> Result<bool, ValueError> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "yes" | "on" | "y" => Ok(true),
         "false" | "no" | "off" | "n" => Ok(false),
-        _ => Err(format!("expected true or false, found {text:?}")),
+        _ => Err(ValueError::expected("true or false", text)),
     }
 }
 
@@ -79,17 +118,17 @@ fn is_off(text: &str) -> bool {
 /// `None` if the text turns its key off.
 pub(crate) fn parse_unless_off<T: std::str::FromStr>(
     text: &str,
-    expected: &str,
-) -> Result<Option<T>, String> {
+    expected: &'static str,
+) -> Result<Option<T>, ValueError> {
     let number = (!is_off(text)).then(|| text.replace('_', "").parse::<T>());
     number
         .transpose()
-        .map_err(|_| format!("expected {expected}, found {text:?}"))
+        .map_err(|_| ValueError::expected(expected, text))
 }
 
-/// Like `10MB`. As in Prometheus, KB is 1,024 bytes too.
-pub(crate) fn parse_bytes(text: &str) -> Result<usize, String> {
-    let wrong = || format!("expected a size like 10MB, found {text:?}");
+/// Parses a size such as `10MB`. As in Prometheus, KB is 1,024 bytes too.
+pub(crate) fn parse_bytes(text: &str) -> Result<usize, ValueError> {
+    let wrong = || ValueError::expected("a size like 10MB", text);
     if text == "0" {
         return Ok(0);
     }
@@ -108,11 +147,14 @@ pub(crate) fn parse_bytes(text: &str) -> Result<usize, String> {
 }
 
 /// The entry of a table that has this name.
-pub(crate) fn named<T: Copy>(table: &[(&'static str, T)], text: &str) -> Result<(&'static str, T), String> {
+pub(crate) fn named<T: Copy>(
+    table: &[(&'static str, T)],
+    text: &str,
+) -> Result<(&'static str, T), ValueError> {
     let found = table.iter().find(|(name, _)| name.eq_ignore_ascii_case(text));
-    found.copied().ok_or_else(|| {
-        let names: Vec<&str> = table.iter().map(|(name, _)| *name).collect();
-        format!("expected one of {}, found {text:?}", names.join(", "))
+    found.copied().ok_or_else(|| ValueError::UnknownName {
+        names: table.iter().map(|(name, _)| *name).collect(),
+        found: text.to_owned(),
     })
 }
 
@@ -157,7 +199,7 @@ impl Keys for Fields<'_> {
     }
 }
 
-/// None if it is negative.
+/// Converts milliseconds. A negative number becomes zero.
 pub(crate) fn duration(ms: i64) -> Duration {
     Duration::from_millis(u64::try_from(ms).unwrap_or(0))
 }
@@ -184,10 +226,10 @@ pub(crate) fn rewrite(
     }
 }
 
-/// A part of a document without comments and anchors. Equal texts mean the same.
+/// Normalises a part of a document: no comments and no anchors, so that equal texts are equivalent.
 pub(crate) fn plain_text(node: &Node) -> String {
     let mut node = node.clone();
-    // As they were written: 1.10 is no 1.1.
+    // Scalars keep their written form, so that 1.10 doesn't become 1.1.
     rewrite(&mut node, &mut Vec::new(), &mut |_, _, text| text.to_owned());
     quorate_yaml::write(&node, &|_| None)
 }

@@ -7,7 +7,7 @@ use quorate_proto::v1::{self, histogram};
 use quorate_series::labels::canonical_pairs;
 use quorate_series::{Labels, STALE_NAN_BITS};
 
-/// Size at which the next request begins. It is far below what nodes take, and few pages need a second one.
+/// The size at which the next request begins. It is far below what nodes accept, and few scrapes need a second request.
 const REQUEST_BYTES: usize = 4 << 20;
 
 /// Requests, to be stored in their order.
@@ -15,7 +15,7 @@ const REQUEST_BYTES: usize = 4 << 20;
 pub struct Requests {
     requests: Vec<Vec<u8>>,
     bytes: usize,
-    /// Kept for their memory.
+    /// Buffers that are reused.
     series: Vec<u8>,
     sample: Vec<u8>,
 }
@@ -26,7 +26,7 @@ impl Requests {
         self.sample(labels, time_ms, ExpositionValue::Float(value), &[]);
     }
 
-    /// Says that a series has ended.
+    /// Adds a stale marker.
     pub(crate) fn stale_marker(&mut self, labels: &Labels, time_ms: i64) {
         self.float(labels, time_ms, f64::from_bits(STALE_NAN_BITS));
     }
@@ -76,7 +76,7 @@ impl Requests {
         self.add(3, &metadata.encode_to_vec());
     }
 
-    /// What follows is stored only after all that came before.
+    /// Begins a new request, which is stored only after all earlier ones.
     pub(crate) fn begin_request(&mut self) {
         self.requests.push(Vec::new());
     }
@@ -85,7 +85,7 @@ impl Requests {
         self.bytes
     }
 
-    /// Each a `prometheus.WriteRequest`.
+    /// The encoded `prometheus.WriteRequest`s.
     pub fn all(&self) -> &[Vec<u8>] {
         &self.requests
     }

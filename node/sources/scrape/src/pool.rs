@@ -12,9 +12,10 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::Job;
-use crate::discovery::{Discovery, Finding};
+use crate::discovery::{Discovered, Discovery};
+use crate::error::TargetLimitExceeded;
 use crate::http_client::blocking;
-use crate::slots::{Orders, Shared, Slots};
+use crate::slots::{LoopConfig, Shared, Slots};
 use crate::target::{Target, before_relabelling, show_labels};
 
 /// Dropped targets that are shown unless `keep_dropped_targets` says otherwise.
@@ -43,20 +44,20 @@ struct Members {
 
 struct Member {
     found: Labels,
-    orders: watch::Sender<Orders>,
+    config: watch::Sender<LoopConfig>,
     outcome: Arc<Mutex<Option<LastScrape>>>,
 }
 
-/// Starts the scraping of a tenant's targets.
+/// Starts the scrape loops of a tenant's targets.
 #[derive(Clone)]
-pub(crate) struct Starter {
+pub(crate) struct LoopStarter {
     pub shared: Arc<Shared>,
     pub tenant: Arc<str>,
     pub stop: CancellationToken,
 }
 
 impl Pool {
-    pub(crate) fn start(plan: Plan, starter: Starter) -> Pool {
+    pub(crate) fn start(plan: Plan, starter: LoopStarter) -> Pool {
         let (plan, plans) = watch::channel(plan);
         let members = Arc::default();
         tokio::spawn(follow(plans, Arc::clone(&members), starter));
@@ -95,7 +96,7 @@ impl Pool {
     }
 }
 
-async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members>>>, starter: Starter) {
+async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members>>>, starter: LoopStarter) {
     // After a change, the old targets stay until all sources have answered: most will be found again.
     let mut awaits_all = false;
     loop {
@@ -103,20 +104,20 @@ async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members
         let mut sources: Vec<_> = plan
             .discoveries
             .iter()
-            .map(|discovery| discovery.findings())
+            .map(|discovery| discovery.updates())
             .collect();
-        let findings: Vec<_> = sources
+        let updates: Vec<_> = sources
             .iter_mut()
             .filter_map(|source| source.borrow_and_update().clone())
             .collect();
-        if !awaits_all || findings.len() == sources.len() {
+        if !awaits_all || updates.len() == sources.len() {
             let (old, starter, job) = (members.lock().clone(), starter.clone(), plan.job.clone());
-            let new = blocking(move || starter.members(&job, &findings, &old)).await;
+            let new = blocking(move || starter.members(&job, &updates, &old)).await;
             *members.lock() = Arc::new(new);
         }
-        let mut news: FuturesUnordered<_> = sources.iter_mut().map(watch::Receiver::changed).collect();
+        let mut changes: FuturesUnordered<_> = sources.iter_mut().map(watch::Receiver::changed).collect();
         tokio::select! {
-            Some(Ok(())) = news.next() => {}
+            Some(Ok(())) = changes.next() => {}
             changed = plans.changed() => match changed {
                 Ok(()) => awaits_all = true,
                 Err(_) => return,
@@ -125,14 +126,14 @@ async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members
     }
 }
 
-impl Starter {
-    /// The members that follow from the findings. Those that aren't in `old` are started.
-    fn members(&self, job: &Arc<Job>, findings: &[Arc<Finding>], old: &Members) -> Members {
+impl LoopStarter {
+    /// Computes the members from the discovered targets, and starts a scrape loop for each that isn't in `old`.
+    fn members(&self, job: &Arc<Job>, updates: &[Arc<Discovered>], old: &Members) -> Members {
         let mut new = Members::default();
         new.problems
-            .extend(findings.iter().filter_map(|finding| finding.problem.clone()));
+            .extend(updates.iter().filter_map(|update| update.problem.clone()));
         let (mut targets, mut unusable) = (BTreeMap::new(), Vec::new());
-        for found in findings.iter().flat_map(|finding| &finding.targets) {
+        for found in updates.iter().flat_map(|update| &update.targets) {
             match Target::new(job, found) {
                 Ok(Some(target)) => {
                     targets.entry(Arc::new(target)).or_insert(found);
@@ -156,18 +157,18 @@ impl Starter {
             ));
         }
         let exceeded = job.settings.target_limit.filter(|limit| count > *limit);
-        let orders = Orders {
+        let config = LoopConfig {
             job: job.clone(),
-            refusal: exceeded.map(|limit| format!("target_limit exceeded: {count} > {limit}")),
+            target_limit: exceeded.map(|limit| TargetLimitExceeded { count, limit }),
         };
         for (target, found) in targets.into_iter().take(most) {
-            let (orders, outcome) = match old.active.get(&target) {
+            let (config, outcome) = match old.active.get(&target) {
                 Some(known) => {
-                    known.orders.send_replace(orders.clone());
-                    (known.orders.clone(), known.outcome.clone())
+                    known.config.send_replace(config.clone());
+                    (known.config.clone(), known.outcome.clone())
                 }
                 None => {
-                    let ((orders, given), outcome) = (watch::channel(orders.clone()), Arc::default());
+                    let ((config, given), outcome) = (watch::channel(config.clone()), Arc::default());
                     let slots = Slots::new(
                         self.shared.clone(),
                         self.tenant.clone(),
@@ -176,14 +177,14 @@ impl Starter {
                         Arc::clone(&outcome),
                     );
                     tokio::spawn(self.stop.clone().run_until_cancelled_owned(slots.run()));
-                    (orders, outcome)
+                    (config, outcome)
                 }
             };
             new.active.insert(
                 target,
                 Member {
                     found: found.clone(),
-                    orders,
+                    config,
                     outcome,
                 },
             );

@@ -21,21 +21,30 @@ pub(crate) fn schema_of_factor(factor: f64) -> Option<i32> {
     (factor > 1.0).then_some(finest.unwrap_or(MIN_SCHEMA))
 }
 
+/// A histogram that exceeds `native_histogram_bucket_limit` at every resolution.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TooManyBuckets {
+    #[error("more buckets than native_histogram_bucket_limit={limit}")]
+    Custom { limit: usize },
+    #[error("more buckets than native_histogram_bucket_limit={limit}, even at the lowest resolution")]
+    Exponential { limit: usize },
+}
+
 impl Resolution {
     /// Calls `store` with the value, or with a coarser one. It fails if even the coarsest has too many buckets.
     pub(crate) fn fit(
         self,
         value: ExpositionValue<'_>,
         store: impl FnOnce(ExpositionValue<'_>),
-    ) -> Result<(), String> {
+    ) -> Result<(), TooManyBuckets> {
         let limit = self.max_buckets.unwrap_or(usize::MAX);
-        let excess = || format!("more buckets than native_histogram_bucket_limit={limit}");
+
         let limited = match value {
             // Custom buckets have no lower resolution.
             ExpositionValue::Histogram(sent)
                 if sent.schema == CUSTOM_SCHEMA && sent.positive_counts.len() > limit =>
             {
-                return Err(excess());
+                return Err(TooManyBuckets::Custom { limit });
             }
             ExpositionValue::Histogram(sent) if self != Resolution::default() => {
                 Some(sent).zip(checked(sent))
@@ -51,7 +60,7 @@ impl Resolution {
         histogram.reduce_resolution(self.max_schema.unwrap_or(MAX_SCHEMA));
         while histogram.positive_buckets.len() + histogram.negative_buckets.len() > limit {
             if histogram.schema <= MIN_SCHEMA {
-                return Err(format!("{}, even at the lowest resolution", excess()));
+                return Err(TooManyBuckets::Exponential { limit });
             }
             histogram.reduce_resolution(histogram.schema - 1);
         }

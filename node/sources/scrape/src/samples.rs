@@ -1,4 +1,4 @@
-//! From a page to what is stored: labels of the target, relabelling, limits, stale markers, and the report.
+//! Turns an exposition into what is stored: target labels, relabeling, limits, stale markers, and the report series.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -14,7 +14,8 @@ use quorate_series::{Labels, LabelsBuilder};
 use crate::backend::ScrapeOptions;
 use crate::classic::Collector;
 use crate::config::Job;
-use crate::fetch::Page;
+use crate::error::ScrapeError;
+use crate::fetch::Exposition;
 use crate::messages::Requests;
 use crate::resolution::with_value;
 use crate::target::{NAME, Target};
@@ -33,9 +34,9 @@ const REPORT: [&str; 8] = [
     "scrape_sample_limit",
     "scrape_body_size_bytes",
 ];
-/// Metadata is stored again after this many pages.
-const PAGES_PER_DESCRIPTION: u64 = 100;
-/// Labels repeat in every series, so a page grows: to at most this many times `max_body_bytes`.
+/// Metadata is stored again after this many scrapes.
+const SCRAPES_PER_METADATA: u64 = 100;
+/// Labels repeat in every series, so the samples of an exposition may take up to this many times `max_body_bytes`.
 const MAX_GROWTH: usize = 8;
 
 /// What one scrape has to store.
@@ -48,7 +49,7 @@ pub(crate) struct Scrape {
     /// Whether some series have another `job` or `instance` than the target.
     pub has_foreign_series: bool,
     /// Why the target counts as down.
-    pub error: Option<String>,
+    pub error: Option<ScrapeError>,
     /// What was left out, although the target is up.
     pub warning: Option<String>,
     pub scraped: usize,
@@ -59,38 +60,38 @@ pub(crate) struct Scrape {
     body_bytes: usize,
 }
 
-/// Names and values, as the page has them.
-type PageLabels<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
+/// Label names and values, as the target exposes them.
+type ExposedLabels<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
 
-/// A sample of the page, or a histogram that was made of some.
+/// An exposed sample, or a histogram that was converted from several.
 struct Sample<'a> {
-    /// The same for the same series on each page.
+    /// The series as it is written, which is the same in every scrape.
     series: &'a str,
     value: ExpositionValue<'a>,
     timestamp_ms: Option<i64>,
     exemplars: &'a [TextExemplar<'a>],
 }
 
-/// A series as the page spells it.
-struct Known {
+/// An entry of the scrape cache.
+struct CachedSeries {
     /// `None`: it is dropped.
     labels: Option<Labels>,
     is_foreign: bool,
-    /// The last page that had it.
-    page: u64,
+    /// The number of the last scrape that had it.
+    last_scrape: u64,
 }
 
-/// Reads the pages of one target. Relabelling is done once for each series.
+/// Parses the expositions of one target. It relabels each series only once.
 pub(crate) struct Sampler {
     pub job: Arc<Job>,
     target: Arc<Target>,
     /// The labels of [`REPORT`].
     pub report: Vec<Labels>,
-    known: HashMap<Box<str>, Known>,
-    pages: u64,
-    describes_next: bool,
+    known: HashMap<Box<str>, CachedSeries>,
+    scrapes: u64,
+    reads_metadata: bool,
     /// A hash of the metadata that was stored last.
-    described: u64,
+    metadata_hash: u64,
 }
 
 impl Sampler {
@@ -106,22 +107,22 @@ impl Sampler {
             target,
             report,
             known: HashMap::new(),
-            pages: 0,
-            describes_next: true,
-            described: 0,
+            scrapes: 0,
+            reads_metadata: true,
+            metadata_hash: 0,
         }
     }
 
-    /// The samples of a page, and stale markers for the series of `before` that it lacks. A page with any error has
-    /// no samples.
+    /// Returns the samples of an exposition, and stale markers for the series of `before` that it lacks. An exposition
+    /// with any error yields no samples.
     pub(crate) fn read(
         &mut self,
-        page: Result<Page, String>,
+        exposition: Result<Exposition, ScrapeError>,
         time_ms: i64,
         before: &HashSet<Labels>,
         options: &ScrapeOptions,
     ) -> Scrape {
-        self.pages += 1;
+        self.scrapes += 1;
         let mut reader = Reader {
             sampler: self,
             options,
@@ -129,11 +130,11 @@ impl Sampler {
             before,
             scrape: Scrape::default(),
             family: None,
-            spelled_bytes: 0,
+            series_text_bytes: 0,
             collector: None,
             keeps_classic: false,
         };
-        let error = page.and_then(|page| reader.read(&page)).err();
+        let error = exposition.and_then(|exposition| reader.read(&exposition)).err();
         let mut scrape = reader.scrape;
         if error.is_some() {
             scrape = Scrape {
@@ -144,11 +145,11 @@ impl Sampler {
                 ..Scrape::default()
             };
         }
-        // The series of a target that was away aren't new when it is back.
+        // The cache survives an empty scrape, so the series of a target that was down aren't new when it is back.
         if scrape.scraped > 0 {
-            self.known.retain(|_, known| known.page == self.pages);
+            self.known.retain(|_, known| known.last_scrape == self.scrapes);
         }
-        self.spare_metadata(&mut scrape);
+        self.drop_unchanged_metadata(&mut scrape);
         for ended in before.difference(&scrape.live) {
             scrape.samples.stale_marker(ended, time_ms);
             scrape.has_foreign_series |= !self.target.is_origin_of(ended);
@@ -156,23 +157,24 @@ impl Sampler {
         scrape
     }
 
-    /// Metadata goes to every shard, so it is read only after a page with new series, and stored if it has changed.
-    fn spare_metadata(&mut self, scrape: &mut Scrape) {
-        if self.describes_next {
+    /// Metadata goes to every shard, so it is read only after a scrape with new series, and stored only if it has
+    /// changed.
+    fn drop_unchanged_metadata(&mut self, scrape: &mut Scrape) {
+        if self.reads_metadata {
             let hash = xxhash_rust::xxh3::xxh3_64(&scrape.metadata.all().concat());
-            if std::mem::replace(&mut self.described, hash) == hash {
+            if std::mem::replace(&mut self.metadata_hash, hash) == hash {
                 scrape.metadata = Requests::default();
             }
         }
-        self.describes_next = scrape.added > 0 || scrape.error.is_some();
-        if self.pages.is_multiple_of(PAGES_PER_DESCRIPTION) {
-            self.describe_again();
+        self.reads_metadata = scrape.added > 0 || scrape.error.is_some();
+        if self.scrapes.is_multiple_of(SCRAPES_PER_METADATA) {
+            self.resend_metadata();
         }
     }
 
-    /// The next page brings its metadata along.
-    pub(crate) fn describe_again(&mut self) {
-        (self.describes_next, self.described) = (true, 0);
+    /// Makes the next scrape store its metadata.
+    pub(crate) fn resend_metadata(&mut self) {
+        (self.reads_metadata, self.metadata_hash) = (true, 0);
     }
 
     /// Adds the report, `up` last. The duration is stored before all else, as the claim.
@@ -195,9 +197,9 @@ impl Sampler {
     }
 
     /// `None`: the series is dropped.
-    fn labels_of(&self, of_page: &PageLabels<'_>) -> Result<Option<Labels>, ExpositionError> {
+    fn labels_of(&self, exposed: &ExposedLabels<'_>) -> Result<Option<Labels>, ExpositionError> {
         let mut labels = LabelsBuilder::new();
-        for (name, value) in of_page {
+        for (name, value) in exposed {
             labels.set(name, value);
         }
         let mut displaced = Vec::new();
@@ -218,7 +220,7 @@ impl Sampler {
         }
         if self.job.honor_labels {
             // By `instance=""`, a Pushgateway or a federation says that a series has none.
-            for (name, _) in of_page.iter().filter(|(_, value)| value.is_empty()) {
+            for (name, _) in exposed.iter().filter(|(_, value)| value.is_empty()) {
                 labels.del(name);
             }
         }
@@ -228,24 +230,25 @@ impl Sampler {
             return Ok(None);
         }
         let all = self.target.with_external_labels(own.clone());
-        // A target can't speak for its scraper.
+        // A target may not overwrite the report series.
         if self.report.contains(&all) {
             return Ok(None);
         }
         // Limits were chosen for Prometheus, which adds external labels only when it sends.
-        self.check(&own).map_err(ExpositionError::Refused)?;
+        self.check(&own).map_err(refused)?;
         Ok(Some(all))
     }
 
-    fn check(&self, labels: &Labels) -> Result<(), String> {
+    fn check(&self, labels: &Labels) -> Result<(), ScrapeError> {
         let settings = &self.job.settings;
-        let metric = labels
-            .get(NAME)
-            .ok_or("metric_relabel_configs leaves a series without a name")?;
-        let within = |key: &str, limit: Option<usize>, found: usize| match limit {
-            Some(limit) if found > limit => {
-                Err(format!("{key} exceeded by {metric:.200}: {found} > {limit}"))
-            }
+        let metric = labels.get(NAME).ok_or(ScrapeError::NoMetricName)?;
+        let within = |key: &'static str, limit: Option<usize>, found: usize| match limit {
+            Some(limit) if found > limit => Err(ScrapeError::LabelLimit {
+                key,
+                metric: metric.to_owned(),
+                found,
+                limit,
+            }),
             _ => Ok(()),
         };
         within("label_limit", settings.label_limit, labels.len())?;
@@ -270,24 +273,24 @@ impl Sampler {
         if settings.has_legacy_names()
             && !(is_legacy(metric, "_:") && labels.iter().all(|(name, _)| is_legacy(name, "_")))
         {
-            return Err(format!(
-                "{metric:.200} has a name that `metric_name_validation_scheme: legacy` doesn't allow"
-            ));
+            return Err(ScrapeError::NotLegacyName {
+                metric: metric.to_owned(),
+            });
         }
         Ok(())
     }
 }
 
-/// Reads one page.
+/// Parses one exposition.
 struct Reader<'a> {
     sampler: &'a mut Sampler,
     options: &'a ScrapeOptions,
     time_ms: i64,
     before: &'a HashSet<Labels>,
     scrape: Scrape,
-    /// What was said of the current family. It is stored with the first sample that is kept.
+    /// The metadata of the current family. It is stored with the first sample that is kept.
     family: Option<MetricMetadata>,
-    spelled_bytes: usize,
+    series_text_bytes: usize,
     /// `None`: classic histograms aren't converted.
     collector: Option<Collector>,
     /// Whether the series of a converted histogram are stored too.
@@ -295,21 +298,19 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn read(&mut self, page: &Page) -> Result<(), String> {
-        let body = page.unpacked()?;
+    fn read(&mut self, exposition: &Exposition) -> Result<(), ScrapeError> {
+        let body = exposition.decompressed()?;
         // Also OpenMetrics needs no `# EOF` then.
         if body.is_empty() {
             return Ok(());
         }
         self.scrape.body_bytes = body.len();
         self.scrape.live.reserve(self.before.len());
-        let format = self.choose_histograms(page.format);
-        read_exposition(&body, format, self)
-            .and_then(|()| self.store_collected())
-            .map_err(|error| error.to_string())?;
+        let format = self.choose_histograms(exposition.format);
+        read_exposition(&body, format, self).and_then(|()| self.store_collected())?;
         let count = self.scrape.kept - self.scrape.repeated;
         match self.sampler.job.settings.sample_limit {
-            Some(limit) if count > limit => Err(format!("sample_limit exceeded: {count} > {limit}")),
+            Some(limit) if count > limit => Err(ScrapeError::SampleLimit { count, limit }),
             _ => self.scrape.error.take().map_or(Ok(()), Err),
         }
     }
@@ -333,7 +334,7 @@ impl Reader<'_> {
         }
     }
 
-    fn check_size(&self) -> Result<(), String> {
+    fn check_size(&self) -> Result<(), ScrapeError> {
         let ScrapeOptions {
             max_samples,
             max_body_bytes,
@@ -341,14 +342,10 @@ impl Reader<'_> {
         } = *self.options;
         let waiting = self.collector.as_ref().map_or(0, Collector::waiting);
         if self.scrape.scraped + waiting > max_samples {
-            return Err(format!(
-                "the page has more samples than scrape.max_samples={max_samples}"
-            ));
+            return Err(ScrapeError::TooManySamples { max_samples });
         }
-        if self.scrape.samples.bytes().max(self.spelled_bytes) / MAX_GROWTH > max_body_bytes {
-            return Err(format!(
-                "with their labels, the samples take more than {MAX_GROWTH} times scrape.max_body_bytes"
-            ));
+        if self.scrape.samples.bytes().max(self.series_text_bytes) / MAX_GROWTH > max_body_bytes {
+            return Err(ScrapeError::LabelsTooLarge { factor: MAX_GROWTH });
         }
         Ok(())
     }
@@ -371,7 +368,7 @@ impl Reader<'_> {
                 .map(|(name, value)| (name.into(), value.into()));
             with_value(&histogram, classic.reset_hint, |value| {
                 let sample = Sample {
-                    // No page spells a series like this.
+                    // This cache key can't collide with an exposed series.
                     series: &format!("{:?}", classic.labels),
                     value,
                     timestamp_ms: classic.timestamp_ms,
@@ -383,14 +380,14 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// `labels` is asked only for a series that is new.
+    /// Stores a sample. `labels` is called only for a series that isn't cached.
     fn store<'a>(
         &mut self,
         sample: &Sample<'_>,
-        labels: impl FnOnce() -> Result<PageLabels<'a>, TextError>,
+        labels: impl FnOnce() -> Result<ExposedLabels<'a>, TextError>,
     ) -> Result<(), ExpositionError> {
         self.scrape.scraped += 1;
-        self.check_size().map_err(ExpositionError::Refused)?;
+        self.check_size().map_err(refused)?;
         let (sampler, scrape) = (&mut *self.sampler, &mut self.scrape);
         let known = match sampler.known.get_mut(sample.series) {
             Some(known) => known,
@@ -404,21 +401,21 @@ impl Reader<'_> {
                         .as_ref()
                         .is_some_and(|labels| !self.before.contains(labels)),
                 );
-                sampler.known.entry(sample.series.into()).or_insert(Known {
+                sampler.known.entry(sample.series.into()).or_insert(CachedSeries {
                     labels,
                     is_foreign,
-                    page: 0,
+                    last_scrape: 0,
                 })
             }
         };
-        let was_on_page = std::mem::replace(&mut known.page, sampler.pages) == sampler.pages;
+        let was_seen = std::mem::replace(&mut known.last_scrape, sampler.scrapes) == sampler.scrapes;
         let Some(labels) = &known.labels else {
             return Ok(());
         };
         scrape.kept += 1;
         scrape.has_foreign_series |= known.is_foreign;
         let own_ms = sample.timestamp_ms.filter(|_| sampler.job.honor_timestamps);
-        scrape.repeated += usize::from(was_on_page && own_ms.is_none());
+        scrape.repeated += usize::from(was_seen && own_ms.is_none());
         let is_tracked = own_ms.is_none() || sampler.job.track_timestamps_staleness;
         let is_repeated = is_tracked && !scrape.live.insert(labels.clone());
         if !is_repeated || own_ms.is_some() {
@@ -426,10 +423,10 @@ impl Reader<'_> {
             let fitted = sampler.job.settings.resolution.fit(sample.value, |value| {
                 scrape.samples.sample(labels, time_ms, value, sample.exemplars);
             });
-            // The reading goes on, so that the report counts the whole page.
-            if let Err(excess) = fitted {
-                let metric = labels.get(NAME).unwrap_or_default();
-                scrape.error = Some(format!("{metric:.200} has {excess}"));
+            // Parsing goes on, so that the report counts the whole exposition.
+            if let Err(source) = fitted {
+                let metric = labels.get(NAME).unwrap_or_default().to_owned();
+                scrape.error = Some(ScrapeError::Buckets { metric, source });
             }
         }
         if let Some(family) = self.family.take() {
@@ -441,12 +438,12 @@ impl Reader<'_> {
 
 impl ExpositionReader for Reader<'_> {
     fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError> {
-        self.spelled_bytes += sample.series.len();
+        self.series_text_bytes += sample.series.len();
         if let Some(collector) = &mut self.collector
             && collector.collect(sample)?
             && !self.keeps_classic
         {
-            return self.check_size().map_err(ExpositionError::Refused);
+            return self.check_size().map_err(refused);
         }
         let own = Sample {
             series: sample.series,
@@ -459,12 +456,12 @@ impl ExpositionReader for Reader<'_> {
 
     fn description(&mut self, said: TextDescription<'_>) {
         if let Err(error) = self.store_collected() {
-            self.scrape.error.get_or_insert_with(|| error.to_string());
+            self.scrape.error.get_or_insert(error.into());
         }
         if let (Some(collector), Says::Type(kind)) = (&mut self.collector, &said.says) {
             collector.begin(&said.family, *kind);
         }
-        if !self.sampler.describes_next {
+        if !self.sampler.reads_metadata {
             return;
         }
         self.family
@@ -479,4 +476,10 @@ impl ExpositionReader for Reader<'_> {
             Says::Unit(unit) => family.unit = unit.into(),
         }
     }
+}
+
+/// Stops the parser, which passes the message on.
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
+fn refused(error: ScrapeError) -> ExpositionError {
+    ExpositionError::Refused(error.to_string())
 }

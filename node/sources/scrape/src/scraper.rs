@@ -11,7 +11,7 @@ use crate::backend::{Backend, ScrapeOptions};
 use crate::config::ScrapeConfig;
 use crate::discovery::Discovery;
 use crate::metrics::ScrapeMetrics;
-use crate::pool::{Plan, Pool, Starter};
+use crate::pool::{LoopStarter, Plan, Pool};
 use crate::slots::Shared;
 
 /// By the job's name.
@@ -63,7 +63,7 @@ impl Scraper {
                     pool.clone()
                 }
                 None => {
-                    let starter = Starter {
+                    let starter = LoopStarter {
                         shared: self.shared.clone(),
                         tenant: tenant.into(),
                         stop: self.stop.clone(),

@@ -1,9 +1,9 @@
 //! The life of one target on one node: each slot is stored once, whoever owns the target (SCR-1, SCR-2).
 //!
-//! Slots are the same on all nodes, and samples have the time of their slot. The owner fetches the page and then
-//! *claims* the slot by storing `scrape_duration_seconds`: the first value at a time stays, and who comes second is
-//! told. Then it stores the page, `up` last. So the stored series say all that a new owner has to know: `up` says
-//! which slot was the last, and the samples at that time say which series are alive.
+//! Slots are the same on all nodes, and samples have the time of their slot. The owner scrapes the target and then
+//! *claims* the slot by storing `scrape_duration_seconds`: the first value at a timestamp wins, and a second writer
+//! gets a conflict. Then it stores the samples, `up` last. So the stored series hold all that a new owner has to know:
+//! `up` gives the last slot, and the samples at that time give the live series.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::backend::{Backend, Refusal, ScrapeOptions, Stored, TargetKey};
 use crate::config::Job;
+use crate::error::{ScrapeError, TargetLimitExceeded};
 use crate::fetch::fetch;
 use crate::http_client::blocking;
 use crate::keys::duration;
@@ -26,13 +27,25 @@ use crate::metrics::ScrapeMetrics;
 use crate::samples::{DURATION, KEPT, Sampler, Scrape, UP};
 use crate::target::Target;
 
+type BackendError = String;
 const RETRY: Duration = Duration::from_millis(200);
 /// How long a write is tried, and an owner of a removed target is waited for.
 const STORE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How far back the last slot is looked for, beyond some intervals. Queries look no further for a sample.
 const LOOKBACK_MS: i64 = 300_000;
-/// Reads at a time. They share `read.max_concurrent` with people.
+/// How many reads may run concurrently. They share `read.max_concurrent` with users' queries.
 const MAX_READS: usize = 8;
+
+/// Why a scrape was not stored, or stored samples were not read.
+#[derive(Debug, thiserror::Error)]
+enum StoreError {
+    #[error("{0}")]
+    Backend(BackendError),
+    #[error("no answer within {0:?}")]
+    Timeout(Duration),
+    #[error("another node owns the target now")]
+    OwnerChanged,
+}
 
 /// What all targets of a scraper share.
 pub(crate) struct Shared {
@@ -41,10 +54,10 @@ pub(crate) struct Shared {
     pub metrics: ScrapeMetrics,
     connections: Arc<Semaphore>,
     reads: Semaphore,
-    /// One for each core: more would only hold more pages in memory.
+    /// One permit for each core, because more would only hold more bodies in memory.
     parsers: Semaphore,
     /// How many targets of a tenant have these labels.
-    namesakes: Mutex<HashMap<(Arc<str>, Labels), usize>>,
+    same_labels: Mutex<HashMap<(Arc<str>, Labels), usize>>,
 }
 
 impl Shared {
@@ -56,17 +69,17 @@ impl Shared {
             metrics: ScrapeMetrics::default(),
             reads: Semaphore::new(MAX_READS),
             parsers: Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)),
-            namesakes: Mutex::default(),
+            same_labels: Mutex::default(),
         }
     }
 }
 
-/// How a target is to be scraped.
+/// The settings of a scrape loop, which may change while it runs.
 #[derive(Clone)]
-pub(crate) struct Orders {
+pub(crate) struct LoopConfig {
     pub job: Arc<Job>,
-    /// Why it counts as down without being asked.
-    pub refusal: Option<String>,
+    /// If it is set, the target counts as down without a request.
+    pub target_limit: Option<TargetLimitExceeded>,
 }
 
 /// A target on this node.
@@ -75,7 +88,7 @@ pub(crate) struct Slots {
     target: Arc<Target>,
     key: TargetKey,
     /// Closed when the target is removed.
-    orders: watch::Receiver<Orders>,
+    config: watch::Receiver<LoopConfig>,
     outcome: Arc<Mutex<Option<LastScrape>>>,
     sampler: Option<Sampler>,
     connection: Option<OwnedSemaphorePermit>,
@@ -90,7 +103,7 @@ impl Slots {
         shared: Arc<Shared>,
         tenant: Arc<str>,
         target: Arc<Target>,
-        orders: watch::Receiver<Orders>,
+        config: watch::Receiver<LoopConfig>,
         outcome: Arc<Mutex<Option<LastScrape>>>,
     ) -> Slots {
         let key = TargetKey {
@@ -101,7 +114,7 @@ impl Slots {
             shared,
             target,
             key,
-            orders,
+            config,
             outcome,
             sampler: None,
             connection: None,
@@ -113,7 +126,7 @@ impl Slots {
     /// Scrapes whenever this node owns the target, until it is removed.
     pub(crate) async fn run(mut self) {
         let name = (self.key.tenant.clone(), self.key.claim.clone());
-        *self.shared.namesakes.lock().entry(name.clone()).or_default() += 1;
+        *self.shared.same_labels.lock().entry(name.clone()).or_default() += 1;
         loop {
             let term = tokio::select! {
                 biased;
@@ -133,7 +146,7 @@ impl Slots {
             }
         }
         self.shared
-            .namesakes
+            .same_labels
             .lock()
             .entry(name.clone())
             .and_replace_entry_with(|_, count| (count > 1).then(|| count - 1));
@@ -141,8 +154,8 @@ impl Slots {
         // As in Prometheus, it has two intervals to come back.
         sleep(duration(2 * self.target.interval_ms)).await;
         if let Ok(term) = timeout(STORE_TIMEOUT, self.term_other_than(None)).await
-            && self.recall_last_slot(STORE_TIMEOUT).await.is_ok()
-            && !self.shared.namesakes.lock().contains_key(&name)
+            && self.load_last_slot(STORE_TIMEOUT).await.is_ok()
+            && !self.shared.same_labels.lock().contains_key(&name)
         {
             Box::pin(self.end_series(term)).await;
         }
@@ -153,7 +166,7 @@ impl Slots {
         let current_ms = self.target.slot_ms(self.shared.backend.now_ms());
         // A late sample is better than a gap, but a new target can wait for its slot. The slot before may still be
         // under way. In doubt, the claim will tell.
-        let is_open = self.recall_last_slot(self.grace()).await.is_err()
+        let is_open = self.load_last_slot(self.grace()).await.is_err()
             || [1, 2]
                 .map(|slots| Some(current_ms - slots * interval_ms))
                 .contains(&self.last_ms);
@@ -221,11 +234,11 @@ impl Slots {
         &mut self,
         outcome: &mut LastScrape,
         term: Option<u64>,
-    ) -> Result<bool, String> {
-        self.shared.backend.admit()?;
+    ) -> Result<bool, StoreError> {
+        self.shared.backend.admit().map_err(StoreError::Backend)?;
         let (slot_ms, began) = (outcome.time_ms, Instant::now());
         let scrape = self.scrape(slot_ms).await;
-        // Less than a microsecond of chance, so that two claims differ even where clocks are coarse.
+        // A random jitter below a microsecond makes two claims differ even where clocks are coarse.
         outcome.duration_seconds =
             (began.elapsed() + Duration::from_nanos(rand::random_range(0..1_000))).as_secs_f64();
         (outcome.up, outcome.samples) = (scrape.error.is_none(), scrape.scraped as u64);
@@ -243,19 +256,20 @@ impl Slots {
         (self.last_ms, self.live) = (Some(slot_ms), Some(Arc::new(scrape.live)));
         outcome.error = scrape
             .error
+            .map(|error| error.to_string())
             .or(refusal.map(|refusal| refusal.why))
             .or(scrape.warning)
             .unwrap_or_default();
-        // It goes to other shards, which must not hold this target up.
-        let described = timeout(self.grace(), self.store(&scrape.metadata, term)).await;
-        if let (Err(_) | Ok(Err(_)), Some(sampler)) = (described, &mut self.sampler) {
-            sampler.describe_again();
+        // Metadata goes to other shards, which must not hold this target up.
+        let stored = timeout(self.grace(), self.store(&scrape.metadata, term)).await;
+        if let (Err(_) | Ok(Err(_)), Some(sampler)) = (stored, &mut self.sampler) {
+            sampler.resend_metadata();
         }
         Ok(true)
     }
 
     async fn scrape(&mut self, slot_ms: i64) -> Scrape {
-        let Orders { job, refusal } = self.orders.borrow().clone();
+        let LoopConfig { job, target_limit } = self.config.borrow().clone();
         let sampler = self
             .sampler
             .take()
@@ -273,11 +287,9 @@ impl Slots {
             .connection
             .take()
             .or_else(|| self.shared.connections.clone().try_acquire_owned().ok());
-        let page = async {
-            refusal.map_or(Ok(()), Err)?;
-            self.connection
-                .as_ref()
-                .ok_or("too many targets for the limit of open files; raise it (ulimit -n)")?;
+        let exposition = async {
+            target_limit.map_or(Ok(()), Err)?;
+            self.connection.as_ref().ok_or(ScrapeError::TooManyConnections)?;
             fetch(
                 &job,
                 &self.target,
@@ -286,13 +298,14 @@ impl Slots {
             )
             .await
         };
-        // The owner before may have stored its last slot only after this node looked.
+        // The previous owner may have stored its last slot only after this node looked.
         let before_ms = slot_ms - self.target.interval_ms;
-        let (page, before) = tokio::join!(page, self.live_series(&sampler, before_ms, self.grace()));
+        let (exposition, before) =
+            tokio::join!(exposition, self.live_series(&sampler, before_ms, self.grace()));
         let shared = self.shared.clone();
         let _turn = self.shared.parsers.acquire().await;
         let (sampler, scrape) = blocking(move || {
-            let mut scrape = sampler.read(page, slot_ms, &before, &shared.options);
+            let mut scrape = sampler.read(exposition, slot_ms, &before, &shared.options);
             if scrape.has_foreign_series || !shared.backend.stores_targets_whole() {
                 scrape.samples.begin_request();
             }
@@ -305,12 +318,12 @@ impl Slots {
     }
 
     /// Whether the node that claimed a slot has not stored it and never will, so that this one has to.
-    async fn is_abandoned(&mut self, slot_ms: i64, term: Option<u64>) -> Result<bool, String> {
+    async fn is_abandoned(&mut self, slot_ms: i64, term: Option<u64>) -> Result<bool, StoreError> {
         let given_up = Instant::now() + self.grace();
         loop {
             sleep(RETRY).await;
             let is_over = Instant::now() >= given_up;
-            self.recall_last_slot(STORE_TIMEOUT).await?;
+            self.load_last_slot(STORE_TIMEOUT).await?;
             if self.last_ms >= Some(slot_ms) || self.term() != term {
                 return Ok(false);
             }
@@ -329,7 +342,7 @@ impl Slots {
     /// target may have taken them over.
     async fn end_series(&self, term: Option<u64>) {
         let Some(last_ms) = self.last_ms else { return };
-        let sampler = Sampler::new(self.orders.borrow().job.clone(), self.target.clone());
+        let sampler = Sampler::new(self.config.borrow().job.clone(), self.target.clone());
         let live = self.live_series(&sampler, last_ms, STORE_TIMEOUT).await;
         let mut markers = Requests::default();
         for series in live
@@ -341,14 +354,12 @@ impl Slots {
         }
         if let Err(error) = self.store(&markers, term).await {
             tracing::warn!(
-                url = self.target.shown_url,
-                error,
-                "the series of a removed target got no stale markers"
+                url = self.target.shown_url, %error, "the series of a removed target got no stale markers"
             );
         }
     }
 
-    async fn recall_last_slot(&mut self, limit: Duration) -> Result<(), String> {
+    async fn load_last_slot(&mut self, limit: Duration) -> Result<(), StoreError> {
         let (up, now_ms) = (self.target.series(UP), self.shared.backend.now_ms());
         let span_ms = (now_ms - 4 * self.target.interval_ms - LOOKBACK_MS, now_ms);
         let found = self.read(&up, span_ms, limit).await?;
@@ -386,7 +397,7 @@ impl Slots {
             .map(|stored| stored.labels.clone())
             .filter(|series| !sampler.report.contains(series))
             .collect();
-        // If there are more than the page had, a rule or another target writes in the same millisecond.
+        // If there are more series than the scrape had, a rule or another target writes in the same millisecond.
         if live.len() as f64 <= kept.value {
             Arc::new(live)
         } else {
@@ -399,21 +410,20 @@ impl Slots {
         labels: &Labels,
         span_ms: (i64, i64),
         limit: Duration,
-    ) -> Result<Vec<Stored>, String> {
+    ) -> Result<Vec<Stored>, StoreError> {
         let read = || async {
             let _turn = self.shared.reads.acquire().await;
             self.shared.backend.read(&self.key, labels, span_ms).await
         };
-        persist(limit, read).await
+        retry(limit, read).await
     }
 
     /// Stores requests in their order. Soon after the term has ended it gives up, as the next owner will finish.
-    async fn store(&self, requests: &Requests, term: Option<u64>) -> Result<Option<Refusal>, String> {
+    async fn store(&self, requests: &Requests, term: Option<u64>) -> Result<Option<Refusal>, StoreError> {
         let all = async {
             let mut first = None;
             for request in requests.all() {
-                let refusal =
-                    persist(STORE_TIMEOUT, || self.shared.backend.store(&self.key, request)).await?;
+                let refusal = retry(STORE_TIMEOUT, || self.shared.backend.store(&self.key, request)).await?;
                 first = first.or(refusal);
             }
             Ok(first)
@@ -424,7 +434,7 @@ impl Slots {
         };
         tokio::select! {
             biased;
-            () = replaced => Err("another node owns the target now".into()),
+            () = replaced => Err(StoreError::OwnerChanged),
             stored = all => stored,
         }
     }
@@ -447,8 +457,8 @@ impl Slots {
     }
 
     async fn removed(&self) {
-        let mut orders = self.orders.clone();
-        while orders.changed().await.is_ok() {}
+        let mut config = self.config.clone();
+        while config.changed().await.is_ok() {}
     }
 }
 
@@ -456,11 +466,11 @@ fn is_alive(stored: &Stored) -> bool {
     stored.value.to_bits() != STALE_NAN_BITS
 }
 
-/// Tries until it works or the time is over.
-async fn persist<T, F: Future<Output = Result<T, String>>>(
+/// Retries until an attempt succeeds or the time is over.
+async fn retry<T, F: Future<Output = Result<T, BackendError>>>(
     limit: Duration,
     attempt: impl Fn() -> F,
-) -> Result<T, String> {
+) -> Result<T, StoreError> {
     let mut failure = None;
     let attempts = async {
         let mut pause = RETRY;
@@ -474,5 +484,5 @@ async fn persist<T, F: Future<Output = Result<T, String>>>(
         }
     };
     let done = timeout(limit, attempts).await;
-    done.map_err(|_| failure.unwrap_or_else(|| format!("no answer within {limit:?}")))
+    done.map_err(|_| failure.map_or(StoreError::Timeout(limit), StoreError::Backend))
 }

@@ -5,7 +5,7 @@ use quorate_series::{Labels, LabelsBuilder};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::config::{Job, shown};
-use crate::discovery::{ADDRESS, check_address};
+use crate::discovery::{ADDRESS, AddressError, check_address};
 use crate::http_client::{escape_path, with_query};
 
 pub(crate) const NAME: &str = "__name__";
@@ -15,15 +15,51 @@ const PATH: &str = "__metrics_path__";
 const INTERVAL: &str = "__scrape_interval__";
 const TIMEOUT: &str = "__scrape_timeout__";
 
-/// Something to scrape.
+/// Why the labels of a target or an Alertmanager, after relabeling, name nothing that can be reached.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TargetError {
+    #[error(transparent)]
+    Address(#[from] AddressError),
+    #[error("{address}: {label} is {found:?}; expected {expected}")]
+    Label {
+        address: String,
+        label: &'static str,
+        found: String,
+        expected: &'static str,
+    },
+    #[error("{address}: {TIMEOUT} is longer than {INTERVAL}")]
+    TimeoutExceedsInterval { address: String },
+}
+
+impl TargetError {
+    fn label(address: &str, label: &'static str, found: &str, expected: &'static str) -> TargetError {
+        TargetError::Label {
+            address: address.to_owned(),
+            label,
+            found: found.to_owned(),
+            expected,
+        }
+    }
+}
+
+/// The scheme in lower case, if it is `http` or `https`.
+pub(crate) fn checked_scheme(address: &str, scheme: &str) -> Result<String, TargetError> {
+    let scheme = scheme.to_ascii_lowercase();
+    if scheme != "http" && scheme != "https" {
+        return Err(TargetError::label(address, SCHEME, &scheme, "http or https"));
+    }
+    Ok(scheme)
+}
+
+/// An endpoint to scrape.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Target {
     pub url: String,
-    /// Without parameters that look like secrets.
+    /// The URL with masked values for parameters that look like secrets.
     pub shown_url: String,
-    /// What its series get.
+    /// The target labels, which are added to its series.
     pub labels: Labels,
-    /// What they get last, unless they have such a label.
+    /// The external labels, which are added last to series that lack them.
     external_labels: Labels,
     pub interval_ms: i64,
     pub timeout_ms: i64,
@@ -39,12 +75,12 @@ pub(crate) struct HistogramLabels {
 }
 
 impl HistogramLabels {
-    fn read(labels: &Labels) -> Result<HistogramLabels, String> {
+    fn read(address: &str, labels: &Labels) -> Result<HistogramLabels, TargetError> {
         let flag = |name| {
             let parse = |text: &str| match text.to_ascii_lowercase().as_str() {
                 "true" | "t" | "1" => Ok(true),
                 "false" | "f" | "0" => Ok(false),
-                _ => Err(format!("{name} is {text:?}; expected true or false")),
+                _ => Err(TargetError::label(address, name, text, "true or false")),
             };
             labels.get(name).map(parse).transpose()
         };
@@ -56,7 +92,7 @@ impl HistogramLabels {
     }
 }
 
-/// What discovery found, and what the job says where that is silent.
+/// The discovered labels, with the job's defaults for those that are missing.
 pub(crate) fn before_relabelling(job: &Job, found: &Labels) -> LabelsBuilder {
     let mut labels = LabelsBuilder::from(found);
     let mut suggest = |name: &str, value: &str| {
@@ -78,7 +114,7 @@ pub(crate) fn before_relabelling(job: &Job, found: &Labels) -> LabelsBuilder {
     labels
 }
 
-/// Labels for people.
+/// The labels for display, with secret parameters masked.
 pub(crate) fn show_labels(labels: &Labels) -> std::collections::HashMap<String, String> {
     let pairs = labels.iter().map(|(name, value)| {
         let value = name
@@ -91,7 +127,7 @@ pub(crate) fn show_labels(labels: &Labels) -> std::collections::HashMap<String, 
 
 impl Target {
     /// `None`: relabelling drops it.
-    pub(crate) fn new(job: &Job, found: &Labels) -> Result<Option<Target>, String> {
+    pub(crate) fn new(job: &Job, found: &Labels) -> Result<Option<Target>, TargetError> {
         let mut labels = before_relabelling(job, found);
         if !job.relabelling.apply(&mut labels) {
             return Ok(None);
@@ -105,23 +141,13 @@ impl Target {
         let get = |name| labels.get(name).unwrap_or_default();
         let duration_ms = |name| {
             let ms = parse_duration(get(name)).ok().filter(|ms| *ms > 0);
-            ms.ok_or_else(|| {
-                format!(
-                    "{address}: {name} is {:?}; expected a duration like 15s",
-                    get(name)
-                )
-            })
+            ms.ok_or_else(|| TargetError::label(&address, name, get(name), "a duration like 15s"))
         };
         let (interval_ms, timeout_ms) = (duration_ms(INTERVAL)?, duration_ms(TIMEOUT)?);
         if timeout_ms > interval_ms {
-            return Err(format!("{address}: {TIMEOUT} is longer than {INTERVAL}"));
+            return Err(TargetError::TimeoutExceedsInterval { address });
         }
-        let (scheme, path) = (get(SCHEME).to_ascii_lowercase(), get(PATH));
-        if scheme != "http" && scheme != "https" {
-            return Err(format!(
-                "{address}: {SCHEME} is {scheme:?}; expected http or https"
-            ));
-        }
+        let (scheme, path) = (checked_scheme(&address, get(SCHEME))?, get(PATH));
         let mut params = job.params.clone();
         for (name, value) in &labels {
             if let Some(name) = name.strip_prefix(PARAM) {
@@ -143,11 +169,11 @@ impl Target {
             external_labels: job.settings.external_labels.clone(),
             interval_ms,
             timeout_ms,
-            histograms: HistogramLabels::read(&labels).map_err(|what| format!("{address}: {what}"))?,
+            histograms: HistogramLabels::read(&address, &labels)?,
         }))
     }
 
-    /// The same on all nodes and in all versions, as the slots follow from it.
+    /// A hash that is the same on all nodes and in all versions, because the slots are derived from it.
     pub(crate) fn id(&self) -> u64 {
         xxh3_64(&[self.labels.as_bytes(), self.shown_url.as_bytes()].concat())
     }
@@ -174,7 +200,7 @@ impl Target {
         all.build()
     }
 
-    /// Whether a series says that it is from here. `honor_labels` and relabelling can make others.
+    /// Whether a series has this target's `job` and `instance`. `honor_labels` and relabeling can change them.
     pub(crate) fn is_origin_of(&self, series: &Labels) -> bool {
         ["job", "instance"]
             .iter()

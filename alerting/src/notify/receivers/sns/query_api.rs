@@ -25,7 +25,7 @@ pub(super) async fn send(
             .collect(),
         body: post.body.into_bytes(),
     };
-    let answer = sending.ask(http, request).await?;
+    let answer = sending.request(http, request).await?;
     let Some(code) = element(&answer.body, "Code").filter(|_| answer.status >= 300) else {
         return answer.accepted(sending.now_ms).map(|answer| answer.body);
     };

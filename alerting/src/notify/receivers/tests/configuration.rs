@@ -22,8 +22,8 @@ fn all_errors_of_a_configuration_are_reported() {
                 match_re: {x: }}]}\nreceivers:\n- name: a\n  slack_configs: [{text: '{{ .x'}]\n  \
                 wechat_configs: [{}]\n- name: a\n";
     let diagnostics = NotifyConfig::read(text, &[]).unwrap_err();
-    let told: Vec<String> = diagnostics.iter().map(ToString::to_string).collect();
-    let told = told.join("\n");
+    let messages: Vec<String> = diagnostics.iter().map(ToString::to_string).collect();
+    let messages = messages.join("\n");
     for part in [
         "`slack_api_url` takes an address",
         "unknown key `nonsense`",
@@ -33,7 +33,7 @@ fn all_errors_of_a_configuration_are_reported() {
         "missing api_secret, and no wechat_api_secret in `global`",
         "\"a\" is not unique",
     ] {
-        assert!(told.contains(part), "{part}\n{told}");
+        assert!(messages.contains(part), "{part}\n{messages}");
     }
 }
 

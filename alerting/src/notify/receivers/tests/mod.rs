@@ -78,7 +78,7 @@ impl Service {
     }
 
     fn attempt_at(&self, config: &NotifyConfig, notification: &Notification, now_ms: i64) -> Sent {
-        let sending = pin!(config.receivers["r"][0].send(config, notification, now_ms, self));
+        let sending = pin!(config.send(&config.receivers["r"][0], notification, now_ms, self));
         let Poll::Ready(outcome) = sending.poll(&mut Context::from_waker(Waker::noop())) else {
             panic!("this transport never waits")
         };

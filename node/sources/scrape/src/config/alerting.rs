@@ -11,10 +11,13 @@ use crate::discovery::Source;
 use crate::http_client::HttpClient;
 use crate::keys::{Keys as _, Reading, duration, plain_text};
 
+/// What is shown in place of a secret.
+pub(super) const MASK: &str = "<secret>";
+
 /// Prometheus's default of `timeout`.
 const TIMEOUT_MS: i64 = 10_000;
 
-/// What a file says about alerts.
+/// The alerting settings of a configuration.
 #[derive(Debug, Default, Clone)]
 pub struct AlertingConfig {
     /// From `global`.
@@ -27,13 +30,13 @@ pub struct AlertingConfig {
     pub(super) text: SecretText,
 }
 
-/// Equal texts mean the same.
+/// Normalised YAML with secrets. Two sections with equal texts are equivalent.
 #[derive(Default, Clone, PartialEq, Eq)]
 pub(super) struct SecretText(pub String);
 
 impl std::fmt::Debug for SecretText {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.write_str(super::MASK)
+        out.write_str(MASK)
     }
 }
 
@@ -84,7 +87,7 @@ impl AlertingConfig {
     }
 }
 
-/// One entry of `alertmanagers`: those that are found and reached alike.
+/// One entry of `alertmanagers`: Alertmanagers that share their discovery and HTTP settings.
 pub struct AlertmanagerSet {
     /// Its own `alert_relabel_configs`, which follow those of the section.
     pub alert_relabelling: Relabelling,
@@ -128,7 +131,7 @@ impl AlertmanagerSet {
     }
 }
 
-/// Why nothing can be sent to an entry that some version of Prometheus takes.
+/// Why an entry is unsupported here although some version of Prometheus accepts it.
 fn unsupported(entry: &mut Fields<'_>) -> Option<&'static str> {
     if entry.one_of("api_version", &["v1", "v2"]) == Some("v1") {
         return Some("`api_version: v1` is not supported; write v2, which Alertmanager has since 0.16");

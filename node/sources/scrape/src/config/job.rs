@@ -7,7 +7,7 @@ use quorate_relabel::Relabelling;
 use quorate_series::Labels;
 use quorate_yaml::{Fields, Value};
 
-use super::Protocol;
+use super::protocol::Protocol;
 use crate::discovery::Source;
 use crate::http_client::HttpClient;
 use crate::keys::{Keys as _, Reading, parse_bytes, parse_unless_off, plain_text};
@@ -41,7 +41,7 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// These, but for what `fields` says.
+    /// Returns these settings, overridden by the keys in `fields`.
     pub(super) fn read(&self, fields: &mut Fields<'_>) -> Settings {
         let mut new = self.clone();
         new.interval_ms = fields.duration_ms("scrape_interval").or(self.interval_ms);
@@ -57,7 +57,7 @@ impl Settings {
                     fields.diagnostics().at(node, format!("{name} stands here twice"))
                 }
                 Ok(protocol) => protocols.push(protocol),
-                Err(what) => fields.diagnostics().at(node, what),
+                Err(error) => fields.diagnostics().at(node, error.to_string()),
             }
         }
         if !protocols.is_empty() {
@@ -87,7 +87,7 @@ impl Settings {
         ] {
             *limit = fields.count(key).or(*limit);
         }
-        // Its name in Prometheus 2.
+        // Prometheus 2 has this name for the key.
         new.always_scrape_classic_histograms |= fields.switch("scrape_classic_histograms") == Some(true);
         for (key, is_on) in [
             ("scrape_native_histograms", &mut new.scrape_native_histograms),
@@ -144,10 +144,10 @@ impl Settings {
     }
 }
 
-/// Targets that are found and scraped alike.
+/// A scrape job: targets that share their discovery and settings.
 pub(crate) struct Job {
     pub name: String,
-    /// With its secrets.
+    /// The normalised YAML of the job, with its secrets.
     pub text: String,
     pub settings: Settings,
     pub scheme: &'static str,

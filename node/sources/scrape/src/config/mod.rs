@@ -12,16 +12,15 @@ use quorate_outgoing::MaskedUrl;
 use quorate_series::LabelsBuilder;
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
 
+use alerting::MASK;
 pub use alerting::{AlertingConfig, AlertmanagerSet};
 pub(crate) use job::Job;
 use job::Settings;
 pub use newer::newer_feature;
-pub(crate) use protocol::Protocol;
 
 use crate::discovery::Source;
 use crate::keys::{Reading, plain_text, rewrite};
 
-const MASK: &str = "<secret>";
 /// Keys with secrets in or below them, in lower case. The last ones are common in `params`.
 const SECRET_KEYS: [&str; 13] = [
     "password",
@@ -61,15 +60,15 @@ const OTHER_GLOBALS: [(&str, &str); 3] = [
     ("query_log_file", "nodes have their own configuration"),
 ];
 
-/// The jobs of a tenant, and what becomes of its alerts.
+/// The scrape jobs and the alerting settings of a tenant.
 #[derive(Debug, Default)]
 pub struct ScrapeConfig {
     pub(crate) jobs: Vec<Arc<Job>>,
     /// The section `alerting`, with the external labels.
     pub alerting: AlertingConfig,
-    /// What the file says in vain.
+    /// Warnings about keys that have no effect.
     pub warnings: Vec<Diagnostic>,
-    /// The patterns in `scrape_config_files`. Who has the files passes them to [`ScrapeConfig::include`].
+    /// The patterns in `scrape_config_files`. The caller reads the files and passes them to [`ScrapeConfig::include`].
     pub includes: Vec<String>,
     /// Whether external labels name variables. Nodes then need [`ScrapeConfig::text`], which has their values.
     pub has_variables: bool,
@@ -78,7 +77,7 @@ pub struct ScrapeConfig {
 }
 
 impl ScrapeConfig {
-    /// Reads a `prometheus.yml`. It fails with every error.
+    /// Parses a `prometheus.yml`, and reports all of its errors.
     pub fn read(text: &str, reading: &Reading) -> Result<ScrapeConfig, Vec<Diagnostic>> {
         ScrapeConfig::read_with(text, reading, |config, file| {
             if let Some(node) = file.take("alerting") {
@@ -94,8 +93,8 @@ impl ScrapeConfig {
         })
     }
 
-    /// Reads what was accepted earlier, or by a node with other folders. Errors in `alerting` don't stop scraping: that
-    /// section is left out then, and they come with the rest.
+    /// Parses a configuration that was accepted earlier, or by a node with other folders. Errors in `alerting` don't
+    /// stop scraping: that section is left out, and its errors are returned with the configuration.
     pub fn read_stored(
         text: &str,
         reading: &Reading,
@@ -157,7 +156,7 @@ impl ScrapeConfig {
         self.jobs.is_empty() && self.alerting.is_empty()
     }
 
-    /// One file that says the same, with its secrets and without other sections. It is empty if this is.
+    /// An equivalent single file, with secrets and without unrelated sections. It is empty if the configuration is.
     pub fn text(&self) -> String {
         let mut out = String::new();
         if self.is_empty() {
@@ -180,7 +179,7 @@ impl ScrapeConfig {
         self.global = Settings::default().read(&mut fields);
         let mut external = LabelsBuilder::new();
         for (name, value) in fields.map("external_labels") {
-            // The first two say which target a series is from.
+            // `job` and `instance` identify the target of a series.
             if ["job", "instance", "__name__", ""].contains(&&*name) {
                 fields.error(format!(
                     "`external_labels`: {name:?} can't be job, instance or __name__"
@@ -230,7 +229,7 @@ impl ScrapeConfig {
                 })
         });
         expanded
-            .map_err(|what| global.error(about(what)))
+            .map_err(|error| global.error(about(&error.to_string())))
             .unwrap_or_default()
     }
 

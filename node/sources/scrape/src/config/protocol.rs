@@ -1,6 +1,6 @@
 //! The formats that a target is asked for.
 
-use crate::keys::named;
+use crate::keys::{ValueError, named};
 
 const PROTOBUF: &str =
     "application/vnd.google.protobuf;proto=io.prometheus.client.MetricFamily;encoding=delimited";
@@ -20,16 +20,16 @@ const PROTOCOLS: [(&str, &str); 5] = [
     ("PrometheusText0.0.4", "text/plain;version=0.0.4"),
 ];
 
-/// A format of pages, by its media type.
+/// An exposition format, by its media type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Protocol(pub &'static str);
 
 impl Protocol {
-    pub(super) fn parse(name: &str) -> Result<Protocol, String> {
+    pub(super) fn parse(name: &str) -> Result<Protocol, ValueError> {
         named(&PROTOCOLS, name).map(|(_, media_type)| Protocol(media_type))
     }
 
-    /// What is asked for unless the job says otherwise. Only protobuf has native histograms.
+    /// The protocols of a job without `scrape_protocols`. Only protobuf has native histograms.
     pub(super) fn defaults(native_histograms: bool) -> Vec<Protocol> {
         let all = PROTOCOLS.iter().map(|(_, media_type)| Protocol(media_type));
         all.filter(|protocol| native_histograms || protocol.0 != PROTOBUF)

@@ -6,8 +6,16 @@
 /// Go takes each of these signs for a whole name, and so does Prometheus.
 const SHORT_NAMES: &str = "*#$@!?-0123456789";
 
-/// The text with the value of each variable in its place.
-pub(super) fn expand(text: &str, mut value_of: impl FnMut(&str) -> String) -> Result<String, &'static str> {
+/// A `${` without a name or without its `}`.
+#[derive(Debug, thiserror::Error)]
+#[error("expected a name and }} behind ${{; $$ stands for $")]
+pub(super) struct MalformedVariable;
+
+/// Replaces each variable by its value.
+pub(super) fn expand(
+    text: &str,
+    mut value_of: impl FnMut(&str) -> String,
+) -> Result<String, MalformedVariable> {
     let (mut out, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once('$') {
         let name;
@@ -15,7 +23,7 @@ pub(super) fn expand(text: &str, mut value_of: impl FnMut(&str) -> String) -> Re
             Some(braced) => braced
                 .split_once('}')
                 .filter(|(name, _)| !name.is_empty())
-                .ok_or("expected a name and } behind ${; $$ stands for $")?,
+                .ok_or(MalformedVariable)?,
             None if after.starts_with(|sign| SHORT_NAMES.contains(sign)) => after.split_at(1),
             None => {
                 let end = after.find(|sign: char| !sign.is_ascii_alphanumeric() && sign != '_');

@@ -9,20 +9,20 @@ use quorate_series::Labels;
 use quorate_yaml::Fields;
 use serde_json::Value;
 
-use super::Seeker;
+use super::discoverer::{ApiError, Discoverer};
 use super::meta::{Meta, items, text};
 use crate::http_client::{HttpClient, escape_path, with_query};
 use crate::keys::{Keys as _, Reading};
 
-/// Services that are asked for at a time.
+/// How many services are requested concurrently.
 const MAX_REQUESTS: usize = 8;
 
 pub(super) struct Consul {
-    /// Up to `/v1`.
+    /// The URL up to and including `/v1`.
     base: String,
     client: HttpClient,
     datacenter: String,
-    /// Parameters of every question to the catalog.
+    /// The parameters of every request to the catalog.
     scope: Vec<(&'static str, String)>,
     services: Vec<String>,
     tags: Vec<String>,
@@ -104,11 +104,12 @@ impl Consul {
         }
     }
 
-    pub(super) async fn find(&self, seeker: &Seeker) -> Result<Vec<Labels>, String> {
+    pub(super) async fn find(&self, discoverer: &Discoverer) -> Result<Vec<Labels>, ApiError> {
         let mut services = self.services.clone();
         if services.is_empty() || !self.filter.is_empty() {
             let url = self.url("catalog/services", &self.filter, &[]);
-            let mut all: BTreeMap<String, Option<Vec<String>>> = seeker.json(&self.client, &url, &[]).await?;
+            let mut all: BTreeMap<String, Option<Vec<String>>> =
+                discoverer.json(&self.client, &url, &[]).await?;
             all.retain(|name, tags| {
                 let has_tags = self
                     .tags
@@ -124,7 +125,7 @@ impl Consul {
                 &self.health_filter,
                 &self.tags,
             );
-            let instances: Vec<Value> = seeker.json(&self.client, &url, &[]).await?;
+            let instances: Vec<Value> = discoverer.json(&self.client, &url, &[]).await?;
             Ok(instances
                 .iter()
                 .map(|instance| self.target(&name, instance))
@@ -181,7 +182,7 @@ impl Consul {
     }
 }
 
-/// The worst that any check says.
+/// The worst status of all checks.
 fn health(checks: &[Value]) -> &'static str {
     let mut ids = checks.iter().map(|check| text(check, "/CheckID"));
     if ids.any(|id| id == "_node_maintenance" || id.starts_with("_service_maintenance:")) {

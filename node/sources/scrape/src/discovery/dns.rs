@@ -11,7 +11,7 @@ use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket};
 
-use super::Seeker;
+use super::discoverer::Discoverer;
 use super::meta::Meta;
 use crate::keys::{Keys as _, named};
 
@@ -23,8 +23,27 @@ const TYPES: [(&str, TYPE); 5] = [
     ("NS", TYPE::NS),
 ];
 const RESOLV_CONF: &str = "/etc/resolv.conf";
-/// For one question to one server.
+/// The timeout of one query to one server.
 const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Why a name can't be resolved.
+#[derive(Debug, thiserror::Error)]
+#[error("{name}: {source}")]
+struct LookupError {
+    name: String,
+    source: QueryError,
+}
+
+/// Why no name server answered a query. It describes the last server that was tried.
+#[derive(Debug, thiserror::Error)]
+enum QueryError {
+    #[error("{RESOLV_CONF} names no server; set scrape.dns_server")]
+    NoServer,
+    #[error("{server}: {source}")]
+    Failed { server: SocketAddr, source: io::Error },
+    #[error("{server} gave no answer within {TIMEOUT:?}")]
+    Timeout { server: SocketAddr },
+}
 
 pub(super) struct Dns {
     names: Vec<String>,
@@ -52,10 +71,10 @@ impl Dns {
         dns
     }
 
-    pub(super) async fn follow(&self, seeker: &Seeker) {
+    pub(super) async fn follow(&self, discoverer: &Discoverer) {
         let mut targets = vec![Vec::new(); self.names.len()];
         loop {
-            let resolver = match seeker.options.dns_server {
+            let resolver = match discoverer.options.dns_server {
                 Some(server) => Resolver {
                     servers: vec![server],
                     ..Resolver::default()
@@ -71,12 +90,19 @@ impl Dns {
                             .filter_map(|record| self.target(name, record))
                             .collect()
                     }
-                    Err(why) => problem = Some(format!("{name}: {why}")),
+                    Err(source) => {
+                        problem = Some(LookupError {
+                            name: name.clone(),
+                            source,
+                        })
+                    }
                 }
                 // Servers rotate their answers.
                 targets.sort();
             }
-            seeker.tell_and_pause(targets.concat(), problem, self.every).await;
+            discoverer
+                .publish_and_wait(targets.concat(), problem, self.every)
+                .await;
         }
     }
 
@@ -151,11 +177,11 @@ impl Resolver {
         names
     }
 
-    /// No records only if servers have said so of every candidate.
-    async fn look_up(&self, name: &str, kind: TYPE) -> Result<Vec<RData<'static>>, String> {
+    /// Returns no records only if the servers have confirmed that for every candidate.
+    async fn look_up(&self, name: &str, kind: TYPE) -> Result<Vec<RData<'static>>, QueryError> {
         let mut outcome = Ok(Vec::new());
         for candidate in self.candidates(name) {
-            match self.ask_any(&candidate, kind).await {
+            match self.query_any(&candidate, kind).await {
                 Ok(records) if records.is_empty() => {}
                 Ok(records) => return Ok(records),
                 Err(why) => outcome = Err(why),
@@ -164,20 +190,20 @@ impl Resolver {
         outcome
     }
 
-    async fn ask_any(&self, name: &str, kind: TYPE) -> Result<Vec<RData<'static>>, String> {
-        let mut failure = format!("{RESOLV_CONF} names no server; set scrape.dns_server");
-        for server in &self.servers {
-            failure = match tokio::time::timeout(TIMEOUT, ask(*server, name, kind)).await {
+    async fn query_any(&self, name: &str, kind: TYPE) -> Result<Vec<RData<'static>>, QueryError> {
+        let mut failure = QueryError::NoServer;
+        for &server in &self.servers {
+            failure = match tokio::time::timeout(TIMEOUT, query(server, name, kind)).await {
                 Ok(Ok(records)) => return Ok(records),
-                Ok(Err(error)) => format!("{server}: {error}"),
-                Err(_) => format!("{server} gave no answer within {TIMEOUT:?}"),
+                Ok(Err(source)) => QueryError::Failed { server, source },
+                Err(_) => QueryError::Timeout { server },
             };
         }
         Err(failure)
     }
 }
 
-async fn ask(server: SocketAddr, name: &str, kind: TYPE) -> io::Result<Vec<RData<'static>>> {
+async fn query(server: SocketAddr, name: &str, kind: TYPE) -> io::Result<Vec<RData<'static>>> {
     let mut query = Packet::new_query(rand::random());
     query.set_flags(PacketFlag::RECURSION_DESIRED);
     let name = Name::new(name).map_err(io::Error::other)?;

@@ -10,19 +10,30 @@ use quorate_series::Labels;
 use quorate_yaml::Fields;
 use serde_json::{Value, json};
 
-use super::inventory::{Filter, Inventory, read_port};
+use super::discoverer::{ApiError, Discoverer, TIMEOUT};
+use super::inventory::{Filter, Inventory, InventoryTooLarge, read_port};
 use super::meta::{Meta, items, text};
-use super::{Seeker, TIMEOUT};
-use crate::http_client::{HttpClient, blocking, with_query};
+use crate::http_client::{HttpClient, HttpError, blocking, with_query};
 use crate::keys::{Keys as _, Reading};
 
-/// A container may use the network of one that uses that of a third. The bound also ends a circle.
+/// A container may share the network of one that shares a third one's. The bound also ends a cycle.
 const MAX_SHARING_DEPTH: usize = 16;
+
+/// Why the containers of a daemon can't be listed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum DockerError {
+    #[error(transparent)]
+    Ping(#[from] HttpError),
+    #[error("can't list the {what}: {source}")]
+    List { what: &'static str, source: ApiError },
+    #[error(transparent)]
+    TooLarge(#[from] InventoryTooLarge),
+}
 
 pub(super) struct Docker {
     base: String,
     client: HttpClient,
-    /// In the daemon's JSON; empty if there are none.
+    /// The filters in the daemon's JSON form, or empty if there are none.
     filters: String,
     addressing: Addressing,
     pub every: Duration,
@@ -94,13 +105,13 @@ impl Docker {
         }
     }
 
-    pub(super) async fn find(&self, seeker: &Seeker) -> Result<Vec<Labels>, String> {
-        let max_bytes = seeker.options.max_body_bytes;
+    pub(super) async fn find(&self, discoverer: &Discoverer) -> Result<Vec<Labels>, DockerError> {
+        let max_bytes = discoverer.options.max_body_bytes;
         let api = self.api(max_bytes).await?;
         let filters = (!self.filters.is_empty()).then_some(("filters", &*self.filters));
-        let list = async |what: &str, url: String| {
-            let listed = seeker.json::<Vec<Value>>(&self.client, &url, &[]).await;
-            listed.map_err(|why| format!("can't list the {what}: {why}"))
+        let list = async |what: &'static str, url: String| {
+            let listed = discoverer.json::<Vec<Value>>(&self.client, &url, &[]).await;
+            listed.map_err(|source| DockerError::List { what, source })
         };
         let containers = list(
             "containers",
@@ -112,8 +123,8 @@ impl Docker {
         blocking(move || addressing.targets(&containers, &networks, max_bytes)).await
     }
 
-    /// The daemon's API in its own version: daemons refuse both older and newer ones.
-    async fn api(&self, max_bytes: usize) -> Result<String, String> {
+    /// The base URL with the daemon's own API version. Daemons refuse both older and newer versions.
+    async fn api(&self, max_bytes: usize) -> Result<String, HttpError> {
         let (get, url) = ((Method::GET, Bytes::new()), format!("{}/_ping", self.base));
         let answer = self.client.send(get, &url, &[], TIMEOUT, max_bytes).await?;
         let version = answer
@@ -143,7 +154,7 @@ impl Addressing {
         containers: &[Value],
         networks: &[Value],
         max_bytes: usize,
-    ) -> Result<Vec<Labels>, String> {
+    ) -> Result<Vec<Labels>, DockerError> {
         let (all, networks) = (by_id(containers), by_id(networks));
         let mut found = Inventory::new(max_bytes);
         for container in containers.iter().filter(|it| !items(it, "/Names").is_empty()) {
@@ -205,7 +216,7 @@ fn describe_network(meta: &mut Meta, network: &Value) {
     meta.copy_all("network_label", &network["Labels"]);
 }
 
-/// By the name of each network, the container's place in it. One that shares another's network has that one's places.
+/// The container's endpoints by network name. A container that shares another's network has that one's endpoints.
 fn endpoints<'a>(mut container: &'a Value, all: &ById<'a>) -> BTreeMap<&'a String, &'a Value> {
     for _ in 0..MAX_SHARING_DEPTH {
         let own = container["NetworkSettings"]["Networks"].as_object();

@@ -1,13 +1,15 @@
-//! What the discoveries share that ask a provider for its machines or containers: EC2 and Docker.
+//! What EC2 and Docker discovery share: filters, the port, and a bound on the targets.
 
 use quorate_series::Labels;
 use quorate_yaml::Fields;
+
+use crate::keys::ValueError;
 
 /// The key `port`, as a text.
 pub(super) fn read_port(fields: &mut Fields<'_>) -> String {
     let port = fields.read("port", |text| {
         text.parse::<u16>()
-            .map_err(|_| format!("expected a port up to 65535, found {text:?}"))
+            .map_err(|_| ValueError::expected("a port up to 65535", text))
     });
     port.unwrap_or(80).to_string()
 }
@@ -50,15 +52,23 @@ impl Inventory {
         }
     }
 
-    pub(super) fn add(&mut self, target: Labels) -> Result<(), String> {
+    pub(super) fn add(&mut self, target: Labels) -> Result<(), InventoryTooLarge> {
         self.bytes = self.bytes.saturating_add(target.as_bytes().len());
         if self.bytes > self.max_bytes {
-            return Err(format!(
-                "the labels of all targets have more than scrape.max_body_bytes={} bytes; ask for fewer with `filters`",
-                self.max_bytes
-            ));
+            return Err(InventoryTooLarge {
+                max_bytes: self.max_bytes,
+            });
         }
         self.targets.push(target);
         Ok(())
     }
+}
+
+/// The targets of one refresh exceed their bound.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the labels of all targets have more than scrape.max_body_bytes={max_bytes} bytes; ask for fewer with `filters`"
+)]
+pub(super) struct InventoryTooLarge {
+    max_bytes: usize,
 }

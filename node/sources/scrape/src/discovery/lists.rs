@@ -1,4 +1,4 @@
-//! Lists of targets that somebody has written down: in the configuration, in files, or behind a URL.
+//! Static, file and HTTP discovery, which all read lists of target groups.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,9 +13,11 @@ use quorate_yaml::Fields;
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{ADDRESS, Seeker, TIMEOUT, check_address, unexpected_json};
-use crate::http_client::{HttpClient, blocking};
-use crate::keys::{Keys as _, Reading, read_file_within};
+use super::address::{ADDRESS, check_address};
+use super::discoverer::{Discoverer, TIMEOUT};
+use super::json::JsonError;
+use crate::http_client::{HttpClient, HttpError, blocking};
+use crate::keys::{FileError, Keys as _, Reading, read_file_within};
 
 /// Files are read at least this often, since people expect a change to count at once.
 const FILE_INTERVAL: Duration = Duration::from_secs(5);
@@ -23,6 +25,29 @@ const FILE_INTERVAL: Duration = Duration::from_secs(5);
 /// What a file or an answer has to hold.
 const GROUPS: &str =
     "a list of groups that have only `targets`, a list of texts, and `labels`, a mapping to texts";
+
+/// Why a list of target groups can't be fetched or parsed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ListError {
+    #[error(transparent)]
+    Http(#[from] HttpError),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(transparent)]
+    Json(JsonError),
+    #[error("line {line}, column {column}: expected {GROUPS}")]
+    Shape { line: usize, column: usize },
+    #[error("line {}: {}", .0.line, .0.message)]
+    Yaml(quorate_yaml::SyntaxError),
+}
+
+/// A [`ListError`] with the file or folder that it is about.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {source}", path.display())]
+struct FilesError {
+    path: PathBuf,
+    source: ListError,
+}
 
 /// Targets with the same labels.
 #[derive(Default)]
@@ -57,18 +82,11 @@ impl<'de> Visitor<'de> for Group {
     }
 }
 
-fn from_json(bytes: &[u8]) -> Result<Option<Vec<Group>>, String> {
+fn from_json(bytes: &[u8]) -> Result<Option<Vec<Group>>, ListError> {
     let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
-    serde_json::from_slice(bytes).map_err(|error| {
-        if error.is_data() {
-            format!(
-                "line {}, column {}: expected {GROUPS}",
-                error.line(),
-                error.column()
-            )
-        } else {
-            unexpected_json(&error)
-        }
+    serde_json::from_slice(bytes).map_err(|error| match JsonError::from(error) {
+        JsonError::Shape { line, column } => ListError::Shape { line, column },
+        syntax @ JsonError::Syntax { .. } => ListError::Json(syntax),
     })
 }
 
@@ -99,8 +117,8 @@ fn targets_of(groups: &[Group], origin: Option<(&str, &str)>) -> Vec<Labels> {
 pub(super) fn read_static(fields: &mut Fields<'_>, is_final: bool) -> Vec<Labels> {
     let mut targets = Vec::new();
     for (node, address) in fields.texts("targets") {
-        if is_final && let Err(what) = check_address(address) {
-            fields.diagnostics().at(node, what);
+        if is_final && let Err(error) = check_address(address) {
+            fields.diagnostics().at(node, error.to_string());
         }
         targets.push(address.to_owned());
     }
@@ -140,7 +158,7 @@ impl Http {
         }
     }
 
-    pub(super) async fn find(&self, seeker: &Seeker) -> Result<Vec<Labels>, String> {
+    pub(super) async fn find(&self, discoverer: &Discoverer) -> Result<Vec<Labels>, ListError> {
         let seconds = self.every.as_secs_f64().to_string();
         let headers = [
             ("x-prometheus-refresh-interval-seconds", &*seconds),
@@ -152,7 +170,7 @@ impl Http {
                 self.url.reveal(),
                 &headers,
                 TIMEOUT,
-                seeker.options.max_body_bytes,
+                discoverer.options.max_body_bytes,
             )
             .await?;
         let groups = blocking(move || from_json(&answer.body)).await?;
@@ -171,7 +189,7 @@ pub(super) struct Files {
     every: Duration,
 }
 
-/// Of each file, the hash and the targets of the last content that could be read.
+/// For each file, the hash and the targets of its last valid content.
 type Contents = BTreeMap<PathBuf, (u64, Vec<Labels>)>;
 
 impl Files {
@@ -206,10 +224,10 @@ impl Files {
         }
     }
 
-    pub(super) async fn follow(&self, seeker: &Seeker) {
+    pub(super) async fn follow(&self, discoverer: &Discoverer) {
         let mut contents = Contents::new();
         loop {
-            let (files, max_bytes) = (self.clone(), seeker.options.max_body_bytes);
+            let (files, max_bytes) = (self.clone(), discoverer.options.max_body_bytes);
             let problem;
             (problem, contents) =
                 blocking(move || (files.refresh(&mut contents, max_bytes).err(), contents)).await;
@@ -218,12 +236,12 @@ impl Files {
                 .flat_map(|(_, targets)| targets)
                 .cloned()
                 .collect();
-            seeker.tell_and_pause(targets, problem, self.every).await;
+            discoverer.publish_and_wait(targets, problem, self.every).await;
         }
     }
 
     /// A file that can't be read keeps its targets, and doesn't keep others from being read.
-    fn refresh(&self, contents: &mut Contents, max_bytes: usize) -> Result<(), String> {
+    fn refresh(&self, contents: &mut Contents, max_bytes: usize) -> Result<(), FilesError> {
         let (mut old, mut outcome) = (std::mem::take(contents), Ok(()));
         for (folder, pattern) in &self.patterns {
             let entries =
@@ -232,7 +250,10 @@ impl Files {
                 if error.kind() != ErrorKind::NotFound {
                     contents.extend(old.extract_if(.., |path, _| path.parent() == Some(folder)));
                 }
-                outcome = Err(format!("{}: {error}", folder.display()));
+                outcome = Err(FilesError {
+                    path: folder.clone(),
+                    source: FileError::Io(error).into(),
+                });
                 Vec::new()
             });
             for entry in entries
@@ -243,8 +264,8 @@ impl Files {
                 let content = contents
                     .entry(path.clone())
                     .or_insert_with(|| old.remove(&path).unwrap_or_default());
-                if let Err(why) = read_file(&path, content, max_bytes) {
-                    outcome = Err(format!("{}: {why}", path.display()));
+                if let Err(source) = read_file(&path, content, max_bytes) {
+                    outcome = Err(FilesError { path, source });
                 }
             }
         }
@@ -257,7 +278,7 @@ fn ends_in(path: &Path, extension: &str) -> bool {
         .is_some_and(|own| own.eq_ignore_ascii_case(extension))
 }
 
-fn read_file(path: &Path, content: &mut (u64, Vec<Labels>), max_bytes: usize) -> Result<(), String> {
+fn read_file(path: &Path, content: &mut (u64, Vec<Labels>), max_bytes: usize) -> Result<(), ListError> {
     let text = read_file_within(path, max_bytes, "scrape.max_body_bytes=")?;
     let hash = xxh3_64(text.as_bytes());
     if hash == content.0 {
@@ -266,8 +287,7 @@ fn read_file(path: &Path, content: &mut (u64, Vec<Labels>), max_bytes: usize) ->
     let groups = if ends_in(path, "json") {
         from_json(text.as_bytes())?
     } else {
-        quorate_yaml::deserialize(&text, GROUPS)
-            .map_err(|error| format!("line {}: {}", error.line, error.message))?
+        quorate_yaml::deserialize(&text, GROUPS).map_err(ListError::Yaml)?
     };
     *content = (
         hash,
@@ -283,7 +303,7 @@ fn read_file(path: &Path, content: &mut (u64, Vec<Labels>), max_bytes: usize) ->
 mod tests {
     use super::*;
 
-    fn read(name: &str, bytes: &[u8]) -> Result<Vec<String>, String> {
+    fn read(name: &str, bytes: &[u8]) -> Result<Vec<String>, ListError> {
         let (folder, mut content) = (tempfile::tempdir().unwrap(), Default::default());
         let path = folder.path().join(name);
         std::fs::write(&path, bytes).unwrap();
@@ -328,7 +348,7 @@ mod tests {
             ("a.yml", b"# \xfc", "save the text as UTF-8"),
             ("a.yml", &[b' '; 1_001], "scrape.max_body_bytes=1000"),
         ] {
-            let error = read(name, bytes).unwrap_err();
+            let error = read(name, bytes).unwrap_err().to_string();
             assert!(error.contains(words), "{error}");
         }
     }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use quorate_series::{Labels, LabelsBuilder};
 use serde_json::Value;
 
-use super::ADDRESS;
+use super::address::ADDRESS;
 
 /// Labels whose names begin alike.
 #[derive(Clone)]
@@ -22,7 +22,7 @@ impl Meta {
         }
     }
 
-    /// Signs in the name become `_`.
+    /// Sets a label. Characters other than letters and digits in the name become `_`.
     pub(super) fn set(&mut self, name: &str, value: &str) {
         let name = name.replace(|sign: char| !sign.is_ascii_alphanumeric(), "_");
         self.labels.set(&format!("{}{name}", self.prefix), value);

@@ -33,7 +33,10 @@ fn stored(keys: &str, format: ExpositionFormat, pages: &[impl AsRef<[u8]>]) -> S
         words.extend(series.exemplars.iter().map(|it| format!("#{}", it.timestamp)));
         words.join(" ")
     });
-    let all: Vec<String> = shown.chain(scrape.error).chain(scrape.warning).collect();
+    let all: Vec<String> = shown
+        .chain(scrape.error.map(|error| error.to_string()))
+        .chain(scrape.warning)
+        .collect();
     all.join(" | ")
 }
 

@@ -4,7 +4,7 @@ use quorate_ingest::ExpositionFormat;
 use quorate_series::STALE_NAN_BITS;
 
 use super::*;
-use crate::fetch::Page;
+use crate::fetch::Exposition;
 use crate::samples::{Sampler, Scrape};
 
 /// The scrape of the last of these pages.
@@ -20,7 +20,7 @@ pub(super) fn last_scrape(
         flate2::read::GzEncoder::new(page.as_ref(), flate2::Compression::fast())
             .read_to_end(&mut body)
             .unwrap();
-        let page = Page {
+        let page = Exposition {
             body: body.into(),
             is_gzip: true,
             format,
@@ -44,7 +44,7 @@ fn scrape(keys: &str, pages: &[&str]) -> (String, String) {
     });
     (
         samples.collect::<Vec<_>>().join(" "),
-        scrape.error.unwrap_or_default(),
+        scrape.error.map(|error| error.to_string()).unwrap_or_default(),
     )
 }
 
@@ -80,7 +80,7 @@ fn external_labels_fill_in_what_a_series_lacks() {
         )
     };
     let job = read("{site: x, zone: z}").unwrap().jobs.remove(0);
-    let page = Page {
+    let page = Exposition {
         body: "a 1\nb{site=\"own\"} 1\nup 0".into(),
         is_gzip: false,
         format: ExpositionFormat::Text,
@@ -140,7 +140,10 @@ async fn only_an_empty_page_needs_no_content_type() {
         });
         match crate::fetch::fetch(&job, &target, std::time::Duration::from_secs(60), 100).await {
             Ok(_) => assert_eq!(page, ""),
-            Err(error) => assert!(!page.is_empty() && error.contains("Content-Type"), "{error}"),
+            Err(error) => assert!(
+                !page.is_empty() && error.to_string().contains("Content-Type"),
+                "{error}"
+            ),
         }
     }
 }
@@ -220,7 +223,7 @@ fn native_histograms_get_as_coarse_as_the_job_says() {
         quorate_ingest::decode_write_request(&request, &limits, &mut batch).unwrap();
         let found = match batch.get(0).and_then(|series| series.histograms().next()) {
             Some(it) => format!("{} {:?} {:?}", it.schema, it.positive_counts, it.positive_deltas),
-            None => scrape.error.unwrap(),
+            None => scrape.error.unwrap().to_string(),
         };
         assert!(found.starts_with(expected), "{key}: {found}");
     }

@@ -6,7 +6,8 @@ use http::{Method, StatusCode};
 use quorate_aws::{Call, Credentials, element};
 use quorate_yaml::Fields;
 
-use crate::discovery::TIMEOUT;
+use super::error::Ec2Error;
+use crate::discovery::discoverer::TIMEOUT;
 use crate::http_client::HttpClient;
 
 /// Longer than any of AWS's codes of errors.
@@ -30,18 +31,13 @@ pub(super) async fn send(
     call: &Call<'_>,
     credentials: Option<&Credentials>,
     max_bytes: usize,
-) -> Result<String, String> {
+) -> Result<String, Ec2Error> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let post = match credentials {
         Some(credentials) => call.signed(credentials, i64::try_from(now.as_millis()).unwrap_or_default()),
         None => call.unsigned(),
     };
-    let failed = |why: String| {
-        format!(
-            "{}: {why}",
-            call.parameters.get("Action").map_or("", String::as_str)
-        )
-    };
+    let action = || call.parameters.get("Action").cloned().unwrap_or_default();
     let headers: Vec<_> = post
         .headers
         .iter()
@@ -54,7 +50,10 @@ pub(super) async fn send(
         TIMEOUT,
         max_bytes,
     );
-    let answer = answer.await.map_err(failed)?;
+    let answer = answer.await.map_err(|source| Ec2Error::Call {
+        action: action(),
+        source,
+    })?;
     let body = String::from_utf8_lossy(&answer.body);
     if answer.status == StatusCode::OK {
         return Ok(body.into_owned());
@@ -66,9 +65,9 @@ pub(super) async fn send(
                 .all(|byte| byte.is_ascii_alphanumeric() || byte == b'.')
     };
     let code = element(&body, "Code").filter(is_code);
-    let code = code.map(|code| format!(" ({code})")).unwrap_or_default();
-    Err(failed(format!(
-        "server returned HTTP status {}{code}",
-        answer.status
-    )))
+    Err(Ec2Error::Refused {
+        action: action(),
+        status: answer.status,
+        code,
+    })
 }

@@ -1,4 +1,4 @@
-//! Whose credentials sign the calls.
+//! The credentials that sign the calls.
 //!
 //! A configuration comes through the API and chooses the server that gets the calls. So it may use what belongs to the
 //! node only if the node allows that, and a file that it names has to be below `scrape.folders`.
@@ -17,15 +17,16 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::api;
-use crate::http_client::{HttpClient, blocking, escape_path};
+use super::error::Ec2Error;
+use crate::http_client::{HttpClient, HttpError, blocking, escape_path};
 use crate::keys::{Reading, read_file};
 
-/// Those of a role last 15 minutes, and the metadata service hands out none that end within 5.
-const KEEP_FOR: Duration = Duration::from_secs(240);
+/// How long credentials are cached. Those of a role last 15 minutes, and the metadata service hands out none that
+/// expire within 5.
+const CACHE_FOR: Duration = Duration::from_secs(240);
 const MAX_ANSWER_BYTES: usize = 64 << 10;
 /// The metadata service is on the machine itself.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(5);
-const OTHER_WAYS: &str = "give `access_key` and `secret_key`, or `credentials_file`";
 
 /// The variables of AWS's tools. `None` if the configuration may not use what belongs to the node.
 pub(super) struct Environment(pub Option<BTreeMap<String, String>>);
@@ -66,7 +67,7 @@ pub(super) struct Identity {
     role_arn: Option<String>,
     external_id: Option<String>,
     sts_endpoint: Option<String>,
-    kept: Mutex<Option<(Instant, Credentials)>>,
+    cached: Mutex<Option<(Instant, Credentials)>>,
 }
 
 enum Origin {
@@ -121,13 +122,13 @@ impl Identity {
             role_arn,
             external_id,
             sts_endpoint,
-            kept: Mutex::default(),
+            cached: Mutex::default(),
         }
     }
 
-    /// After a failure, since they may have been replaced.
+    /// Clears the cache. It is called after a failure, because the credentials may have been replaced.
     pub(super) fn forget(&self) {
-        *self.kept.lock() = None;
+        *self.cached.lock() = None;
     }
 
     pub(super) async fn credentials(
@@ -135,27 +136,23 @@ impl Identity {
         environment: &Environment,
         client: &HttpClient,
         region: &str,
-    ) -> Result<Credentials, String> {
-        if let Some((_, kept)) = self
-            .kept
+    ) -> Result<Credentials, Ec2Error> {
+        if let Some((_, cached)) = self
+            .cached
             .lock()
             .as_ref()
-            .filter(|(since, _)| since.elapsed() < KEEP_FOR)
+            .filter(|(since, _)| since.elapsed() < CACHE_FOR)
         {
-            return Ok(kept.clone());
+            return Ok(cached.clone());
         }
         let since = Instant::now();
         let mut credentials = match &self.origin {
             Origin::Keys(keys) => keys.clone(),
             Origin::File(path) => of_profile(path, self.profile.as_deref()).await?,
-            _ if environment.0.is_none() => {
-                return Err(format!(
-                    "this node's own credentials may not be used; set scrape.allow_aws_credentials on every node, or {OTHER_WAYS}"
-                ));
-            }
+            _ if environment.0.is_none() => return Err(Ec2Error::NodeCredentialsForbidden),
             Origin::Machine(url) => of_machine(url)
                 .await
-                .map_err(|why| format!("instance_metadata_url: {why}"))?,
+                .map_err(|error| Ec2Error::InstanceMetadata(Box::new(error)))?,
             Origin::Environment => self.of_environment(environment, region).await?,
         };
         if let Some(role_arn) = &self.role_arn {
@@ -166,12 +163,12 @@ impl Identity {
             let call = Call::assume_role(&url, region, role_arn, self.external_id.as_deref());
             credentials = of_role(client, &call, Some(&credentials)).await?;
         }
-        *self.kept.lock() = Some((since, credentials.clone()));
+        *self.cached.lock() = Some((since, credentials.clone()));
         Ok(credentials)
     }
 
-    /// In the order of AWS's libraries, for which a `profile` in the configuration comes first.
-    async fn of_environment(&self, environment: &Environment, region: &str) -> Result<Credentials, String> {
+    /// Looks for credentials in the order of AWS's libraries, in which a `profile` in the configuration comes first.
+    async fn of_environment(&self, environment: &Environment, region: &str) -> Result<Credentials, Ec2Error> {
         if self.profile.is_none() {
             let names = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
             if let Some(keys) = Credentials::gather(|name| environment.get(name).map(str::to_owned), names) {
@@ -201,26 +198,22 @@ impl Identity {
             .or(usual);
         let found = match file {
             Some(file) => of_profile(&file, self.profile.as_deref().or(environment.get("AWS_PROFILE"))).await,
-            None => Err("HOME isn't set".into()),
+            None => Err(Ec2Error::NoHome),
         };
-        found.map_err(|why| {
-            format!("the environment has no credentials ({why}); {OTHER_WAYS}, or `instance_metadata_url` for the role of the machine")
-        })
+        found.map_err(|error| Ec2Error::Environment(Box::new(error)))
     }
 }
 
-async fn read(path: &Path) -> Result<String, String> {
+async fn read(path: &Path) -> Result<String, Ec2Error> {
     let path = path.to_owned();
-    blocking(move || read_file(&path).map_err(|why| format!("{}: {why}", path.display()))).await
+    blocking(move || read_file(&path).map_err(|source| Ec2Error::File { path, source })).await
 }
 
-async fn of_profile(path: &Path, profile: Option<&str>) -> Result<Credentials, String> {
+async fn of_profile(path: &Path, profile: Option<&str>) -> Result<Credentials, Ec2Error> {
     let profile = profile.unwrap_or("default");
-    Credentials::of_profile(&read(path).await?, profile).ok_or_else(|| {
-        format!(
-            "{} has no aws_access_key_id and aws_secret_access_key for the profile {profile:?}",
-            path.display()
-        )
+    Credentials::of_profile(&read(path).await?, profile).ok_or_else(|| Ec2Error::NoProfile {
+        path: path.to_owned(),
+        profile: profile.to_owned(),
     })
 }
 
@@ -228,18 +221,18 @@ async fn of_role(
     client: &HttpClient,
     call: &Call<'_>,
     own: Option<&Credentials>,
-) -> Result<Credentials, String> {
+) -> Result<Credentials, Ec2Error> {
     let answer = api::send(client, call, own, MAX_ANSWER_BYTES).await?;
-    Credentials::of_role(&answer).ok_or_else(|| "the answer of STS has no credentials".into())
+    Credentials::of_role(&answer).ok_or(Ec2Error::NoStsCredentials)
 }
 
-/// By version 2 of the service, which wants a token first. No proxy stands between.
-async fn of_machine(url: &str) -> Result<Credentials, String> {
+/// Gets the credentials of the instance's role by IMDSv2, which requires a token first. It uses no proxy.
+async fn of_machine(url: &str) -> Result<Credentials, Ec2Error> {
     let client = HttpClient::new(HttpConfig {
         follow_redirects: false,
         ..HttpConfig::default()
     });
-    let ask = async |method, path: &str, header: (&'static str, &str)| {
+    let request = async |method, path: &str, header: (&'static str, &str)| {
         let (url, headers) = (format!("{url}/latest/{path}"), [header]);
         let answer = client
             .send(
@@ -252,10 +245,10 @@ async fn of_machine(url: &str) -> Result<Credentials, String> {
             .await?;
         match answer.status {
             StatusCode::OK => Ok(String::from_utf8_lossy(&answer.body).trim().to_owned()),
-            status => Err(format!("server returned HTTP status {status}")),
+            status => Err(HttpError::Status(status)),
         }
     };
-    let token = ask(
+    let token = request(
         Method::PUT,
         "api/token",
         ("x-aws-ec2-metadata-token-ttl-seconds", "60"),
@@ -265,13 +258,13 @@ async fn of_machine(url: &str) -> Result<Credentials, String> {
         ("x-aws-ec2-metadata-token", &*token),
         "meta-data/iam/security-credentials/",
     );
-    let role = ask(Method::GET, roles, token)
+    let role = request(Method::GET, roles, token)
         .await
-        .map_err(|why| format!("the machine has no role: {why}"))?;
+        .map_err(Ec2Error::NoRole)?;
     let role = escape_path(role.lines().next().unwrap_or_default());
-    let answer = ask(Method::GET, &format!("{roles}{role}"), token).await?;
+    let answer = request(Method::GET, &format!("{roles}{role}"), token).await?;
     let answer: Value = serde_json::from_str(&answer).unwrap_or_default();
     let value = |name: &str| answer[name].as_str().map(str::to_owned);
     Credentials::gather(value, ["AccessKeyId", "SecretAccessKey", "Token"])
-        .ok_or_else(|| "the answer has no credentials".into())
+        .ok_or(Ec2Error::NoMachineCredentials)
 }

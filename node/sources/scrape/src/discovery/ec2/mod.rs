@@ -2,6 +2,7 @@
 
 mod api;
 mod credentials;
+mod error;
 mod targets;
 mod xml;
 
@@ -15,8 +16,9 @@ use quorate_series::Labels;
 use quorate_yaml::Fields;
 
 use self::credentials::{Environment, Identity};
-use self::targets::{Place, Zones};
-use super::Seeker;
+use self::error::Ec2Error;
+use self::targets::{Region, Zones};
+use super::discoverer::Discoverer;
 use super::inventory::{Filter, Inventory, read_port};
 use super::meta::text;
 use crate::http_client::{HttpClient, blocking};
@@ -32,12 +34,12 @@ pub(super) struct Ec2 {
     endpoint: Option<String>,
     client: HttpClient,
     identity: Identity,
-    /// Whoever runs the program has written the configuration too, as for an agent.
+    /// Whether the configuration is a local file of the process, as for an agent.
     is_own_file: bool,
     /// As parameters of `DescribeInstances`.
     filters: BTreeMap<String, String>,
     port: String,
-    /// Asked for until there is an answer.
+    /// The availability zones. They are requested at each refresh until one request succeeds.
     zones: Mutex<Option<Arc<Zones>>>,
     pub every: Duration,
     pub warnings: Vec<String>,
@@ -49,7 +51,7 @@ impl Ec2 {
         let region = Some(fields.text("region")).filter(|region| !region.is_empty());
         match &region {
             None => warnings.push("no `region` is given, and the instance metadata service isn't asked for it; set it here, or AWS_REGION on the nodes".into()),
-            Some(region) if !is_region(region) => warnings.push(format!("nothing is found: {}", no_region(region))),
+            Some(region) if !is_region(region) => warnings.push(format!("nothing is found: {}", Ec2Error::InvalidRegion(region.clone()))),
             Some(_) => {}
         }
         let mut filters = BTreeMap::new();
@@ -92,21 +94,24 @@ impl Ec2 {
         }
     }
 
-    pub(super) async fn find(&self, seeker: &Seeker) -> Result<Vec<Labels>, String> {
-        let environment = Environment::of_process(self.is_own_file || seeker.options.allow_aws_credentials);
-        let found = self.list(&environment, seeker.options.max_body_bytes).await;
+    pub(super) async fn find(&self, discoverer: &Discoverer) -> Result<Vec<Labels>, Ec2Error> {
+        let environment =
+            Environment::of_process(self.is_own_file || discoverer.options.allow_aws_credentials);
+        let found = self.list(&environment, discoverer.options.max_body_bytes).await;
         if found.is_err() {
             self.identity.forget();
         }
         found
     }
 
-    async fn list(&self, environment: &Environment, max_bytes: usize) -> Result<Vec<Labels>, String> {
-        let region = self.region.as_deref().or(environment.region()).ok_or(
-            "no region is known; set `region`, or AWS_REGION together with scrape.allow_aws_credentials on the nodes",
-        )?;
+    async fn list(&self, environment: &Environment, max_bytes: usize) -> Result<Vec<Labels>, Ec2Error> {
+        let region = self
+            .region
+            .as_deref()
+            .or(environment.region())
+            .ok_or(Ec2Error::NoRegion)?;
         if !is_region(region) {
-            return Err(no_region(region));
+            return Err(Ec2Error::InvalidRegion(region.to_owned()));
         }
         let credentials = self
             .identity
@@ -123,7 +128,7 @@ impl Ec2 {
             ]
             .into(),
         };
-        let place = Arc::new(Place {
+        let shared = Arc::new(Region {
             region: region.to_owned(),
             port: self.port.clone(),
             zones: self
@@ -136,11 +141,11 @@ impl Ec2 {
         let mut found = Inventory::new(max_bytes);
         for _ in 0..MAX_PAGES {
             let answer = api::send(&self.client, &call, Some(&credentials), max_bytes).await?;
-            let place = place.clone();
+            let shared = shared.clone();
             let read = blocking(move || {
                 let page = xml::parse(&answer, "DescribeInstancesResponse")?;
-                place.add_targets(&page, &mut found)?;
-                Ok::<_, String>((found, text(&page, "/nextToken").into_owned()))
+                shared.add_targets(&page, &mut found)?;
+                Ok::<_, Ec2Error>((found, text(&page, "/nextToken").into_owned()))
             });
             let token;
             (found, token) = read.await?;
@@ -149,7 +154,7 @@ impl Ec2 {
             }
             call.parameters.insert("NextToken".into(), token);
         }
-        Err(format!("the list of instances has more than {MAX_PAGES} pages"))
+        Err(Ec2Error::TooManyPages { max_pages: MAX_PAGES })
     }
 
     /// Many policies allow only `DescribeInstances`. Targets lack one label then.
@@ -165,13 +170,9 @@ impl Ec2 {
                 .insert(Arc::new(targets::zones(&answer)))
                 .clone(),
             Err(error) => {
-                tracing::debug!(error, "targets of EC2 have no __meta_ec2_availability_zone_id");
+                tracing::debug!(%error, "targets of EC2 have no __meta_ec2_availability_zone_id");
                 Arc::default()
             }
         }
     }
-}
-
-fn no_region(text: &str) -> String {
-    format!("expected a region such as eu-west-1, found {text:?}")
 }

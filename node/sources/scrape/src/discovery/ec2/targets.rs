@@ -6,13 +6,13 @@ use std::sync::Arc;
 use quorate_series::Labels;
 use serde_json::Value;
 
-use crate::discovery::inventory::Inventory;
+use crate::discovery::inventory::{Inventory, InventoryTooLarge};
 use crate::discovery::meta::{Meta, items, text};
 
 /// The id of each availability zone, by its name.
 pub(super) type Zones = HashMap<String, String>;
 
-/// From the answer to `DescribeAvailabilityZones`.
+/// Parses the response to `DescribeAvailabilityZones`.
 pub(super) fn zones(answer: &Value) -> Zones {
     let zones = items(answer, "/availabilityZoneInfo").iter();
     zones
@@ -21,15 +21,15 @@ pub(super) fn zones(answer: &Value) -> Zones {
 }
 
 /// What all instances of a source have in common.
-pub(super) struct Place {
+pub(super) struct Region {
     pub region: String,
     pub port: String,
     pub zones: Arc<Zones>,
 }
 
-impl Place {
-    /// From an answer to `DescribeInstances`.
-    pub(super) fn add_targets(&self, page: &Value, found: &mut Inventory) -> Result<(), String> {
+impl Region {
+    /// Adds the targets of a response to `DescribeInstances`.
+    pub(super) fn add_targets(&self, page: &Value, found: &mut Inventory) -> Result<(), InventoryTooLarge> {
         for reservation in items(page, "/reservationSet") {
             let instances = items(reservation, "/instancesSet").iter();
             instances

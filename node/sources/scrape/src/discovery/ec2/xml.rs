@@ -5,20 +5,20 @@ use quick_xml::escape::resolve_xml_entity;
 use quick_xml::events::Event;
 use serde_json::Value;
 
+use super::error::Ec2Error;
+
 /// Answers have about ten levels.
 const MAX_DEPTH: usize = 32;
 
 /// The content of the document's element `root`. Elements named `item` make a list, others a mapping.
 ///
-/// An error quotes nothing: who sees it may not be allowed to ask this server.
-pub(super) fn parse(xml: &str, root: &str) -> Result<Value, String> {
+/// An error quotes nothing, because a user who sees it may have no access to this server.
+pub(super) fn parse(xml: &str, root: &'static str) -> Result<Value, Ec2Error> {
     let mut reader = Reader::from_str(xml);
     reader.config_mut().expand_empty_elements = true;
-    content(&mut reader, root).ok_or_else(|| {
-        format!(
-            "byte {} of the answer: expected the XML of a {root}",
-            reader.buffer_position()
-        )
+    content(&mut reader, root).ok_or_else(|| Ec2Error::Xml {
+        position: reader.buffer_position(),
+        root,
     })
 }
 

@@ -1,6 +1,7 @@
 //! `kubeconfig_file`: the server and the login of its current context.
 //!
-//! Who may read targets sees the errors. So they name lines and keys, and no values: a secret may stand at a wrong key.
+//! Every user who may read targets sees the errors. So they name lines and keys but no values, since a secret may stand
+//! at a wrong key.
 
 use std::path::{Path, PathBuf};
 
@@ -9,15 +10,53 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use quorate_outgoing::{BasicAuth, HttpConfig, MaskedUrl, Secret, TlsConfig};
 use quorate_yaml::{Node, Value};
 
-use crate::keys::{Reading, parse_flag, read_file};
+use crate::keys::{FileError, ForbiddenPath, Reading, parse_flag, read_file};
 
-/// Keys of a user. Passing over one would mean another login than the file asks for.
+/// Keys of a user that are refused. Ignoring one would use other credentials than the file asks for.
 const UNSUPPORTED: [&str; 3] = ["exec", "auth-provider", "as"];
+
+/// Why a kubeconfig can't be used.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum KubeconfigError {
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error("line {}: {}", .0.line, .0.message)]
+    Yaml(quorate_yaml::SyntaxError),
+    #[error("line {line}: `{key}` {problem}")]
+    Key {
+        line: u64,
+        key: String,
+        problem: KeyProblem,
+    },
+}
+
+/// What is wrong with one key. The message follows the key's name.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum KeyProblem {
+    #[error("is missing")]
+    Missing,
+    #[error("is not supported; use a token or a client certificate")]
+    Unsupported,
+    #[error("takes {0}")]
+    Expected(&'static str),
+    #[error("and a token are both given; keep one login")]
+    ConflictsWithToken,
+    #[error("and an authority are both given; keep one")]
+    ConflictsWithAuthority,
+    #[error("and `client-key` need each other")]
+    UnpairedCertificate,
+    #[error("names none of the `{kind}s`")]
+    UnknownEntry { kind: &'static str },
+    #[error("names no file that can be read here")]
+    NoFile,
+    #[error(transparent)]
+    Forbidden(ForbiddenPath),
+}
 
 #[derive(Clone)]
 pub(super) struct Kubeconfig {
-    path: PathBuf,
-    /// For the files that it names.
+    pub path: PathBuf,
+    /// Resolves the paths that the kubeconfig names.
     reading: Reading,
 }
 
@@ -31,14 +70,12 @@ impl Kubeconfig {
     }
 
     /// The URL of the server and how to connect, as the file is now. It waits for the disk.
-    pub(super) fn read(&self) -> Result<(String, HttpConfig), String> {
-        read_file(&self.path)
-            .and_then(|text| self.parse(&text))
-            .map_err(|why| format!("{}: {why}", self.path.display()))
+    pub(super) fn read(&self) -> Result<(String, HttpConfig), KubeconfigError> {
+        self.parse(&read_file(&self.path)?)
     }
 
-    fn parse(&self, text: &str) -> Result<(String, HttpConfig), String> {
-        let root = Node::parse(text).map_err(|error| format!("line {}: {}", error.line, error.message))?;
+    fn parse(&self, text: &str) -> Result<(String, HttpConfig), KubeconfigError> {
+        let root = Node::parse(text).map_err(KubeconfigError::Yaml)?;
         let root = Section(Some(&root));
         let context = root.entry("context", root, "current-context")?;
         let cluster = root.entry("cluster", context, "cluster")?;
@@ -46,7 +83,7 @@ impl Kubeconfig {
             Some(_) => root.entry("user", context, "user")?,
             None => Section(None),
         };
-        let server = match cluster.needed("server")?.trim_end_matches('/') {
+        let server = match cluster.required("server")?.trim_end_matches('/') {
             url if url.contains("://") => url.to_owned(),
             host => format!("https://{host}"),
         };
@@ -56,15 +93,15 @@ impl Kubeconfig {
         Ok((server, config))
     }
 
-    fn login(&self, user: Section<'_>) -> Result<HttpConfig, String> {
+    fn login(&self, user: Section<'_>) -> Result<HttpConfig, KubeconfigError> {
         if let Some(key) = UNSUPPORTED.into_iter().find(|key| user.get(key).is_some()) {
-            return Err(user.wrong(key, "is not supported; use a token or a client certificate"));
+            return Err(user.error(key, KeyProblem::Unsupported));
         }
         let (token, token_file) = (user.text("token")?, self.file(user, "tokenFile")?);
         let (username, password) = (user.text("username")?, user.text("password")?);
         let is_basic = username.is_some() || password.is_some();
         if is_basic && (token.is_some() || token_file.is_some()) {
-            return Err(user.wrong("password", "and a token are both given; keep one login"));
+            return Err(user.error("password", KeyProblem::ConflictsWithToken));
         }
         Ok(HttpConfig {
             basic_auth: is_basic.then(|| BasicAuth {
@@ -72,28 +109,28 @@ impl Kubeconfig {
                 password: password.map(Secret::new),
                 ..BasicAuth::default()
             }),
-            // The file is what gets renewed.
+            // The token file takes precedence, because it is the one that gets rotated.
             bearer_token: token.filter(|_| token_file.is_none()).map(Secret::new),
             bearer_token_file: token_file,
             ..HttpConfig::default()
         })
     }
 
-    fn tls(&self, cluster: Section<'_>, user: Section<'_>) -> Result<TlsConfig, String> {
+    fn tls(&self, cluster: Section<'_>, user: Section<'_>) -> Result<TlsConfig, KubeconfigError> {
         const INSECURE: &str = "insecure-skip-tls-verify";
         let (ca, ca_file) = self.pem(cluster, "certificate-authority")?;
         let (cert, cert_file) = self.pem(user, "client-certificate")?;
         let (key, key_file) = self.pem(user, "client-key")?;
         if (cert.is_some() || cert_file.is_some()) != (key.is_some() || key_file.is_some()) {
-            return Err(user.wrong("client-certificate", "and `client-key` need each other"));
+            return Err(user.error("client-certificate", KeyProblem::UnpairedCertificate));
         }
         let insecure_skip_verify = cluster
             .text(INSECURE)?
             .map(parse_flag)
             .transpose()
-            .map_err(|_| cluster.wrong(INSECURE, "takes true or false"))?;
+            .map_err(|_| cluster.error(INSECURE, KeyProblem::Expected("true or false")))?;
         if insecure_skip_verify == Some(true) && (ca.is_some() || ca_file.is_some()) {
-            return Err(cluster.wrong(INSECURE, "and an authority are both given; keep one"));
+            return Err(cluster.error(INSECURE, KeyProblem::ConflictsWithAuthority));
         }
         Ok(TlsConfig {
             ca,
@@ -109,7 +146,11 @@ impl Kubeconfig {
     }
 
     /// The text in `KEY-data`, or else the file that `KEY` names.
-    fn pem(&self, section: Section<'_>, key: &str) -> Result<(Option<String>, Option<PathBuf>), String> {
+    fn pem(
+        &self,
+        section: Section<'_>,
+        key: &str,
+    ) -> Result<(Option<String>, Option<PathBuf>), KubeconfigError> {
         let data_key = format!("{key}-data");
         let Some(data) = section.text(&data_key)? else {
             return Ok((None, self.file(section, key)?));
@@ -119,22 +160,22 @@ impl Kubeconfig {
             .unwrap_or_default();
         match String::from_utf8(bytes) {
             Ok(pem) if !pem.is_empty() => Ok((Some(pem), None)),
-            _ => Err(section.wrong(&data_key, "takes PEM in base64")),
+            _ => Err(section.error(&data_key, KeyProblem::Expected("PEM in base64"))),
         }
     }
 
-    fn file(&self, section: Section<'_>, key: &str) -> Result<Option<PathBuf>, String> {
+    fn file(&self, section: Section<'_>, key: &str) -> Result<Option<PathBuf>, KubeconfigError> {
         let Some(name) = section.text(key)? else {
             return Ok(None);
         };
         let path = self
             .reading
             .locate(name)
-            .map_err(|why| section.wrong(key, &why))?;
+            .map_err(|error| section.error(key, KeyProblem::Forbidden(error)))?;
         // The client's error would show the name.
         match path.is_file() {
             true => Ok(Some(path)),
-            false => Err(section.wrong(key, "names no file that can be read here")),
+            false => Err(section.error(key, KeyProblem::NoFile)),
         }
     }
 }
@@ -152,19 +193,23 @@ impl<'a> Section<'a> {
         (!matches!(node.value, Value::Null) && node.text() != Some("")).then_some(node)
     }
 
-    fn text(self, key: &str) -> Result<Option<&'a str>, String> {
+    fn text(self, key: &str) -> Result<Option<&'a str>, KubeconfigError> {
         self.get(key)
-            .map(|node| node.text().ok_or_else(|| self.wrong(key, "takes a single value")))
+            .map(|node| {
+                node.text()
+                    .ok_or_else(|| self.error(key, KeyProblem::Expected("a single value")))
+            })
             .transpose()
     }
 
-    fn needed(self, key: &str) -> Result<&'a str, String> {
-        self.text(key)?.ok_or_else(|| self.wrong(key, "is missing"))
+    fn required(self, key: &str) -> Result<&'a str, KubeconfigError> {
+        self.text(key)?
+            .ok_or_else(|| self.error(key, KeyProblem::Missing))
     }
 
     /// The context, cluster or user whose name `by` has at `key`.
-    fn entry(self, kind: &str, by: Section<'_>, key: &str) -> Result<Section<'a>, String> {
-        let name = by.needed(key)?;
+    fn entry(self, kind: &'static str, by: Section<'_>, key: &str) -> Result<Section<'a>, KubeconfigError> {
+        let name = by.required(key)?;
         let items: &[Node] = match self.get(&format!("{kind}s")).map(|node| &node.value) {
             Some(Value::Sequence(items)) => items,
             _ => &[],
@@ -174,12 +219,16 @@ impl<'a> Section<'a> {
             .map(|item| Section(Some(item)))
             .find(|item| item.get("name").and_then(Node::text) == Some(name))
             .map(|item| Section(item.get(kind)))
-            .ok_or_else(|| by.wrong(key, &format!("names none of the `{kind}s`")))
+            .ok_or_else(|| by.error(key, KeyProblem::UnknownEntry { kind }))
     }
 
-    fn wrong(self, key: &str, what: &str) -> String {
+    fn error(self, key: &str, problem: KeyProblem) -> KubeconfigError {
         let line = self.get(key).or(self.0).map_or(1, |node| node.line);
-        format!("line {line}: `{key}` {what}")
+        KubeconfigError::Key {
+            line,
+            key: key.to_owned(),
+            problem,
+        }
     }
 }
 
@@ -195,7 +244,7 @@ users: [{name: a, user: {exec: {}}}, {name: u, user: {USER}}]
 ";
 
     /// Of a kubeconfig in `dir`, beside a file `f`.
-    fn parse(dir: &Path, cluster: &str, user: &str) -> Result<(String, HttpConfig), String> {
+    fn parse(dir: &Path, cluster: &str, user: &str) -> Result<(String, HttpConfig), KubeconfigError> {
         std::fs::write(dir.join("f"), "").unwrap();
         let reading = Reading {
             allowed: Some(vec![dir.to_path_buf()]),
@@ -229,8 +278,8 @@ users: [{name: a, user: {exec: {}}}, {name: u, user: {USER}}]
             let expected = expected.replace('F', dir.path().join("f").to_str().unwrap());
             let expected = HttpConfig::from_yaml(&expected).unwrap();
             assert_eq!(
-                parse(dir.path(), cluster, user),
-                Ok(("https://k.invalid".to_owned(), expected))
+                parse(dir.path(), cluster, user).unwrap(),
+                ("https://k.invalid".to_owned(), expected)
             );
         }
     }
@@ -250,7 +299,7 @@ users: [{name: a, user: {exec: {}}}, {name: u, user: {USER}}]
             ("token: [hush]", "single value"),
             ("token: *hush ", "begins with * needs quotes"),
         ] {
-            let error = parse(dir.path(), "", user).unwrap_err();
+            let error = parse(dir.path(), "", user).unwrap_err().to_string();
             assert!(error.contains(said) && !error.contains("hush"), "{error}");
         }
     }

@@ -1,8 +1,8 @@
 //! `kubernetes_sd_configs`: follows the objects of a role, and those that its targets take labels from.
 
 mod kubeconfig;
-mod mirror;
 mod objects;
+mod reflector;
 mod targets;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,15 +13,15 @@ use quorate_outgoing::{HttpConfig, TlsConfig};
 use quorate_yaml::Fields;
 use tokio::time::{Instant, sleep_until};
 
-use self::kubeconfig::Kubeconfig;
-use self::mirror::{Api, Mirror, Selector};
+use self::kubeconfig::{Kubeconfig, KubeconfigError};
 use self::objects::Resource;
+use self::reflector::{Api, Reflector, Selector};
+use super::discoverer::{Discoverer, RETRY};
 use super::meta::host_port;
-use super::{RETRY, Seeker};
 use crate::http_client::{HttpClient, blocking};
 use crate::keys::{Keys as _, Reading, named};
 
-/// Where a pod finds its login.
+/// The directory with the credentials of a pod's service account.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// Shortest time between two watches, if the server ends them at once.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -35,8 +35,22 @@ const ROLES: [(&str, Resource); 6] = [
     ("ingress", Resource::Ingress),
 ];
 
+/// Why discovery can't find out which API server or which namespace to ask.
+#[derive(Debug, thiserror::Error)]
+enum SetupError {
+    #[error("{}: {source}", path.display())]
+    Kubeconfig {
+        path: std::path::PathBuf,
+        source: KubeconfigError,
+    },
+    #[error("{variable} isn't set; outside of Kubernetes, give an `api_server`")]
+    NotInCluster { variable: &'static str },
+    #[error("{ACCOUNT}/namespace: {0}")]
+    OwnNamespace(std::io::Error),
+}
+
 pub(super) struct Kubernetes {
-    /// Without it and a `kubeconfig`: the cluster that this runs in.
+    /// If it is empty and there is no `kubeconfig`, the in-cluster configuration is used.
     api_server: String,
     kubeconfig: Option<Kubeconfig>,
     client: HttpClient,
@@ -46,7 +60,7 @@ pub(super) struct Kubernetes {
     namespaces: Vec<String>,
     own_namespace: bool,
     selectors: BTreeMap<Resource, Selector>,
-    /// What it says in vain.
+    /// Warnings about keys that have no effect.
     pub warnings: Vec<String>,
 }
 
@@ -159,39 +173,51 @@ impl Kubernetes {
         }
     }
 
-    pub(super) async fn follow(&self, seeker: &Seeker) {
-        let mut mirrors = match self.mirrors().await {
-            Ok(mirrors) => mirrors,
-            Err(why) => return seeker.tell(Vec::new(), Some(why)),
+    pub(super) async fn follow(&self, discoverer: &Discoverer) {
+        let mut reflectors = match self.reflectors().await {
+            Ok(reflectors) => reflectors,
+            Err(why) => return discoverer.publish(Vec::new(), Some(why)),
         };
         let (mut found, mut api) = (Vec::new(), None);
         loop {
             let began = Instant::now();
-            let renewed = self.renew(&mut api, &mut mirrors).await;
+            let renewed = self.renew(&mut api, &mut reflectors).await;
             let Some(api) = &api else {
-                seeker.tell_and_pause(Vec::new(), renewed.err(), RETRY).await;
+                discoverer
+                    .publish_and_wait(Vec::new(), renewed.err(), RETRY)
+                    .await;
                 continue;
             };
-            let max_bytes = seeker.options.max_body_bytes;
-            let changes = join_all(mirrors.iter_mut().map(|mirror| mirror.refresh(api, max_bytes))).await;
+            let max_bytes = discoverer.options.max_body_bytes;
+            let changes = join_all(
+                reflectors
+                    .iter_mut()
+                    .map(|reflector| reflector.refresh(api, max_bytes)),
+            )
+            .await;
             if changes.contains(&true) {
-                let (role, objects) = (self.role, mirror::usable(&mirrors, self.role));
+                let (role, objects) = (self.role, reflector::usable(&reflectors, self.role));
                 let selects_nodes =
                     self.resources.contains(&Resource::Node) && self.selectors.contains_key(&Resource::Node);
                 found = blocking(move || targets::of(role, &objects, selects_nodes)).await;
             }
-            let problem = renewed.err().or_else(|| mirror::problems(&mirrors));
+            let problem = renewed
+                .err()
+                .map(|error| error.to_string())
+                .or_else(|| reflector::problems(&reflectors));
             let pause = if problem.is_some() { RETRY } else { PAUSE };
-            seeker.tell(found.clone(), problem);
+            discoverer.publish(found.clone(), problem);
             sleep_until(began + pause).await;
         }
     }
 
-    /// Takes over what has changed in a kubeconfig. While that is broken, the last good one counts.
-    async fn renew(&self, api: &mut Option<Api>, mirrors: &mut [Mirror]) -> Result<(), String> {
+    /// Reloads the kubeconfig. While it is broken, the last valid one stays in use.
+    async fn renew(&self, api: &mut Option<Api>, reflectors: &mut [Reflector]) -> Result<(), SetupError> {
         let (url, client) = match self.kubeconfig.clone() {
             Some(kubeconfig) => {
-                let (url, config) = blocking(move || kubeconfig.read()).await?;
+                let path = kubeconfig.path.clone();
+                let read = blocking(move || kubeconfig.read()).await;
+                let (url, config) = read.map_err(|source| SetupError::Kubeconfig { path, source })?;
                 (url, HttpClient::new(config))
             }
             None => (self.server()?, self.client.clone()),
@@ -202,18 +228,15 @@ impl Kubernetes {
         {
             *api = Some(Api { url, client });
             // Versions mean nothing in another cluster.
-            for mirror in mirrors {
-                mirror.version = None;
+            for reflector in reflectors {
+                reflector.version = None;
             }
         }
         Ok(())
     }
 
-    fn server(&self) -> Result<String, String> {
-        let variable = |name| {
-            std::env::var(name)
-                .map_err(|_| format!("{name} isn't set; outside of Kubernetes, give an `api_server`"))
-        };
+    fn server(&self) -> Result<String, SetupError> {
+        let variable = |name| std::env::var(name).map_err(|_| SetupError::NotInCluster { variable: name });
         Ok(match self.api_server.trim_end_matches('/') {
             "" => format!(
                 "https://{}",
@@ -228,15 +251,11 @@ impl Kubernetes {
         })
     }
 
-    async fn mirrors(&self) -> Result<Vec<Mirror>, String> {
+    async fn reflectors(&self) -> Result<Vec<Reflector>, SetupError> {
         let mut namespaces = self.namespaces.clone();
         if self.own_namespace {
             let own = tokio::fs::read_to_string(format!("{ACCOUNT}/namespace")).await;
-            namespaces.push(
-                own.map_err(|error| format!("{ACCOUNT}/namespace: {error}"))?
-                    .trim()
-                    .to_owned(),
-            );
+            namespaces.push(own.map_err(SetupError::OwnNamespace)?.trim().to_owned());
         }
         if namespaces.is_empty() {
             namespaces.push(String::new());
@@ -248,10 +267,10 @@ impl Kubernetes {
                 _ => places.extend(namespaces.iter().map(|namespace| (namespace.as_str(), resource))),
             }
         }
-        let mirrors = places.into_iter().map(|(namespace, resource)| {
+        let reflectors = places.into_iter().map(|(namespace, resource)| {
             let selector = self.selectors.get(&resource).cloned().unwrap_or_default();
-            Mirror::new(resource, namespace, selector)
+            Reflector::new(resource, namespace, selector)
         });
-        Ok(mirrors.collect())
+        Ok(reflectors.collect())
     }
 }

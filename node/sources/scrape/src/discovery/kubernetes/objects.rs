@@ -20,7 +20,7 @@ pub(super) enum Resource {
 }
 
 impl Resource {
-    /// In a namespace, or in all if it is empty.
+    /// The API path for a namespace, or for all namespaces if it is empty.
     pub(super) fn path(self, namespace: &str) -> String {
         let (group, plural) = match self {
             Resource::Node => return "/api/v1/nodes".into(),

@@ -23,28 +23,28 @@ pub(super) fn of(role: Resource, objects: &Objects, selects_nodes: bool) -> Vec<
     let mut targets = Vec::new();
     for ((_, namespace, _), object) in objects.iter().filter(|(key, _)| key.0 == role) {
         let mut meta = Meta::new("__meta_kubernetes_");
-        let mut maker = Maker {
+        let mut builder = TargetBuilder {
             objects,
             namespace,
             targets: &mut targets,
             served: BTreeMap::new(),
         };
         meta.set("namespace", namespace);
-        if let Some(namespace) = maker.find(Resource::Namespace, "", namespace) {
+        if let Some(namespace) = builder.find(Resource::Namespace, "", namespace) {
             add_labels(&mut meta, "namespace", namespace);
         }
         match role {
-            Resource::Node => maker.node(meta, object),
+            Resource::Node => builder.node(meta, object),
             Resource::Pod
                 if selects_nodes
-                    && maker
+                    && builder
                         .find(Resource::Node, "", &text(object, "/spec/nodeName"))
                         .is_none() => {}
-            Resource::Pod => maker.pod(meta, object),
-            Resource::Service => maker.service(meta, object),
-            Resource::Endpoints => maker.endpoints(meta, object),
-            Resource::EndpointSlice => maker.slice(meta, object),
-            Resource::Ingress => maker.ingress(meta, object),
+            Resource::Pod => builder.pod(meta, object),
+            Resource::Service => builder.service(meta, object),
+            Resource::Endpoints => builder.endpoints(meta, object),
+            Resource::EndpointSlice => builder.slice(meta, object),
+            Resource::Ingress => builder.ingress(meta, object),
             Resource::Namespace => {}
         }
     }
@@ -52,7 +52,7 @@ pub(super) fn of(role: Resource, objects: &Objects, selects_nodes: bool) -> Vec<
 }
 
 /// Makes the targets of one object.
-struct Maker<'a> {
+struct TargetBuilder<'a> {
     objects: &'a Objects,
     namespace: &'a str,
     targets: &'a mut Vec<Labels>,
@@ -60,7 +60,7 @@ struct Maker<'a> {
     served: BTreeMap<String, (&'a Value, Vec<Value>)>,
 }
 
-impl<'a> Maker<'a> {
+impl<'a> TargetBuilder<'a> {
     fn find(&self, resource: Resource, namespace: &str, name: &str) -> Option<&'a Value> {
         self.objects
             .get(&(resource, namespace.into(), name.into()))

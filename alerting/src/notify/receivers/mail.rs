@@ -1,0 +1,56 @@
+//! A mail, as the email receiver hands it to the transport.
+
+use std::collections::BTreeMap;
+
+use quorate_http_config::TlsConfig;
+
+/// A mail and how it is sent. It has no `Debug`, because it holds secrets.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Mail {
+    /// The name or IP address of the server that takes it.
+    pub host: String,
+    /// The server's port.
+    pub port: u16,
+    /// The name for EHLO.
+    pub hello: String,
+    /// When the connection is encrypted.
+    pub encryption: MailEncryption,
+    /// The trusted authorities and the client certificate.
+    pub tls_config: TlsConfig,
+    /// It is used if the server offers a login.
+    pub login: Option<MailLogin>,
+    /// The sender's address for the envelope.
+    pub from: String,
+    /// The recipients' addresses for the envelope. Headers add none.
+    pub to: Vec<String>,
+    /// All headers but those of MIME, not yet encoded.
+    pub headers: BTreeMap<String, String>,
+    /// The plain text; empty if there is none.
+    pub text: String,
+    /// The same as HTML; empty if there is none.
+    pub html: String,
+}
+
+/// When the connection to a mail server is encrypted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MailEncryption {
+    /// From its first byte.
+    Implicit,
+    /// After STARTTLS, which the server has to offer.
+    StartTls,
+    /// Only if a password needs it.
+    Optional,
+}
+
+/// The credentials for a mail server. Those that aren't configured are empty.
+#[derive(Clone, PartialEq, Eq)]
+pub struct MailLogin {
+    /// The authorization identity of PLAIN.
+    pub identity: String,
+    /// The user name.
+    pub username: String,
+    /// For PLAIN and LOGIN.
+    pub password: String,
+    /// For CRAM-MD5.
+    pub secret: String,
+}

@@ -1,0 +1,332 @@
+//! What one run of a template may use: steps, depth, and the bytes of its values.
+
+use std::any::Any;
+use std::collections::HashMap;
+use std::fmt::{self, Write as _};
+use std::sync::{Arc, Weak};
+
+use crate::error::ExecError;
+use crate::value::{List, Value};
+
+/// How deep blocks, parentheses, calls of templates and the values made in them may nest, all together. So many levels
+/// take less than half of a stack of 2 MiB, also in a build that isn't optimised.
+pub(crate) const MAX_DEPTH: usize = 250;
+
+/// Work is counted in bytes that are read or written. So many take about as long as one piece of a template.
+const STEP: usize = 64;
+/// The work of copying or looking at one item of a list or map.
+const ITEM: usize = 8;
+/// The work of making a value.
+const ALLOCATION: usize = 32;
+
+/// What a value takes besides its content: its counters, the allocator's header and its entry in [`Budget::held`].
+const VALUE_BYTES: usize = 128;
+/// What the first node of a map takes.
+const MAP_BYTES: usize = 544;
+/// What an entry of a map takes besides the text of its name, if nodes are half full.
+const ENTRY_BYTES: usize = 96;
+/// Values that are gone are looked for when the count has doubled and grown by this much.
+const SWEEP_BYTES: usize = 256 << 10;
+
+/// The limits of one run.
+#[derive(Clone, Copy, Debug)]
+pub struct Bounds {
+    /// How many nodes of templates may be executed. Functions count a step for about 64 bytes or 8 items.
+    pub steps: u32,
+    /// How many bytes may be written.
+    pub output_bytes: usize,
+    /// How many bytes the live values that the run has created may take. The input data doesn't count.
+    pub value_bytes: usize,
+}
+
+impl Default for Bounds {
+    fn default() -> Self {
+        Bounds {
+            steps: 200_000,
+            output_bytes: 1 << 20,
+            value_bytes: 32 << 20,
+        }
+    }
+}
+
+/// A value that the run has made.
+struct Held {
+    value: Watched,
+    bytes: usize,
+    nesting: usize,
+}
+
+enum Watched {
+    Text(Weak<str>),
+    Other(Weak<dyn Any>),
+}
+
+/// What a run may still use.
+///
+/// Bytes are those of the values that are alive, so a loop may make and drop values for as long as its steps last.
+pub struct Budget {
+    bounds: Bounds,
+    work: u64,
+    depth: usize,
+    /// By address. The weak reference keeps the address from being used again.
+    held: HashMap<usize, Held>,
+    held_bytes: usize,
+    sweep_at_bytes: usize,
+}
+
+impl Budget {
+    /// A budget of which nothing is used yet.
+    pub fn new(bounds: Bounds) -> Budget {
+        Budget {
+            bounds,
+            work: 0,
+            depth: 0,
+            held: HashMap::new(),
+            held_bytes: 0,
+            sweep_at_bytes: SWEEP_BYTES,
+        }
+    }
+
+    /// Counts steps.
+    pub fn steps(&mut self, steps: usize) -> Result<(), ExecError> {
+        self.work(steps.saturating_mul(STEP))
+    }
+
+    /// Counts looking at so many items.
+    pub fn items(&mut self, items: usize) -> Result<(), ExecError> {
+        self.work(items.saturating_mul(ITEM))
+    }
+
+    /// Counts reading or writing so many bytes.
+    pub fn work(&mut self, bytes: usize) -> Result<(), ExecError> {
+        self.work = self.work.saturating_add(bytes as u64);
+        if self.work > u64::from(self.bounds.steps) * STEP as u64 {
+            let steps = self.bounds.steps;
+            return Err(ExecError::TooManySteps(steps));
+        }
+        Ok(())
+    }
+
+    /// Fails unless so many bytes fit beside the values that are alive. Ask before allocating them.
+    pub fn room_for(&mut self, bytes: usize) -> Result<(), ExecError> {
+        let most = self.bounds.value_bytes;
+        let fits = |budget: &Budget| budget.held_bytes.saturating_add(bytes) <= most;
+        if !fits(self) || self.held_bytes > self.sweep_at_bytes {
+            self.sweep()?;
+        }
+        if !fits(self) {
+            return Err(ExecError::ValuesTooLarge(most));
+        }
+        Ok(())
+    }
+
+    /// [`Budget::room_for`] a list of so many items.
+    pub fn room_for_items(&mut self, items: usize) -> Result<(), ExecError> {
+        self.room_for(items.saturating_mul(size_of::<Value>()))
+    }
+
+    /// [`Budget::room_for`] so many maps, with so many entries and bytes of text in all of them.
+    pub fn room_for_maps(&mut self, maps: usize, entries: usize, bytes: usize) -> Result<(), ExecError> {
+        self.room_for(maps * (VALUE_BYTES + MAP_BYTES) + entries * (ENTRY_BYTES + VALUE_BYTES) + bytes)
+    }
+
+    /// Fails if the output may not have so many bytes.
+    pub(crate) fn room_in_output(&self, bytes: usize) -> Result<(), ExecError> {
+        let most = self.bounds.output_bytes;
+        if bytes > most {
+            return Err(ExecError::OutputTooLarge(most));
+        }
+        Ok(())
+    }
+
+    /// Fails unless so many more levels fit.
+    pub(crate) fn room_below(&self, levels: usize) -> Result<(), ExecError> {
+        if self.depth + levels > MAX_DEPTH {
+            return Err(ExecError::TooDeep(MAX_DEPTH));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn enter(&mut self) -> Result<(), ExecError> {
+        self.depth += 1;
+        self.room_below(0)
+    }
+
+    pub(crate) fn leave(&mut self) {
+        self.depth -= 1;
+    }
+
+    fn sweep(&mut self) -> Result<(), ExecError> {
+        self.items(self.held.len())?;
+        self.held.retain(|_, held| match &held.value {
+            Watched::Text(text) => text.strong_count() > 0,
+            Watched::Other(other) => other.strong_count() > 0,
+        });
+        // Going through a table takes as long as its capacity.
+        self.held.shrink_to(4 * self.held.len() + 1_024);
+        self.held_bytes = self.held.values().map(|held| held.bytes).sum();
+        self.sweep_at_bytes = 2 * self.held_bytes + SWEEP_BYTES;
+        Ok(())
+    }
+
+    /// Counts what is new in the result of a function or a method.
+    pub(crate) fn adopt(&mut self, value: Value) -> Result<Value, ExecError> {
+        let nesting = self.hold_new(&value)?;
+        self.room_below(nesting)?;
+        self.room_for(0)?;
+        Ok(value)
+    }
+
+    /// Returns how deep the value nests. The caller's data is taken as flat: it has only a few levels, whatever users
+    /// do.
+    fn hold_new(&mut self, value: &Value) -> Result<usize, ExecError> {
+        match value {
+            Value::Text(text) | Value::Html(text) | Value::Url(text) if is_new(text) => {
+                self.work(ALLOCATION + text.len())?;
+                self.hold(address(text), Watched::Text(Arc::downgrade(text)), text.len(), 0);
+                Ok(0)
+            }
+            Value::Time(time) if is_new(time) => {
+                self.hold(address(time), watch(time), size_of_val(&**time), 0);
+                Ok(0)
+            }
+            Value::List(list) if is_new(list) => {
+                let nesting = 1 + self.hold_all(list.items.iter())?;
+                self.hold_list(list, nesting);
+                Ok(nesting)
+            }
+            Value::Map(map) if is_new(map) => {
+                let names: usize = map.entries.keys().map(String::len).sum();
+                self.work(names)?;
+                let nesting = 1 + self.hold_all(map.entries.values())?;
+                let bytes = MAP_BYTES + map.entries.len() * ENTRY_BYTES + names;
+                self.hold(address(map), watch(map), bytes, nesting);
+                Ok(nesting)
+            }
+            Value::List(list) => Ok(self.nesting_of(list)),
+            Value::Map(map) => Ok(self.nesting_of(map)),
+            _ => Ok(0),
+        }
+    }
+
+    fn hold_all<'v>(
+        &mut self,
+        mut values: impl ExactSizeIterator<Item = &'v Value>,
+    ) -> Result<usize, ExecError> {
+        self.work(ALLOCATION + values.len() * ITEM)?;
+        values.try_fold(0, |deepest, value| Ok(self.hold_new(value)?.max(deepest)))
+    }
+
+    fn hold_list(&mut self, list: &Arc<List>, nesting: usize) {
+        let bytes = list.items.capacity() * size_of::<Value>();
+        self.hold(address(list), watch(list), bytes, nesting);
+    }
+
+    fn hold(&mut self, address: usize, value: Watched, bytes: usize, nesting: usize) {
+        let bytes = VALUE_BYTES + bytes;
+        self.held_bytes += bytes;
+        self.held.insert(
+            address,
+            Held {
+                value,
+                bytes,
+                nesting,
+            },
+        );
+    }
+
+    fn nesting_of<T>(&self, value: &Arc<T>) -> usize {
+        self.held.get(&address(value)).map_or(1, |held| held.nesting)
+    }
+
+    /// Adds items to a list without copying it, if nothing else refers to it. Answers whether it did.
+    pub(crate) fn extend_in_place(
+        &mut self,
+        list: &mut Arc<List>,
+        more: &[Value],
+    ) -> Result<bool, ExecError> {
+        if Arc::strong_count(list) > 1 {
+            return Ok(false);
+        }
+        let nesting = self.nesting_of(list).max(1 + self.hold_all(more.iter())?);
+        self.room_below(nesting)?;
+        let length = list.items.len() + more.len();
+        if length > list.items.capacity() {
+            self.room_for_items(2 * length)?;
+        }
+        self.held_bytes -= self.held.remove(&address(list)).map_or(0, |held| held.bytes);
+        Arc::make_mut(list).items.extend_from_slice(more);
+        self.hold_list(list, nesting);
+        Ok(true)
+    }
+}
+
+/// Whether a function has just created the value. A value that the data, the template or an earlier result holds has
+/// another reference, strong or weak.
+fn is_new<T: ?Sized>(value: &Arc<T>) -> bool {
+    Arc::strong_count(value) == 1 && Arc::weak_count(value) == 0
+}
+
+fn address<T: ?Sized>(value: &Arc<T>) -> usize {
+    Arc::as_ptr(value).addr()
+}
+
+fn watch<T: Any>(value: &Arc<T>) -> Watched {
+    let weak: Weak<T> = Arc::downgrade(value);
+    Watched::Other(weak)
+}
+
+/// A text that is being written. It stops growing when the budget is exhausted.
+pub(crate) struct Writer<'b> {
+    pub(crate) budget: &'b mut Budget,
+    text: String,
+    /// Why formatting has stopped: `fmt::Error` can't say.
+    error: Option<ExecError>,
+}
+
+impl<'b> Writer<'b> {
+    pub(crate) fn new(budget: &'b mut Budget) -> Writer<'b> {
+        Writer {
+            budget,
+            text: String::new(),
+            error: None,
+        }
+    }
+
+    /// Fails unless the text may grow by so many bytes.
+    pub(crate) fn room_for(&mut self, bytes: usize) -> Result<(), ExecError> {
+        self.budget.room_for(self.text.len().saturating_add(bytes))
+    }
+
+    pub(crate) fn push(&mut self, text: &str) -> Result<(), ExecError> {
+        self.budget.work(ITEM + text.len())?;
+        self.room_for(text.len())?;
+        self.text.push_str(text);
+        Ok(())
+    }
+
+    /// Writes what a value or `format_args!` shows.
+    pub(crate) fn show(&mut self, shown: impl fmt::Display) -> Result<(), ExecError> {
+        write!(self, "{shown}").map_err(|error| self.error.take().unwrap_or(ExecError::Format(error)))
+    }
+
+    pub(crate) fn finish(self) -> String {
+        self.text
+    }
+}
+
+impl fmt::Write for Writer<'_> {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        self.push(text).map_err(|error| {
+            self.error = Some(error);
+            fmt::Error
+        })
+    }
+}
+
+/// What a value shows, within the budget. A list that holds another one twice may show far more than it takes.
+pub(crate) fn shown(value: &Value, budget: &mut Budget) -> Result<String, ExecError> {
+    let mut writer = Writer::new(budget);
+    writer.show(value)?;
+    Ok(writer.finish())
+}

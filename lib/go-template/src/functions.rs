@@ -1,0 +1,31 @@
+//! The functions that a caller adds to the language.
+
+use crate::budget::Budget;
+use crate::error::ExecError;
+use crate::value::Value;
+
+/// What a template may call besides Go's own functions.
+///
+/// This crate implements `append`, `date`, `dict`, `join`, `list`, `match`, `reReplaceAll`, `stringSlice`, `toJson` and
+/// `tz` itself. A set of functions offers one of them by knowing its name.
+pub trait Functions {
+    /// Whether there is a function of this name.
+    fn knows(&self, name: &str) -> bool;
+
+    /// Calls a function.
+    fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, ExecError>;
+
+    /// Calls a function during a run, which charges the result afterwards. The default is right for functions that read
+    /// their texts once and write at most three bytes for each byte. Other functions have to charge their own cost.
+    fn call_within(&self, name: &str, arguments: &[Value], budget: &mut Budget) -> Result<Value, ExecError> {
+        count_texts(arguments, budget)?;
+        self.call(name, arguments)
+    }
+}
+
+/// Charges the default cost of [`Functions::call_within`].
+pub fn count_texts(arguments: &[Value], budget: &mut Budget) -> Result<(), ExecError> {
+    let bytes: usize = arguments.iter().filter_map(Value::as_text).map(str::len).sum();
+    budget.work(bytes)?;
+    budget.room_for(3 * bytes)
+}

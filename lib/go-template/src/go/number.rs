@@ -1,0 +1,85 @@
+//! Floats as Go's `%g`, `%e` and `%f`.
+
+/// A float as Go's `%v`.
+pub fn format_float(value: f64) -> String {
+    quorate_query::parse::format_number(value)
+}
+
+/// Text for what has no digits.
+pub fn special(value: f64) -> Option<&'static str> {
+    match value {
+        _ if value.is_nan() => Some("NaN"),
+        f64::INFINITY => Some("+Inf"),
+        f64::NEG_INFINITY => Some("-Inf"),
+        _ => None,
+    }
+}
+
+/// A float as Go's `%.Ng`: so many significant digits, without zeros at the end.
+pub fn format_significant(value: f64, digits: usize) -> String {
+    if let Some(text) = special(value) {
+        return text.to_owned();
+    }
+    let digits = digits.max(1);
+    let text = format!("{value:.*e}", digits - 1);
+    let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
+    let exponent: i32 = exponent.parse().unwrap_or_default();
+    if exponent < -4 || exponent >= i32::try_from(digits).unwrap_or(i32::MAX) {
+        return format!("{}e{}", without_zeros(mantissa), show_exponent(exponent));
+    }
+    let decimals = i32::try_from(digits).unwrap_or(i32::MAX) - 1 - exponent;
+    without_zeros(&format!(
+        "{value:.*}",
+        usize::try_from(decimals).unwrap_or_default()
+    ))
+    .to_owned()
+}
+
+/// A float as Go's `%.Ne`.
+pub fn format_exponent(value: f64, decimals: usize) -> String {
+    if let Some(text) = special(value) {
+        return text.to_owned();
+    }
+    let text = format!("{value:.decimals$e}");
+    let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
+    format!(
+        "{mantissa}e{}",
+        show_exponent(exponent.parse().unwrap_or_default())
+    )
+}
+
+fn show_exponent(exponent: i32) -> String {
+    let sign = if exponent < 0 { '-' } else { '+' };
+    format!("{sign}{:02}", exponent.abs())
+}
+
+fn without_zeros(text: &str) -> &str {
+    if !text.contains('.') {
+        return text;
+    }
+    text.trim_end_matches('0').trim_end_matches('.')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn four_digits_as_go_writes_them() {
+        for (value, text) in [
+            (0.0, "0"),
+            (1.0, "1"),
+            (1234.5678, "1235"),
+            (123_456.0, "1.235e+05"),
+            (0.000_012_345, "1.234e-05"),
+            (0.012_345, "0.01235"),
+            (99.999_9, "100"),
+            (9_999.9, "1e+04"),
+            (f64::NAN, "NaN"),
+            (f64::INFINITY, "+Inf"),
+            (-2.5, "-2.5"),
+        ] {
+            assert_eq!(format_significant(value, 4), text, "{value}");
+        }
+    }
+}

@@ -1,0 +1,307 @@
+//! Follows the template's own text, to know what a browser would make of the next value.
+
+use std::borrow::Cow;
+
+/// Where in the HTML the next byte goes.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) enum Place {
+    /// Between elements.
+    #[default]
+    Text,
+    Comment,
+    /// In a tag, between attributes.
+    Tag,
+    /// In or behind the name of an attribute.
+    Name(Content),
+    /// Behind `=`.
+    BeforeValue(Content),
+    /// In the value of an attribute. Without a quote, a space ends it.
+    Attribute(Option<u8>, Content),
+    /// In an element that only its own end tag ends: `script`, `style`, `textarea` or `title`.
+    Raw(Content),
+}
+
+/// The language within an attribute or a raw element.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Content {
+    Plain,
+    Url(UrlPart),
+    /// A list of addresses with sizes.
+    SourceSet,
+    Css,
+    /// A string with its quote.
+    CssString(u8, UrlPart),
+    /// `url(…)` with what ends the address.
+    CssUrl(u8, UrlPart),
+    /// With what ends the comment.
+    CssComment(&'static str),
+    Script,
+    ScriptString(u8),
+    ScriptComment(&'static str),
+    /// Behind a slash or a backquote. Only a parser of JavaScript would know what is a string from there on.
+    UnknownScript,
+}
+
+/// What the template's own text has written of an address.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum UrlPart {
+    Nothing,
+    Path,
+    /// Behind `?` or `#`.
+    Query,
+}
+
+const RAW_ELEMENTS: [(&str, Content); 4] = [
+    ("script", Content::Script),
+    ("style", Content::Css),
+    ("textarea", Content::Plain),
+    ("title", Content::Plain),
+];
+
+#[derive(Default)]
+pub(super) struct Context {
+    pub(super) place: Place,
+    /// The raw element whose start tag or content this is.
+    raw: Option<(&'static str, Content)>,
+}
+
+impl Context {
+    /// Advances over a text, and returns it as Go writes it: without comments, and with `&lt;` for a `<` that begins no
+    /// tag.
+    pub(super) fn follow<'t>(&mut self, text: &'t str) -> Cow<'t, str> {
+        let mut changed = String::new();
+        let (mut at, mut copied) = (0, 0);
+        while at < text.len() {
+            let before = self.place;
+            let rest = &text.as_bytes()[at..];
+            let length = self.next(rest);
+            if let Some(instead) = replacement(before, self.place, &rest[..length], rest) {
+                // What is replaced begins and ends at an ASCII character or with the text.
+                changed.push_str(text.get(copied..at).unwrap_or_default());
+                changed.push_str(instead);
+                copied = at + length;
+            }
+            at += length;
+        }
+        match copied {
+            0 => Cow::Borrowed(text),
+            _ => Cow::Owned(changed + text.get(copied..).unwrap_or_default()),
+        }
+    }
+
+    /// Advances, and returns by how many bytes. That may be 0, but then the place has changed.
+    fn next(&mut self, rest: &[u8]) -> usize {
+        let first = rest[0];
+        let (place, length) = match self.place {
+            Place::Text => self.in_text(rest),
+            Place::Comment if rest.starts_with(b"-->") => (Place::Text, 3),
+            Place::Comment => (Place::Comment, 1),
+            Place::Tag | Place::Name(_) if first.is_ascii_whitespace() => (self.place, 1),
+            Place::Tag if first == b'>' => (
+                self.raw.map_or(Place::Text, |(_, content)| Place::Raw(content)),
+                1,
+            ),
+            Place::Tag => {
+                let length = span(rest, |byte| !byte.is_ascii_whitespace() && !b"=>".contains(&byte));
+                let name = String::from_utf8_lossy(&rest[..length]);
+                (Place::Name(content_of(&name.to_ascii_lowercase())), length)
+            }
+            Place::Name(content) if first == b'=' => (Place::BeforeValue(content), 1),
+            Place::Name(_) => (Place::Tag, 0),
+            Place::BeforeValue(_) if first.is_ascii_whitespace() => (self.place, 1),
+            Place::BeforeValue(content) if is_quote(first) => (Place::Attribute(Some(first), content), 1),
+            Place::BeforeValue(content) => (Place::Attribute(None, content), 0),
+            Place::Attribute(Some(quote), _) if first == quote => (Place::Tag, 1),
+            Place::Attribute(None, _) if ends_unquoted(first) => (Place::Tag, 0),
+            Place::Attribute(quote, content) => {
+                let ends = |byte| quote.map_or(ends_unquoted(byte), |quote| byte == quote);
+                let length = span(rest, |byte| !ends(byte));
+                (
+                    Place::Attribute(quote, content.after_attribute(&rest[..length])),
+                    length,
+                )
+            }
+            Place::Raw(_) if self.ends_raw(rest) => (Place::Text, 0),
+            Place::Raw(content) => {
+                let (content, length) = content.next(rest);
+                (Place::Raw(content), length)
+            }
+        };
+        self.place = place;
+        length
+    }
+
+    fn in_text(&mut self, rest: &[u8]) -> (Place, usize) {
+        if rest[0] != b'<' {
+            return (Place::Text, span(rest, |byte| byte != b'<'));
+        }
+        if rest.starts_with(b"<!--") {
+            return (Place::Comment, 4);
+        }
+        let opening = if rest.starts_with(b"</") { 2 } else { 1 };
+        if !rest.get(opening).is_some_and(u8::is_ascii_alphabetic) {
+            return (Place::Text, 1);
+        }
+        let length = span(&rest[opening..], |byte| {
+            byte.is_ascii_alphanumeric() || b":-".contains(&byte)
+        });
+        let name = &rest[1..opening + length];
+        self.raw = RAW_ELEMENTS
+            .into_iter()
+            .find(|(raw, _)| name.eq_ignore_ascii_case(raw.as_bytes()));
+        (Place::Tag, opening + length)
+    }
+
+    fn ends_raw(&self, rest: &[u8]) -> bool {
+        let name = self.raw.map_or("", |(name, _)| name);
+        rest.strip_prefix(b"</").is_some_and(|tag| {
+            let after = tag.get(name.len());
+            begins_with(tag, name)
+                && after.is_some_and(|byte| byte.is_ascii_whitespace() || b"/>".contains(byte))
+        })
+    }
+}
+
+/// What is written for the bytes `taken` of `rest`, if not they themselves.
+fn replacement(before: Place, after: Place, taken: &[u8], rest: &[u8]) -> Option<&'static str> {
+    let comment_end = |place| match place {
+        Place::Comment => Some(""),
+        Place::Raw(Content::CssComment(end) | Content::ScriptComment(end)) => Some(end),
+        _ => None,
+    };
+    match (comment_end(before), comment_end(after)) {
+        (None, Some("*/")) => Some(" "),
+        (Some("\n"), None) => None,
+        (Some(_), _) | (_, Some(_)) => Some(""),
+        (None, None) => {
+            let is_text = before == after && matches!(after, Place::Text | Place::Raw(Content::Plain));
+            (is_text && taken == b"<" && !begins_with(rest, "<!doctype")).then_some("&lt;")
+        }
+    }
+}
+
+impl Content {
+    /// A browser replaces entities in an attribute before it reads the language.
+    fn after_attribute(mut self, value: &[u8]) -> Content {
+        const QUOTES: [(&str, &str); 6] = [
+            ("&quot;", "\""),
+            ("&#34;", "\""),
+            ("&#x22;", "\""),
+            ("&apos;", "'"),
+            ("&#39;", "'"),
+            ("&#x27;", "'"),
+        ];
+        if self == Content::Plain {
+            return self;
+        }
+        let mut value = String::from_utf8_lossy(value);
+        if value.contains('&') {
+            for (entity, quote) in QUOTES {
+                value = value.replace(entity, quote).into();
+            }
+        }
+        let mut rest = value.as_bytes();
+        while !rest.is_empty() {
+            let (content, length) = self.next(rest);
+            (self, rest) = (content, &rest[length..]);
+        }
+        self
+    }
+
+    /// What follows the next byte or bytes, and how many they are.
+    fn next(self, rest: &[u8]) -> (Content, usize) {
+        use Content::*;
+        let first = rest[0];
+        match self {
+            Url(part) => (Url(part.after(first)), 1),
+            Css if rest.starts_with(b"/*") => (CssComment("*/"), 2),
+            Css if rest.starts_with(b"//") => (CssComment("\n"), 2),
+            Css if is_quote(first) => (CssString(first, UrlPart::Nothing), 1),
+            Css if begins_with(rest, "url(") => {
+                let length = 4 + span(&rest[4..], |byte| byte.is_ascii_whitespace());
+                match rest.get(length) {
+                    Some(quote) if is_quote(*quote) => (CssUrl(*quote, UrlPart::Nothing), length + 1),
+                    _ => (CssUrl(b')', UrlPart::Nothing), length),
+                }
+            }
+            CssString(..) | CssUrl(..) | ScriptString(_) if first == b'\\' => (self, rest.len().min(2)),
+            CssString(end, _) | CssUrl(end, _) if first == end => (Css, 1),
+            CssString(end, part) => (CssString(end, part.after(first)), 1),
+            CssUrl(end, part) => (CssUrl(end, part.after(first)), 1),
+            CssComment(end) if rest.starts_with(end.as_bytes()) => (Css, end.len()),
+            Script if rest.starts_with(b"/*") => (ScriptComment("*/"), 2),
+            Script if rest.starts_with(b"//") => (ScriptComment("\n"), 2),
+            Script if is_quote(first) => (ScriptString(first), 1),
+            Script if first == b'/' || first == b'`' => (UnknownScript, 1),
+            ScriptString(quote) if first == quote => (Script, 1),
+            ScriptComment(end) if rest.starts_with(end.as_bytes()) => (Script, end.len()),
+            _ => (self, 1),
+        }
+    }
+}
+
+impl UrlPart {
+    fn after(self, byte: u8) -> UrlPart {
+        match (self, byte) {
+            (_, b'?' | b'#') => UrlPart::Query,
+            (UrlPart::Nothing, _) if !byte.is_ascii_whitespace() => UrlPart::Path,
+            _ => self,
+        }
+    }
+}
+
+/// The language of an attribute, by its name in small letters.
+pub(super) fn content_of(name: &str) -> Content {
+    const URLS: [&str; 16] = [
+        "action",
+        "archive",
+        "background",
+        "cite",
+        "classid",
+        "codebase",
+        "data",
+        "formaction",
+        "href",
+        "icon",
+        "longdesc",
+        "manifest",
+        "poster",
+        "profile",
+        "usemap",
+        "xmlns",
+    ];
+    let name = match (name.strip_prefix("data-"), name.split_once(':')) {
+        (Some(own), _) => own,
+        (None, Some(("xmlns", _))) => "xmlns",
+        (None, Some((_, own))) => own,
+        (None, None) => name,
+    };
+    match name {
+        "style" => Content::Css,
+        "srcset" => Content::SourceSet,
+        "srclang" => Content::Plain,
+        _ if name.starts_with("on") => Content::Script,
+        _ if URLS.contains(&name) || ["src", "uri", "url"].iter().any(|part| name.contains(part)) => {
+            Content::Url(UrlPart::Nothing)
+        }
+        _ => Content::Plain,
+    }
+}
+
+fn span(bytes: &[u8], belongs: impl Fn(u8) -> bool) -> usize {
+    bytes.iter().take_while(|byte| belongs(**byte)).count()
+}
+
+fn begins_with(bytes: &[u8], word: &str) -> bool {
+    bytes
+        .get(..word.len())
+        .is_some_and(|begin| begin.eq_ignore_ascii_case(word.as_bytes()))
+}
+
+fn is_quote(byte: u8) -> bool {
+    matches!(byte, b'"' | b'\'')
+}
+
+fn ends_unquoted(byte: u8) -> bool {
+    byte.is_ascii_whitespace() || byte == b'>'
+}

@@ -1,0 +1,111 @@
+//! Writes values into HTML so that they stay text, whatever they hold, as Go's `html/template` does.
+//!
+//! Go finds the place of each action before the template runs. Here the text is followed while it is written, which
+//! gives the same for every template that Go accepts.
+
+mod context;
+mod escape;
+
+use std::borrow::Cow;
+
+use super::error::ExecError;
+use super::escaper::{Escaper, escape_query};
+use crate::budget::{Budget, shown};
+use crate::json::to_json;
+use crate::value::Value;
+use context::{Content, Context, Place, UrlPart};
+use escape::REFUSED;
+pub(crate) use escape::html_function;
+
+/// The most bytes that escaping makes of one: `\u0022` in a script, or `&#34;` with the backslash of JSON.
+const GROWTH: usize = 6;
+
+/// The state of the HTML that is being written.
+#[derive(Default)]
+pub(crate) struct Html(Context);
+
+impl Html {
+    /// What is written for text of the template itself.
+    pub(crate) fn text<'t>(&mut self, text: &'t str) -> Cow<'t, str> {
+        self.0.follow(text)
+    }
+
+    /// What is written for a value. The template's own `escaper` takes the place of ours where both do the same.
+    pub(crate) fn value(
+        &mut self,
+        value: &Value,
+        escaper: Option<Escaper>,
+        budget: &mut Budget,
+    ) -> Result<String, ExecError> {
+        self.0.place = match self.0.place {
+            Place::BeforeValue(content) => Place::Attribute(None, content),
+            Place::Tag => Place::Name(Content::Plain),
+            place => place,
+        };
+        let text = match value {
+            Value::Nil => String::new(),
+            _ => shown(value, budget)?,
+        };
+        let is_html = matches!(value, Value::Html(_));
+        if is_html && self.0.place == Place::Text {
+            return Ok(text);
+        }
+        budget.room_for(GROWTH * text.len())?;
+        let own = escaper == Some(Escaper::Html);
+        let (content, quote) = match self.0.place {
+            Place::Comment => return Ok(String::new()),
+            Place::Tag | Place::Name(_) | Place::BeforeValue(_) => return Ok(escape::attribute_name(&text)),
+            Place::Text | Place::Raw(Content::Plain) => (Content::Plain, Some(b'"')),
+            Place::Raw(content) => {
+                let text = if own { html_function(&text) } else { text };
+                return within(content, value, text, escaper, budget);
+            }
+            Place::Attribute(quote, content) => (content, quote),
+        };
+        let is_html = is_html && content == Content::Plain;
+        let text = match self.0.place {
+            Place::Attribute(..) if is_html => escape::without_tags(&text),
+            _ => within(content, value, text, escaper, budget)?,
+        };
+        Ok(match quote {
+            Some(_) if own => html_function(&text),
+            Some(_) => escape::quoted(&text, is_html),
+            None => escape::unquoted(&text, is_html),
+        })
+    }
+}
+
+/// Escapes `text`, which is what `value` shows, for the language of its place.
+fn within(
+    content: Content,
+    value: &Value,
+    text: String,
+    escaper: Option<Escaper>,
+    budget: &mut Budget,
+) -> Result<String, ExecError> {
+    let is_query = escaper == Some(Escaper::UrlQuery);
+    let is_url = matches!(value, Value::Url(_));
+    let text = if is_query { escape_query(&text) } else { text };
+    Ok(match content {
+        Content::Plain => text,
+        Content::Url(_) | Content::CssUrl(..) if is_query => text,
+        Content::Url(part) | Content::CssUrl(_, part) | Content::CssString(_, part) => match part {
+            UrlPart::Nothing if !is_url && !escape::is_harmless(&text) => format!("#{REFUSED}"),
+            UrlPart::Query => escape::url(&text, is_url || is_query),
+            _ if matches!(content, Content::CssString(..)) => escape::css_string(&text),
+            _ => escape::url(&text, true),
+        },
+        Content::SourceSet if is_url => escape::url(&text, true).replace(',', "%2c"),
+        Content::SourceSet => escape::source_set(&text),
+        Content::Css => escape::css_value(&text),
+        Content::Script if escaper.is_some() => to_json(&text.into(), budget)?,
+        Content::Script => match to_json(value, budget)? {
+            // Spaces keep a number or a word from joining what stands beside it.
+            json if json.starts_with(['"', '[', '{']) => json,
+            json => format!(" {json} "),
+        },
+        Content::ScriptString(_) => escape::script_string(&text),
+        Content::CssComment(_) | Content::ScriptComment(_) => String::new(),
+        Content::UnknownScript => REFUSED.to_owned(),
+    })
+}

@@ -1,0 +1,248 @@
+//! `match` and `reReplaceAll`. A search can't be interrupted, so its cost is estimated and counted before it begins.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use quorate_series::regex::Search;
+
+use crate::budget::Budget;
+use crate::error::ExecError;
+use crate::value::Value;
+
+/// How many compiled expressions a run keeps. Templates that escape Markdown use a short one for each sign.
+const KEPT: usize = 128;
+/// How many of them may have more than [`SHORT_POSITIONS`]. Each of those may grow a cache of about a mebibyte.
+const KEPT_LONG: usize = 16;
+const SHORT_POSITIONS: usize = 6;
+/// Steps of compiling the smallest expression, and of each further position.
+const COMPILE_STEPS: usize = 100;
+const COMPILE_STEPS_A_POSITION: usize = 2;
+/// Memory of a position in all automata of an expression, and of its place for one group.
+const POSITION_BYTES: usize = 512;
+const GROUP_BYTES: usize = 96;
+/// A class such as `\pL` compiles to as much as this many letters do.
+const UNICODE_CLASS_POSITIONS: usize = 200;
+/// A search mostly reads each byte once, but at worst once for each position. This many count as one.
+const POSITIONS_A_BYTE: usize = 8;
+/// If each match may make the search read the rest of the text again, one in this many bytes is taken to do so.
+const BYTES_A_RESTART: usize = 32;
+/// A replacement whose worst case is larger is measured first.
+const UNMEASURED_BYTES: usize = 4 << 10;
+
+/// What the text of an expression tells of its cost.
+#[derive(Clone, Copy, Debug, Default)]
+struct Size {
+    /// Letters and classes once counted repetitions are written out.
+    positions: usize,
+    groups: usize,
+    nesting: usize,
+    /// Whether a search may read far beyond the match that it then reports, as with `.*x|a`.
+    looks_ahead: bool,
+}
+
+struct Compiled {
+    pattern: Arc<str>,
+    size: Size,
+    search: Search,
+}
+
+/// The expressions that a run has used, the last one first.
+#[derive(Default)]
+pub(crate) struct Searches(VecDeque<Compiled>);
+
+impl Searches {
+    pub(crate) fn is_match(
+        &mut self,
+        pattern: &Arc<str>,
+        text: &str,
+        budget: &mut Budget,
+    ) -> Result<Value, ExecError> {
+        let compiled = self.compiled(pattern, budget)?;
+        budget.work(compiled.size.work_of(text))?;
+        Ok(Value::Bool(compiled.search.is_match(text)))
+    }
+
+    pub(crate) fn replace_all(
+        &mut self,
+        pattern: &Arc<str>,
+        replacement: &str,
+        text: &Arc<str>,
+        budget: &mut Budget,
+    ) -> Result<Value, ExecError> {
+        let Compiled { size, search, .. } = self.compiled(pattern, budget)?;
+        budget.work(size.work_of(text))?;
+        if !search.is_match(text) {
+            return Ok(Value::Text(text.clone()));
+        }
+        let restarts = if size.looks_ahead {
+            text.len() / BYTES_A_RESTART
+        } else {
+            0
+        };
+        let pass = size.work_of(text).saturating_mul(1 + restarts);
+        let (mut matches, mut matched_bytes) = (text.len() + 1, text.len());
+        if matches.saturating_mul(replacement.len()) > UNMEASURED_BYTES {
+            budget.work(pass.saturating_mul(2))?;
+            budget.room_for(2 * text.len())?;
+            let unmatched_bytes = search.replace_all(text, "").len();
+            matches = search.replace_all(text, "-").len() - unmatched_bytes;
+            matched_bytes -= unmatched_bytes;
+        }
+        // Matches don't overlap, so each `$` adds at most the matched bytes.
+        let referred_bytes = matched_bytes.saturating_mul(replacement.matches('$').count());
+        let replaced_bytes = matches.saturating_mul(replacement.len());
+        budget.work(pass)?;
+        budget.work(replaced_bytes.saturating_mul(1 + size.groups / POSITIONS_A_BYTE))?;
+        budget.room_for(
+            text.len()
+                .saturating_add(replaced_bytes)
+                .saturating_add(referred_bytes),
+        )?;
+        Ok(search.replace_all(text, replacement).into())
+    }
+
+    fn compiled(&mut self, pattern: &Arc<str>, budget: &mut Budget) -> Result<&Compiled, ExecError> {
+        budget.work(pattern.len())?;
+        let known = self.0.iter().position(|known| known.pattern == *pattern);
+        budget.work(known.unwrap_or(self.0.len()) * pattern.len())?;
+        let compiled = match known.and_then(|at| self.0.remove(at)) {
+            Some(compiled) => compiled,
+            None => {
+                let size = Size::of(pattern);
+                // The compiler calls itself for each group, with frames that are larger than ours.
+                budget.room_below(2 * size.nesting)?;
+                budget.steps(COMPILE_STEPS + pattern.len())?;
+                budget.steps(size.positions.saturating_mul(COMPILE_STEPS_A_POSITION))?;
+                self.make_room();
+                let kept = self.0.iter().map(|known| known.size.bytes());
+                budget.room_for(kept.fold(size.bytes(), usize::saturating_add))?;
+                Compiled {
+                    search: Search::new(pattern).map_err(|error| ExecError::Regex(Box::new(error)))?,
+                    pattern: pattern.clone(),
+                    size,
+                }
+            }
+        };
+        self.0.push_front(compiled);
+        Ok(&self.0[0])
+    }
+
+    fn make_room(&mut self) {
+        let mut long = 0;
+        self.0.truncate(KEPT - 1);
+        self.0.retain(|known| {
+            let is_long = known.size.positions > SHORT_POSITIONS;
+            long += usize::from(is_long);
+            !is_long || long < KEPT_LONG
+        });
+    }
+}
+
+impl Size {
+    /// Doesn't check the syntax: a wrong expression is refused when it is compiled.
+    fn of(pattern: &str) -> Size {
+        let mut size = Size::default();
+        let (mut repeats, mut branches) = (false, false);
+        // The positions before each open group, and those of what a repetition would repeat.
+        let mut open = Vec::new();
+        let mut last: usize = 0;
+        let mut rest = pattern;
+        while let Some(next) = rest.chars().next() {
+            rest = &rest[next.len_utf8()..];
+            let added = match next {
+                '(' => {
+                    open.push(size.positions);
+                    size.groups += usize::from(!rest.starts_with("?:"));
+                    size.nesting = size.nesting.max(open.len());
+                    1
+                }
+                ')' => {
+                    branches |= rest.starts_with(['?', '*', '+', '{']);
+                    last = size.positions - open.pop().unwrap_or_default();
+                    continue;
+                }
+                '*' | '+' | '?' => {
+                    repeats |= next != '?';
+                    continue;
+                }
+                '{' => {
+                    let counts = rest
+                        .split(|c: char| !c.is_ascii_digit() && c != ',')
+                        .next()
+                        .unwrap_or_default();
+                    repeats |= counts.ends_with(',');
+                    let most = counts
+                        .split(',')
+                        .filter_map(|count| count.parse::<usize>().ok())
+                        .max();
+                    last.saturating_mul(most.unwrap_or(1).max(1))
+                }
+                '[' => class(&mut rest),
+                '\\' => escape(&mut rest),
+                _ => {
+                    branches |= next == '|';
+                    1
+                }
+            };
+            last = added;
+            size.positions = size.positions.saturating_add(added);
+        }
+        size.looks_ahead = repeats && branches;
+        size
+    }
+
+    fn bytes(&self) -> usize {
+        self.positions
+            .saturating_mul(POSITION_BYTES + self.groups * GROUP_BYTES)
+    }
+
+    /// The work of reading a text once.
+    fn work_of(&self, text: &str) -> usize {
+        let a_byte =
+            (1 + self.positions / POSITIONS_A_BYTE).saturating_mul(1 + self.groups / POSITIONS_A_BYTE);
+        a_byte.saturating_mul(text.len() + 1)
+    }
+}
+
+/// Skips what follows a backslash, and returns its positions.
+fn escape(rest: &mut &str) -> usize {
+    let Some(next) = rest.chars().next() else { return 1 };
+    *rest = &rest[next.len_utf8()..];
+    match next {
+        'Q' => {
+            let (quoted, after) = rest.split_once("\\E").unwrap_or((rest, ""));
+            *rest = after;
+            quoted.len()
+        }
+        'p' | 'P' | 'x' => {
+            *rest = match rest.strip_prefix('{') {
+                Some(name) => name.split_once('}').map_or("", |(_, after)| after),
+                None if next == 'x' => rest.get(2..).unwrap_or(rest),
+                None => rest.get(1..).unwrap_or(rest),
+            };
+            if next == 'x' { 1 } else { UNICODE_CLASS_POSITIONS }
+        }
+        _ => 1,
+    }
+}
+
+/// Skips the rest of a class, and returns its positions.
+fn class(rest: &mut &str) -> usize {
+    *rest = rest.strip_prefix('^').unwrap_or(rest);
+    *rest = rest.strip_prefix(']').unwrap_or(rest);
+    let mut positions = 1;
+    while let Some(next) = rest.chars().next() {
+        *rest = &rest[next.len_utf8()..];
+        match next {
+            ']' => break,
+            // The `]` of a name such as `[:alpha:]` doesn't end the class.
+            '[' if rest.starts_with(':') => {
+                let after = rest[1..].trim_start_matches(|c: char| c.is_ascii_lowercase() || c == '^');
+                *rest = after.strip_prefix(":]").unwrap_or(rest);
+            }
+            '\\' => positions += escape(rest),
+            _ => positions += usize::from(!next.is_ascii()),
+        }
+    }
+    positions
+}

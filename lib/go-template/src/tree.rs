@@ -1,0 +1,100 @@
+//! What a template is made of, once it is parsed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::escaper::Escaper;
+use crate::value::Value;
+
+/// A sequence of nodes.
+pub(crate) type Block = Arc<[Node]>;
+
+/// The bodies of defined templates, by name.
+pub(crate) type Definitions = BTreeMap<String, Block>;
+
+/// A piece of a template.
+#[derive(Debug)]
+pub(crate) enum Node {
+    /// Written as it is.
+    Text(Arc<str>),
+    /// Its value is written, unless it declares a variable.
+    Action(Pipeline),
+    /// `if`, and `with`, which also makes the value the dot.
+    Branch {
+        condition: Pipeline,
+        is_with: bool,
+        then: Block,
+        otherwise: Block,
+    },
+    /// `range`.
+    Range {
+        over: Pipeline,
+        body: Block,
+        otherwise: Block,
+    },
+    /// `template`.
+    Call {
+        name: String,
+        data: Option<Pipeline>,
+        line: u32,
+    },
+    /// `break`.
+    Break,
+    /// `continue`.
+    Continue,
+}
+
+/// Commands, each given the value of the one before.
+#[derive(Debug)]
+pub(crate) struct Pipeline {
+    pub(crate) line: u32,
+    /// Variables that take the value; two for `range`.
+    pub(crate) variables: Vec<String>,
+    /// Whether the variables are assigned (`=`) and not declared (`:=`).
+    pub(crate) assigns: bool,
+    pub(crate) commands: Vec<Command>,
+}
+
+impl Pipeline {
+    /// The variable and the new items of `$list = append $list …`.
+    pub(crate) fn as_append(&self) -> Option<(&str, &[Operand])> {
+        let ([target], [Command(operands)]) = (self.variables.as_slice(), self.commands.as_slice()) else {
+            return None;
+        };
+        let [
+            Operand::Function(name),
+            Operand::Variable(source, fields),
+            more @ ..,
+        ] = operands.as_slice()
+        else {
+            return None;
+        };
+        (self.assigns && name == "append" && source == target && fields.is_empty()).then_some((target, more))
+    }
+
+    /// If the last command is `html` or `urlquery`: the commands before it, which one it is, and its operands.
+    pub(crate) fn as_escaped(&self) -> Option<(&[Command], Escaper, &[Operand])> {
+        let (Command(last), before) = self.commands.split_last()?;
+        let [Operand::Function(name), operands @ ..] = last.as_slice() else {
+            return None;
+        };
+        Some((before, Escaper::named(name)?, operands))
+    }
+}
+
+/// A function, method or value, and its arguments.
+#[derive(Debug)]
+pub(crate) struct Command(pub(crate) Vec<Operand>);
+
+#[derive(Debug)]
+pub(crate) enum Operand {
+    Dot,
+    Constant(Value),
+    /// Fields of the dot.
+    Field(Vec<String>),
+    /// A variable and fields of its value.
+    Variable(String, Vec<String>),
+    Function(String),
+    /// A pipeline in parentheses and fields of its value.
+    Nested(Box<Pipeline>, Vec<String>),
+}

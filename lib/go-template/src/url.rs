@@ -1,0 +1,34 @@
+//! Writes addresses, in which a label's value can't name another host, path or parameter.
+
+use percent_encoding::percent_encode_byte;
+
+use crate::budget::{Budget, shown};
+use crate::error::ExecError;
+use crate::value::Value;
+
+/// What is written for a value behind what is `written` of the address.
+pub(crate) fn escaped(value: &Value, written: &str, budget: &mut Budget) -> Result<String, ExecError> {
+    // Spaces at the beginning are read again for each value.
+    budget.work(written.len() - written.trim_start().len())?;
+    let is_trusted = written.trim_start().is_empty() || matches!(value, Value::Url(_));
+    let text = shown(value, budget)?;
+    budget.room_for(3 * text.len())?;
+    let bytes = text.as_bytes();
+    let mut out = String::with_capacity(bytes.len());
+    for (at, byte) in bytes.iter().copied().enumerate() {
+        let stays = match byte {
+            // What `urlquery` has encoded isn't encoded again.
+            b'%' => bytes
+                .get(at + 1..at + 3)
+                .is_some_and(|code| code.iter().all(u8::is_ascii_hexdigit)),
+            b'/' | b'?' | b'#' | b'@' | b'&' | b'[' | b']' => is_trusted,
+            _ => byte.is_ascii_alphanumeric() || b"-_.~!$'()*+,;=:".contains(&byte),
+        };
+        if stays {
+            out.push(char::from(byte));
+        } else {
+            out.push_str(percent_encode_byte(byte));
+        }
+    }
+    Ok(out)
+}
