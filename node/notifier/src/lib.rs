@@ -38,17 +38,17 @@ pub struct Attempt<'a> {
 }
 
 /// Sends notifications by HTTP and SMTP. It reuses connections and tokens.
-pub struct Notifier {
+pub struct NetworkNotifier {
     /// Where relative paths in configurations begin.
     folder: PathBuf,
     clients: Mutex<HashMap<HttpConfig, Client>>,
     tokens: Mutex<HashMap<String, String>>,
 }
 
-impl Notifier {
+impl NetworkNotifier {
     /// Relative paths in configurations begin at `folder`.
-    pub fn new(folder: PathBuf) -> Notifier {
-        Notifier {
+    pub fn new(folder: PathBuf) -> NetworkNotifier {
+        NetworkNotifier {
             folder,
             clients: Mutex::default(),
             tokens: Mutex::default(),

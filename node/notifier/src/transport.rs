@@ -11,7 +11,7 @@ use quorate_outgoing::{Client, Error, HttpConfig};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::time::Instant;
 
-use crate::{Notifier, mail};
+use crate::{NetworkNotifier, mail};
 
 /// Only so much of an answer is read. A longer one is judged by its status.
 const MAX_ANSWER_BYTES: usize = 1 << 20;
@@ -29,7 +29,7 @@ const MAX_TOKENS: usize = 1_024;
 const MAX_TOKEN_BYTES: usize = 8 << 10;
 
 pub(crate) struct NodeTransport<'a> {
-    notifier: &'a Notifier,
+    notifier: &'a NetworkNotifier,
     /// When the attempt ends.
     deadline: Instant,
     /// After this no more templates run, so that a plain text can still be sent.
@@ -37,7 +37,7 @@ pub(crate) struct NodeTransport<'a> {
 }
 
 impl<'a> NodeTransport<'a> {
-    pub(crate) fn new(notifier: &'a Notifier, timeout: Duration) -> NodeTransport<'a> {
+    pub(crate) fn new(notifier: &'a NetworkNotifier, timeout: Duration) -> NodeTransport<'a> {
         NodeTransport {
             notifier,
             deadline: Instant::now() + timeout,

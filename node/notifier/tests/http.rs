@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_alerting::notify::{Alert, Notification, NotifyConfig, Reason, Verdict};
-use quorate_notifier::{Attempt, Notifier};
+use quorate_notifier::{Attempt, NetworkNotifier};
 use quorate_series::Labels;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -50,7 +50,7 @@ async fn attempt(keys: String, alerts: usize, timeout: Duration) -> Verdict {
         timeout,
         now_ms: 2,
     };
-    Notifier::new(env!("CARGO_MANIFEST_DIR").into())
+    NetworkNotifier::new(env!("CARGO_MANIFEST_DIR").into())
         .attempt(attempt)
         .await
         .verdict

@@ -18,8 +18,8 @@ use quorate_raft_log::GroupId;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::ask::{Ask, Call, is_question};
 use crate::group::RULES_TABLE;
+use crate::message::{Call, Message, is_read};
 use crate::questions;
 use crate::ruler::Ruler;
 
@@ -42,8 +42,8 @@ impl RulerApi for Ruler {
             }
             let tenant = tenant.to_string();
             match request {
-                request if view.level >= level::STAGED_CHANGES && is_question(&request) => {
-                    self.call(Ask::Packed { tenant, request }).await
+                request if view.level >= level::STAGED_CHANGES && is_read(&request) => {
+                    self.call(Message::Packed { tenant, request }).await
                 }
                 RulerRequest::ApplyRules { namespaces, prune } if view.level < level::STAGED_CHANGES => {
                     self.apply_in_turn(tenant, namespaces, prune).await
@@ -51,9 +51,9 @@ impl RulerApi for Ruler {
                 // A node of an earlier release may have to answer.
                 RulerRequest::RuleGroups => {
                     let request = RulerRequest::Rules;
-                    self.call(Ask::Request { tenant, request }).await
+                    self.call(Message::Request { tenant, request }).await
                 }
-                request => self.call(Ask::Request { tenant, request }).await,
+                request => self.call(Message::Request { tenant, request }).await,
             }
         }
         .boxed()
@@ -75,16 +75,16 @@ impl Ruler {
         for (applied, (namespace, groups)) in namespaces.into_iter().enumerate() {
             let failed = format!("namespace {namespace:?} is not applied, but {applied} before it are");
             let (tenant, request) = (tenant.clone(), RulerRequest::ReplaceRules { namespace, groups });
-            let answer = self.call(Ask::Request { tenant, request }).await;
+            let answer = self.call(Message::Request { tenant, request }).await;
             answer.map_err(|error| ApiError::new(error.code, format!("{failed}: {}", error.message)))?;
         }
         Ok(RulerResponse::Done)
     }
 
     /// Reports to the current leader what this node has done while it led.
-    pub(crate) async fn report(&self, ask: Ask) {
+    pub(crate) async fn report(&self, message: Message) {
         let deadline = Instant::now() + REPORT_WITHIN;
-        while let Err(error) = self.call(ask.clone()).await {
+        while let Err(error) = self.call(message.clone()).await {
             if Instant::now() >= deadline {
                 return tracing::warn!(%error, "no leader was found to take a report; its work may be done again");
             }
@@ -93,12 +93,14 @@ impl Ruler {
     }
 
     /// Has a request answered on this node or on another one.
-    pub(crate) async fn call(&self, ask: Ask) -> Result<RulerResponse, ApiError> {
+    pub(crate) async fn call(&self, message: Message) -> Result<RulerResponse, ApiError> {
         let mut deadline = Instant::now() + ANSWER_TIMEOUT;
-        if let Some(RulerRequest::Test { .. }) = ask.question() {
+        if let Some(RulerRequest::Test { .. }) = message.as_read() {
             deadline += questions::TEST_TIMEOUT;
         }
-        self.client.call(&ask, deadline, || self.answer(&ask)).await
+        self.client
+            .call(&message, deadline, || self.answer(&message))
+            .await
     }
 
     /// Waits until no other node can be sending: each says so, or its process is gone. Once this node's lead is
@@ -107,7 +109,7 @@ impl Ruler {
         for node in self.client.network().holders() {
             while self
                 .client
-                .call_node(node, &Ask::IsQuiet, Instant::now() + FRESH_WITHIN)
+                .call_node(node, &Message::IsQuiet, Instant::now() + FRESH_WITHIN)
                 .await
                 .is_err()
                 && !self.client.network().is_gone(node).await
@@ -118,8 +120,8 @@ impl Ruler {
     }
 
     /// Answers here, if this node can.
-    async fn answer(&self, ask: &Ask) -> Result<RulerResponse, CallError> {
-        if matches!(ask, Ask::IsQuiet) {
+    async fn answer(&self, message: &Message) -> Result<RulerResponse, CallError> {
+        if matches!(message, Message::IsQuiet) {
             return match self.sending.lock().is_empty() {
                 true => Ok(RulerResponse::Done),
                 false => Err(ApiError::new(ErrorCode::Overloaded, "notifications are being sent").into()),
@@ -130,10 +132,10 @@ impl Ruler {
             let error = ApiError::new(ErrorCode::NotLeader, "this node holds no rules and alerts");
             return Err(CallError { error, leader: None });
         };
-        if let Some(request) = ask.question() {
+        if let Some(request) = message.as_read() {
             // A stale answer is better than none.
             let _ = log.catch_up(FRESH_WITHIN).await;
-            return Ok(questions::look(self, &table, ask.tenant(), request).await?);
+            return Ok(questions::look(self, &table, message.tenant(), request).await?);
         }
         if log.lead_term().is_none() {
             let error = ApiError::new(ErrorCode::NotLeader, "another node evaluates rules");
@@ -144,7 +146,7 @@ impl Ruler {
         }
         let (reply, answer) = oneshot::channel();
         let call = Call {
-            ask: ask.clone(),
+            message: message.clone(),
             reply,
         };
         let gone = |_| ApiError::new(ErrorCode::NoLeader, "the leader of the rules group has changed");
@@ -168,14 +170,14 @@ impl GroupHandler for Ruler {
         Box::pin(async move {
             let unreadable =
                 |error| ApiError::new(ErrorCode::BadData, format!("an unreadable call: {error}"));
-            let ask: Ask = postcard::from_bytes(&request).map_err(unreadable)?;
-            let answer = self.answer(&ask).await?;
-            Ok(off_worker(ask.question().is_some(), || ask.encode_answer(&answer)).into())
+            let message: Message = postcard::from_bytes(&request).map_err(unreadable)?;
+            let answer = self.answer(&message).await?;
+            Ok(off_worker(message.as_read().is_some(), || message.encode_answer(&answer)).into())
         })
     }
 }
 
-impl GroupRequest for Ask {
+impl GroupRequest for Message {
     type Response = RulerResponse;
     type Error = String;
 
@@ -186,5 +188,6 @@ impl GroupRequest for Ask {
 
     fn decode_response(&self, response: Bytes) -> Result<RulerResponse, String> {
         off_worker(response.len() > 1 << 16, || self.decode_answer(&response))
+            .map_err(|error| error.to_string())
     }
 }

@@ -133,8 +133,8 @@ pub(crate) trait Notifier: Send + Sync {
     fn attempt<'a>(&'a self, attempt: Attempt<'a>) -> BoxFuture<'a, Outcome>;
 }
 
-impl Notifier for quorate_notifier::Notifier {
+impl Notifier for quorate_notifier::NetworkNotifier {
     fn attempt<'a>(&'a self, attempt: Attempt<'a>) -> BoxFuture<'a, Outcome> {
-        quorate_notifier::Notifier::attempt(self, attempt).boxed()
+        quorate_notifier::NetworkNotifier::attempt(self, attempt).boxed()
     }
 }

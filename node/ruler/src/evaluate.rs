@@ -23,34 +23,36 @@ use quorate_series::Labels;
 use tokio::runtime::Handle;
 
 use crate::backend::{Recorder, Sample};
+use crate::budget::{AlertBudget, Reservation};
 use crate::plan::{Planned, plan};
-use crate::record::{AlertSeries, Problem, is_lack_of_room, write_each};
-use crate::room::{Reservation, Room};
+use crate::record::{AlertSeries, Problem, is_out_of_capacity, write_each};
 use crate::tenant::GroupName;
 
 /// A query may take as long as the interval of its group, and at least this long. So may the templates of a rule.
 const MIN_TIMEOUT: Duration = Duration::from_secs(10);
-/// While storage is well, a stage waits so long for its `ALERTS`, so that later rules and users see them.
+/// While storage is healthy, a stage waits this long for its `ALERTS`, so that later rules and users see them.
 const ALERTS_WITHIN: Duration = Duration::from_millis(500);
 /// Storing more samples of `ALERTS` at once would take the CPU that their notifications need.
 const DEFERRED_FROM: usize = 10_000;
-/// From this share of `alerting.max_alerts_bytes` on, the alerts that a rule has made stand for those still to come.
+/// Once a rule's alerts take this fraction of `alerting.max_alerts_bytes`, their total is extrapolated from those so
+/// far.
 const LARGE_SHARE: usize = 32;
-/// How long alerts wait for the samples of recording rules in their group: longer than an election, and more for each.
+/// How long alerts wait for the samples of the recording rules in their group: longer than an election, plus some time
+/// for each sample.
 const RECORD_WITHIN: (Duration, Duration) = (Duration::from_secs(3), Duration::from_micros(100));
-/// The alerts of a rule may always take so many bytes: a storm must not keep a tenant from hearing of something else.
+/// The alerts of a rule may always take this many bytes, so that a storm of one rule doesn't suppress the others.
 const ALWAYS_BYTES: usize = 16 << 10;
 
 /// The series that a rule wrote at a tick.
 pub(crate) type Written = Arc<[Labels]>;
 
-/// A rule group until it is changed.
+/// One version of a rule group, which lasts until the group is changed.
 pub(crate) struct Version {
     pub(crate) name: GroupName,
     pub(crate) group: RuleGroup,
     /// A name for each rule, for the tenant's own Alertmanagers.
     pub(crate) identities: Vec<Arc<str>>,
-    /// Of each rule's `ALERTS`.
+    /// For each rule, the last error of writing its `ALERTS`.
     pub(crate) problems: Vec<Problem>,
     pub(crate) interval_ms: i64,
     /// How far queries and samples lie before the tick.
@@ -93,20 +95,20 @@ pub(crate) struct Job {
     /// Whether its samples may have been written already.
     pub(crate) may_be_repeat: bool,
     /// What each rule made at the tick before; after the evaluation, at this one.
-    pub(crate) rules: Vec<RuleDone>,
+    pub(crate) rules: Vec<RuleOutcome>,
 }
 
-/// What a rule made.
-pub(crate) struct RuleDone {
+/// The result of one evaluation of a rule.
+pub(crate) struct RuleOutcome {
     /// Why it failed; empty if it didn't.
     pub(crate) error: String,
     pub(crate) took: Duration,
     pub(crate) alerts: Arc<[ActiveAlert]>,
     /// How they differ from those of the tick before.
-    pub(crate) news: Vec<News>,
-    /// So many samples of `ALERTS` that they are written only when the alerts have been routed.
+    pub(crate) changes: Vec<AlertChange>,
+    /// Samples of `ALERTS` that are so many that they are written only after the alerts have been routed.
     pub(crate) deferred: Vec<Sample>,
-    /// What they take more, until the tenant has counted them.
+    /// The additional memory of the alerts, reserved until the worker has counted them.
     pub(crate) reservation: Option<Reservation>,
     /// `None` if this node didn't evaluate it.
     pub(crate) written: Option<Written>,
@@ -115,21 +117,21 @@ pub(crate) struct RuleDone {
 /// What has happened to a firing alert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Transition {
-    Began,
+    Fired,
     /// It has other annotations.
     Changed,
-    Ended,
+    Resolved,
 }
 
-pub(crate) type News = (Transition, ActiveAlert);
+pub(crate) type AlertChange = (Transition, ActiveAlert);
 
 /// What the evaluations of one tenant share.
 pub(crate) struct Scope {
     pub(crate) tenant: Arc<str>,
-    /// Where people reach the tenant's page.
+    /// The external URL of the tenant's web UI.
     pub(crate) url: Arc<str>,
     pub(crate) labeling: Option<Arc<dyn AlertLabeling>>,
-    pub(crate) room: Arc<Room>,
+    pub(crate) budget: Arc<AlertBudget>,
     pub(crate) series: AlertSeries,
 }
 
@@ -139,28 +141,28 @@ pub(crate) struct Scope {
 struct NoVector;
 
 /// A rule of a job.
-struct Step<'a> {
+struct RuleStep<'a> {
     version: &'a Version,
     /// The place of the rule in its group.
     at: usize,
     planned: &'a Planned,
     query: &'a Arc<ParsedQuery>,
     tick_ms: i64,
-    /// The tick before, if what it recorded has to be worked out again: series that ended since get their end.
-    recall_ms: Option<i64>,
+    /// The previous tick, if it has to be replayed to find the series that need a stale marker.
+    replay_ms: Option<i64>,
     may_be_repeat: bool,
-    done: &'a mut RuleDone,
-    /// What it has made.
+    done: &'a mut RuleOutcome,
+    /// The samples that it has produced.
     samples: Vec<Sample>,
 }
 
-impl Step<'_> {
+impl RuleStep<'_> {
     fn is_alerting(&self) -> bool {
         self.version.group.rules[self.at].kind == RuleKind::Alerting
     }
 
     fn queries(&self) -> impl Iterator<Item = RuleQuery> {
-        let ticks = self.recall_ms.into_iter().chain([self.tick_ms]);
+        let ticks = self.replay_ms.into_iter().chain([self.tick_ms]);
         ticks.map(|tick_ms| {
             self.version
                 .query(self.query.clone(), tick_ms - self.version.offset_ms)
@@ -189,9 +191,9 @@ impl Evaluator {
         let any_new = jobs.iter().any(|job| job.version.plan.get().is_none());
         let is_alone = jobs.len() == 1;
         let mut steps = off_worker(any_new, || self.steps(jobs));
-        let has_alerts = steps.iter().any(Step::is_alerting);
+        let has_alerts = steps.iter().any(RuleStep::is_alerting);
         for stage in steps.chunk_by_mut(|a, b| a.planned.stage == b.planned.stage) {
-            let queries = stage.iter().flat_map(Step::queries).collect();
+            let queries = stage.iter().flat_map(RuleStep::queries).collect();
             let mut answers = self
                 .queries
                 .evaluate_all(scope.tenant.clone(), queries)
@@ -199,9 +201,9 @@ impl Evaluator {
                 .into_iter();
             off_worker(true, || {
                 for step in &mut *stage {
-                    let recalled = step.recall_ms.and_then(|_| answers.next());
+                    let replayed = step.replay_ms.and_then(|_| answers.next());
                     if let Some(answer) = answers.next() {
-                        self.finish(scope, step, recalled, answer);
+                        self.finish(scope, step, replayed, answer);
                     }
                 }
             });
@@ -215,12 +217,12 @@ impl Evaluator {
         Ok(())
     }
 
-    /// Stores what recording rules made. If storage has no room or doesn't answer, a group with alerts goes on and the
-    /// others wait. A bundle fails first, so that each of its groups is tried alone.
+    /// Stores the samples of recording rules. If storage is full or doesn't answer, a group with alerts goes on and the
+    /// others wait. A bundle fails first, so that each of its groups is retried alone.
     async fn record(
         &self,
         scope: &Scope,
-        steps: Vec<&mut Step<'_>>,
+        steps: Vec<&mut RuleStep<'_>>,
         has_alerts: bool,
         is_alone: bool,
     ) -> Result<(), ApiError> {
@@ -248,7 +250,7 @@ impl Evaluator {
                 Ok(Some(refusal)) if !(refusal.are_duplicates && step.may_be_repeat) => {
                     (refusal.samples, &refusal.text)
                 }
-                Err(error) if !(has_alerts && is_alone && is_lack_of_room(error)) => {
+                Err(error) if !(has_alerts && is_alone && is_out_of_capacity(error)) => {
                     return Err(error.clone());
                 }
                 Err(error) if made > 0 => (made, &error.message),
@@ -263,7 +265,7 @@ impl Evaluator {
     }
 
     /// All rules, by stage.
-    fn steps<'a>(&self, jobs: &'a mut [Job]) -> Vec<Step<'a>> {
+    fn steps<'a>(&self, jobs: &'a mut [Job]) -> Vec<RuleStep<'a>> {
         let mut steps = Vec::new();
         for job in jobs {
             let version = &*job.version;
@@ -278,7 +280,7 @@ impl Evaluator {
             {
                 let is_unknown = rule.kind == RuleKind::Recording && done.written.is_none();
                 match &planned.query {
-                    Ok(query) => steps.push(Step {
+                    Ok(query) => steps.push(RuleStep {
                         version,
                         at,
                         may_be_repeat: job.may_be_repeat,
@@ -286,7 +288,7 @@ impl Evaluator {
                         planned,
                         query,
                         tick_ms: job.tick_ms,
-                        recall_ms: job.last_tick_ms.filter(|_| is_unknown),
+                        replay_ms: job.last_tick_ms.filter(|_| is_unknown),
                         done,
                     }),
                     Err(error) => done.error = error.to_string(),
@@ -298,7 +300,13 @@ impl Evaluator {
     }
 
     /// Makes alerts and samples of a rule's answer. A rule that fails keeps its alerts, and writes nothing.
-    fn finish(&self, scope: &Scope, step: &mut Step<'_>, recalled: Option<RuleAnswer>, answer: RuleAnswer) {
+    fn finish(
+        &self,
+        scope: &Scope,
+        step: &mut RuleStep<'_>,
+        replayed: Option<RuleAnswer>,
+        answer: RuleAnswer,
+    ) {
         let (started, version, tick_ms, done) = (Instant::now(), step.version, step.tick_ms, &mut *step.done);
         let query = |expr: &str| {
             let timeout = version.time_left(started)?;
@@ -312,7 +320,7 @@ impl Evaluator {
         let rule = &version.group.rules[step.at];
         let link_bytes = LazyCell::new(|| quorate_alerting::chart_link(&scope.url, &rule.expr).len());
         let free_bytes = LazyCell::new(|| bytes_of(&before, *link_bytes).max(ALWAYS_BYTES));
-        let mut reservation = scope.room.reservation();
+        let mut reservation = scope.budget.reservation();
         let mut admit = |size: AlertsSize| {
             if size.alerts > self.max_alerts {
                 let (limit, found) = (self.max_alerts, size.alerts);
@@ -323,21 +331,21 @@ impl Evaluator {
                 return Ok(());
             }
             // Many rules that each ran up to the limit before they failed would take many times as much memory.
-            let is_large = size.bytes > scope.room.limit / LARGE_SHARE;
+            let is_large = size.bytes > scope.budget.limit / LARGE_SHARE;
             let bytes = if is_large {
                 size.bytes / size.made * size.alerts
             } else {
                 size.bytes
             };
             let fits = reservation.grow_to((bytes + size.alerts * *link_bytes).saturating_sub(*free_bytes));
-            fits.then_some(()).ok_or(RuleError::TooLarge(scope.room.limit))
+            fits.then_some(()).ok_or(RuleError::TooLarge(scope.budget.limit))
         };
         let compiled = &step.planned.compiled;
         let mut evaluate =
             |value| compiled.evaluate_within(tick_ms, value, &before, &query, context, &mut admit);
         let written = done.written.get_or_insert_with(|| {
-            let recalled = recalled.and_then(|answer| evaluate(answer.value.ok()?).ok());
-            let recorded = recalled.unwrap_or_default().samples.into_iter();
+            let replayed = replayed.and_then(|answer| evaluate(answer.value.ok()?).ok());
+            let recorded = replayed.unwrap_or_default().samples.into_iter();
             recorded
                 .map(|sample| sample.labels)
                 .chain(series_of_alerts(&before))
@@ -345,9 +353,9 @@ impl Evaluator {
         });
         match answer.value.map(evaluate) {
             Ok(Ok(Evaluation { samples, alerts })) => {
-                step.samples = with_ends(samples, written, tick_ms - version.offset_ms);
+                step.samples = with_stale_markers(samples, written, tick_ms - version.offset_ms);
                 if *alerts != *before {
-                    done.news = news(&before, &alerts);
+                    done.changes = changes(&before, &alerts);
                     done.alerts = alerts.into();
                     done.reservation = Some(reservation);
                 }
@@ -355,7 +363,7 @@ impl Evaluator {
             Ok(Err(error)) => {
                 // As in Prometheus, a rule that exceeds the `limit` of its group forgets its alerts.
                 if matches!(error, RuleError::Limit { .. }) {
-                    done.news = news(&std::mem::take(&mut done.alerts), &[]);
+                    done.changes = changes(&std::mem::take(&mut done.alerts), &[]);
                 }
                 done.error = error.to_string();
             }
@@ -364,7 +372,7 @@ impl Evaluator {
         done.took = answer.took + started.elapsed();
     }
 
-    /// Answers `query` in a template. Blocks.
+    /// Runs the `query` of a template. It blocks.
     fn template_query(
         &self,
         tenant: &Arc<str>,
@@ -394,8 +402,8 @@ impl Evaluator {
     }
 }
 
-/// Has `ALERTS` written, and waits for that only while it is quick.
-async fn write_alerts(scope: &Scope, mut steps: Vec<&mut Step<'_>>) {
+/// Queues `ALERTS` for writing, and waits for the write only while storage is fast.
+async fn write_alerts(scope: &Scope, mut steps: Vec<&mut RuleStep<'_>>) {
     let (large, mut small): (Vec<_>, Vec<_>) = steps
         .iter_mut()
         .partition(|step| step.samples.len() >= DEFERRED_FROM);
@@ -422,52 +430,53 @@ async fn write_alerts(scope: &Scope, mut steps: Vec<&mut Step<'_>>) {
     }
 }
 
-/// The samples of a tick, behind the ends of the series that were `written` at the tick before and are absent now.
-fn with_ends(samples: Vec<RuleResult>, written: &mut Written, time_ms: i64) -> Vec<Sample> {
+/// The samples of a tick, preceded by stale markers for the series that were `written` at the previous tick and are
+/// absent now.
+fn with_stale_markers(samples: Vec<RuleResult>, written: &mut Written, time_ms: i64) -> Vec<Sample> {
     let (mut all, series) = (Vec::new(), || samples.iter().map(|sample| &sample.labels));
     if !series().eq(written.iter()) {
         let still: HashSet<&Labels> = series().collect();
         let ended = written.iter().filter(|labels| !still.contains(labels));
-        all.extend(ended.map(|labels| (time_ms, end_of(labels))));
+        all.extend(ended.map(|labels| (time_ms, stale_marker(labels))));
         *written = series().cloned().collect();
     }
     all.extend(samples.into_iter().map(|sample| (time_ms, sample)));
     all
 }
 
-/// What the alerts of a rule count for in `alerting.max_alerts_bytes`. Each is stored with the link to its expression.
+/// The size of a rule's alerts for `alerting.max_alerts_bytes`. Each is stored with the link to its expression.
 pub(crate) fn bytes_of(alerts: &[ActiveAlert], link_bytes: usize) -> usize {
     alerts.iter().map(|alert| alert.bytes() + link_bytes).sum()
 }
 
-/// What somebody may be notified of after an evaluation.
-pub(crate) fn news(before: &[ActiveAlert], after: &[ActiveAlert]) -> Vec<News> {
+/// The changes of firing alerts between two evaluations.
+pub(crate) fn changes(before: &[ActiveAlert], after: &[ActiveAlert]) -> Vec<AlertChange> {
     let is_firing = |alert: &&ActiveAlert| alert.state == AlertState::Firing;
     let mut known: HashMap<&Labels, &ActiveAlert> = before
         .iter()
         .filter(is_firing)
         .map(|alert| (&alert.labels, alert))
         .collect();
-    let mut news = Vec::new();
+    let mut changes = Vec::new();
     for alert in after.iter().filter(is_firing) {
         match known.remove(&alert.labels) {
-            None => news.push((Transition::Began, alert.clone())),
+            None => changes.push((Transition::Fired, alert.clone())),
             Some(known) if known.annotations != alert.annotations => {
-                news.push((Transition::Changed, alert.clone()))
+                changes.push((Transition::Changed, alert.clone()))
             }
             Some(_) => {}
         }
     }
-    news.extend(
+    changes.extend(
         known
             .into_values()
-            .map(|alert| (Transition::Ended, alert.clone())),
+            .map(|alert| (Transition::Resolved, alert.clone())),
     );
-    news
+    changes
 }
 
 /// The sample that ends a series.
-pub(crate) fn end_of(labels: &Labels) -> RuleResult {
+pub(crate) fn stale_marker(labels: &Labels) -> RuleResult {
     RuleResult {
         labels: labels.clone(),
         value: STALE,

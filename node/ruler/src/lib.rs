@@ -2,17 +2,17 @@
 //! decides and sends notifications; any node answers questions.
 
 mod api;
-mod ask;
 mod backend;
+mod budget;
 mod evaluate;
 mod group;
 mod leader;
+mod message;
 mod metrics;
 mod no_majority;
 mod plan;
 mod questions;
 mod record;
-mod room;
 mod rows;
 mod ruler;
 mod run;

@@ -10,7 +10,7 @@ use prometheus_client::registry::Registry;
 
 use crate::evaluate::Job;
 
-/// One way to tell people, and whether it worked.
+/// The kind of an integration, and whether the attempt succeeded.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Attempt {
     integration: String,
@@ -72,7 +72,7 @@ impl RulerMetrics {
         }
     }
 
-    /// What only a leader knows is shown by the next one.
+    /// Clears the metrics that only the leader has. The next leader exports them.
     pub(crate) fn lead_ended(&self) {
         self.leading.set(0);
         self.failing_rules.clear();

@@ -13,7 +13,7 @@ use quorate_series::Matcher;
 
 /// A rule that is ready to be evaluated.
 pub(crate) struct Planned {
-    /// It was checked when it came, but this node may know less of PromQL.
+    /// The expression was checked when it was stored, but this node may support less of PromQL.
     pub(crate) query: Result<Arc<ParsedQuery>, quorate_query::ParseError>,
     pub(crate) compiled: Compiled,
     /// From 0, without gaps.

@@ -1,4 +1,4 @@
-//! What users ask about rules and alerts. Any replica answers from its rows.
+//! Reads of rules and alerts. Any replica answers them from its rows.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,12 +18,12 @@ use crate::{Ruler, send};
 
 /// How long a receiver may take to answer a test.
 pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
-/// An answer from more bytes of rows waits for its turn, since it takes several times as many in memory.
+/// A read of more bytes than this needs a permit, since its response takes several times as many in memory.
 const LARGE_BYTES: usize = 4 << 20;
 
 /// Answers a question from what this replica has.
 pub(crate) async fn look(
-    watch: &Ruler,
+    ruler: &Ruler,
     table: &Table,
     tenant_name: &str,
     request: &RulerRequest,
@@ -46,40 +46,40 @@ pub(crate) async fn look(
     let mut _turn = None;
     if rows.iter().map(|(_, value)| value.len()).sum::<usize>() > LARGE_BYTES {
         drop(rows);
-        _turn = Some(watch.large_answers.acquire().await);
+        _turn = Some(ruler.large_answers.acquire().await);
         rows = rows::of_kinds(table, tenant_name, kinds);
     }
     // Silences are compiled only if they are matched.
     let now_ms = if *request == RulerRequest::Alerts {
-        watch.clock.now_ms()
+        ruler.clock.now_ms()
     } else {
         i64::MAX
     };
     let is_long = !rows.is_empty();
     let tenant = off_worker(is_long, || rows::load(rows, now_ms));
     let tenant = tenant.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?;
-    let url = watch.url_of(tenant_name);
+    let url = ruler.url_of(tenant_name);
     if let RulerRequest::Test { receiver } = request {
         return Ok(RulerResponse::Tested(
-            test(watch, &tenant.config, &url, receiver).await?,
+            test(ruler, &tenant.config, &url, receiver).await?,
         ));
     }
-    off_worker(is_long, || answer(watch, tenant, &url, request))
+    off_worker(is_long, || answer(ruler, tenant, &url, request))
 }
 
 fn answer(
-    watch: &Ruler,
+    ruler: &Ruler,
     mut tenant: Tenant,
     url: &str,
     request: &RulerRequest,
 ) -> Result<RulerResponse, ApiError> {
-    tenant.notifications.limits = watch.notification_limits();
+    tenant.notifications.limits = ruler.notification_limits();
     let notifications = &tenant.notifications;
     Ok(match request {
-        RulerRequest::Rules | RulerRequest::RuleGroups => RulerResponse::Rules(watched(watch, &tenant)),
+        RulerRequest::Rules | RulerRequest::RuleGroups => RulerResponse::Rules(loaded_groups(ruler, &tenant)),
         RulerRequest::Alerts => {
             let alerts = notifications
-                .statuses(watch.context(&tenant.config, url))
+                .statuses(ruler.context(&tenant.config, url))
                 .map(|status| ToldAlert {
                     alert: Arc::unwrap_or_clone(status.alert),
                     receivers: status.receivers,
@@ -109,7 +109,7 @@ fn answer(
     })
 }
 
-fn watched(watch: &Ruler, tenant: &Tenant) -> Vec<LoadedGroup> {
+fn loaded_groups(ruler: &Ruler, tenant: &Tenant) -> Vec<LoadedGroup> {
     let groups = tenant.rules.iter();
     groups
         .map(|(name, group)| {
@@ -130,7 +130,7 @@ fn watched(watch: &Ruler, tenant: &Tenant) -> Vec<LoadedGroup> {
             });
             LoadedGroup {
                 namespace: name.namespace.clone(),
-                interval_ms: watch.interval_ms(group),
+                interval_ms: ruler.interval_ms(group),
                 // Before its first evaluation, a group knows only when it was made.
                 last_tick_ms: if progress.rules.is_empty() {
                     0
@@ -146,7 +146,7 @@ fn watched(watch: &Ruler, tenant: &Tenant) -> Vec<LoadedGroup> {
 
 /// Sends a harmless notification to each integration of a receiver.
 async fn test(
-    watch: &Ruler,
+    ruler: &Ruler,
     config: &NotifyConfig,
     url: &Arc<str>,
     receiver: &str,
@@ -159,7 +159,7 @@ async fn test(
         );
         return Err(ApiError::new(ErrorCode::NotFound, what));
     };
-    let context = watch.context(config, url);
+    let context = ruler.context(config, url);
     let labels = Labels::from_pairs([("alertname", "QuorateTest"), ("severity", "none")]);
     let alert = Alert {
         labels: labels.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?,
@@ -177,7 +177,7 @@ async fn test(
     };
     let tests = integrations.iter().map(async |integration| {
         let notification = Notifications::single(send::new_id(), receiver, alert.clone(), context);
-        let outcome = send::once(watch, config, integration, &notification, TEST_TIMEOUT).await;
+        let outcome = send::once(ruler, config, integration, &notification, TEST_TIMEOUT).await;
         let error = match outcome.verdict {
             Verdict::Delivered => outcome.warning.map(|warning| format!("delivered, but {warning}")),
             Verdict::Later(why)

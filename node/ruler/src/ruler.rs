@@ -14,9 +14,9 @@ use quorate_cluster::{CurrentView, Peers};
 use quorate_proto::DEFAULT_TENANT;
 use tokio::sync::{Semaphore, mpsc};
 
-use crate::ask::Call;
 use crate::backend::{LocalReplica, Notifier};
 use crate::group::RULES_TABLE;
+use crate::message::Call;
 use crate::metrics::RulerMetrics;
 
 /// The most changes that wait for the leader's loop.
@@ -27,7 +27,7 @@ const MAX_LARGE_ANSWERS: usize = 2;
 /// Settings and bounds.
 #[derive(Debug, Clone)]
 pub struct RulerOptions {
-    /// Where people reach the cluster: links in notifications begin with it.
+    /// The external URL of the tenant's web UI.
     pub external_url: Arc<str>,
     /// The interval of rule groups that set none, in milliseconds.
     pub evaluation_interval_ms: i64,
@@ -87,7 +87,7 @@ impl Ruler {
     ) -> Ruler {
         let (calls, inbox) = mpsc::channel(MAX_CALLS);
         Ruler {
-            notifier: Arc::new(quorate_notifier::Notifier::new(options.folder.clone())),
+            notifier: Arc::new(quorate_notifier::NetworkNotifier::new(options.folder.clone())),
             client: GroupClient::new(RULES_TABLE.group, &replicas, peers, view.clone()),
             replicas,
             view,
@@ -123,7 +123,7 @@ impl Ruler {
         }
     }
 
-    /// Where people reach a tenant's page. Templates append paths to it, so the tenant is a part of the path.
+    /// The external URL of the tenant's web UI.
     pub(crate) fn url_of(&self, tenant: &str) -> Arc<str> {
         if tenant == DEFAULT_TENANT {
             return self.options.external_url.clone();

@@ -10,10 +10,10 @@ use quorate_api::{ExternalAlerting, RuleQueries, WriteApi};
 use quorate_cluster::table::Table;
 use tokio::sync::mpsc;
 
-use crate::ask::Call;
 use crate::backend::{LocalReplica, Log, RaftLog, Recorder};
 use crate::evaluate::Evaluator;
 use crate::group::RULES_TABLE;
+use crate::message::Call;
 use crate::ruler::Ruler;
 use crate::{leader, no_majority, record};
 

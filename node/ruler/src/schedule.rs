@@ -8,10 +8,10 @@ use std::time::Duration;
 use quorate_alerting::rules::{ActiveAlert, RuleGroup, next_tick, offset_ms};
 
 use crate::Ruler;
-use crate::evaluate::{Job, RuleDone, Version, Written};
+use crate::evaluate::{Job, RuleOutcome, Version, Written};
 use crate::tenant::{GroupName, Tenant};
 
-/// Missed ticks are made up for, as far back as this.
+/// Missed ticks are evaluated late, as far back as this.
 const MAX_BEHIND_MS: i64 = 30 * 60_000;
 /// Shortest time between two tries of a tick that the cluster couldn't answer.
 const RETRY_MS: i64 = 250;
@@ -24,7 +24,7 @@ struct Scheduled {
     version: Arc<Version>,
     phase_ms: i64,
     next_tick_ms: i64,
-    /// Of each rule.
+    /// The series that each rule wrote last.
     written: Vec<Option<Written>>,
     is_busy: bool,
     /// When it is tried again, if the cluster couldn't answer.
@@ -32,7 +32,7 @@ struct Scheduled {
     /// When the cluster first couldn't answer this tick.
     postponed_since_ms: Option<i64>,
     is_suspended: bool,
-    /// Whether this leader has counted a tick of it.
+    /// Whether this leader has completed an evaluation of it.
     has_counted: bool,
 }
 
@@ -61,11 +61,11 @@ impl Scheduled {
             .get(name)
             .filter(|progress| !progress.rules.is_empty());
         let rules = before.into_iter().zip(self.written.clone());
-        let rules = rules.map(|(alerts, written)| RuleDone {
+        let rules = rules.map(|(alerts, written)| RuleOutcome {
             error: String::new(),
             took: Duration::ZERO,
             alerts,
-            news: Vec::new(),
+            changes: Vec::new(),
             deferred: Vec::new(),
             reservation: None,
             written,
@@ -94,13 +94,13 @@ impl Schedule {
     /// Adds a group. `written` has what each of its rules wrote last, where that is known.
     pub(crate) fn add(
         &mut self,
-        watch: &Ruler,
+        ruler: &Ruler,
         (tenant_name, tenant): (&str, &Tenant),
         (name, group): (&GroupName, &RuleGroup),
         identities: Vec<Arc<str>>,
         written: Vec<Option<Written>>,
     ) {
-        let interval_ms = watch.interval_ms(group).max(1);
+        let interval_ms = ruler.interval_ms(group).max(1);
         let phase_ms = offset_ms(
             &format!("{tenant_name}/{}/{}", name.namespace, name.group),
             interval_ms,
@@ -112,14 +112,14 @@ impl Schedule {
             identities,
             problems: group.rules.iter().map(|_| Arc::default()).collect(),
             interval_ms,
-            offset_ms: watch.query_offset_ms(group),
+            offset_ms: ruler.query_offset_ms(group),
             plan: OnceLock::new(),
             is_obsolete: AtomicBool::new(false),
         };
         let scheduled = Scheduled {
             version: Arc::new(version),
             phase_ms,
-            next_tick_ms: next_tick(last_ms.unwrap_or(watch.clock.now_ms()), interval_ms, phase_ms),
+            next_tick_ms: next_tick(last_ms.unwrap_or(ruler.clock.now_ms()), interval_ms, phase_ms),
             written,
             is_busy: false,
             retry_at_ms: None,
@@ -144,8 +144,8 @@ impl Schedule {
     }
 
     /// The groups that are due, in bundles. Each is busy until it is [`Schedule::done`] or postponed.
-    pub(crate) fn take_due(&mut self, watch: &Ruler, tenant: &Tenant) -> Vec<Vec<Job>> {
-        let now_ms = watch.clock.now_ms();
+    pub(crate) fn take_due(&mut self, ruler: &Ruler, tenant: &Tenant) -> Vec<Vec<Job>> {
+        let now_ms = ruler.clock.now_ms();
         let (mut bundles, mut open, mut open_us) = (Vec::new(), Vec::new(), 0);
         for (name, group) in &mut self.0 {
             if group.due_ms().is_none_or(|due_ms| due_ms > now_ms) {
@@ -153,7 +153,7 @@ impl Schedule {
             }
             // The newest tick is never left out, however long the interval is.
             let oldest_ms = now_ms - MAX_BEHIND_MS.max(group.version.interval_ms);
-            watch.metrics.missed_ticks.inc_by(group.skip_to(oldest_ms));
+            ruler.metrics.missed_ticks.inc_by(group.skip_to(oldest_ms));
             group.is_busy = true;
             let job = group.job(tenant);
             let last = tenant
@@ -179,7 +179,7 @@ impl Schedule {
     }
 
     /// Notes an evaluation. `false`: it doesn't count, since the group was changed meanwhile.
-    pub(crate) fn done(&mut self, watch: &Ruler, job: &Job) -> bool {
+    pub(crate) fn done(&mut self, ruler: &Ruler, job: &Job) -> bool {
         let Some(group) = self.release(job) else {
             return false;
         };
@@ -190,16 +190,16 @@ impl Schedule {
         let took: Duration = job.rules.iter().map(|rule| rule.took).sum();
         // It would never catch up, and its alerts would come later and later.
         if took >= Duration::from_millis(interval_ms.unsigned_abs()) {
-            let missed = group.skip_to(watch.clock.now_ms() - interval_ms);
-            watch.metrics.missed_ticks.inc_by(missed);
+            let missed = group.skip_to(ruler.clock.now_ms() - interval_ms);
+            ruler.metrics.missed_ticks.inc_by(missed);
         }
         true
     }
 
     /// The cluster couldn't answer: the same tick is tried again. Says for how many milliseconds that has been so, unless
     /// the group was changed meanwhile.
-    pub(crate) fn postpone(&mut self, watch: &Ruler, job: &Job) -> Option<i64> {
-        let (group, now_ms) = (self.release(job)?, watch.clock.now_ms());
+    pub(crate) fn postpone(&mut self, ruler: &Ruler, job: &Job) -> Option<i64> {
+        let (group, now_ms) = (self.release(job)?, ruler.clock.now_ms());
         group.retry_at_ms = Some(now_ms + RETRY_MS);
         Some(now_ms - *group.postponed_since_ms.get_or_insert(now_ms))
     }

@@ -14,7 +14,7 @@ pub(crate) fn new_id() -> String {
 
 /// Makes one attempt, and counts it.
 pub(crate) async fn once(
-    watch: &Ruler,
+    ruler: &Ruler,
     config: &NotifyConfig,
     integration: &Integration,
     notification: &Notification,
@@ -25,10 +25,10 @@ pub(crate) async fn once(
         integration,
         notification,
         timeout,
-        now_ms: watch.clock.now_ms(),
+        now_ms: ruler.clock.now_ms(),
     };
-    let outcome = watch.notifier.attempt(attempt).await;
-    watch
+    let outcome = ruler.notifier.attempt(attempt).await;
+    ruler
         .metrics
         .attempt(integration.kind(), outcome.verdict == Verdict::Delivered);
     outcome

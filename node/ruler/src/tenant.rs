@@ -21,12 +21,12 @@ pub(crate) struct GroupName {
     pub(crate) group: String,
 }
 
-/// How far a rule group is.
+/// The progress of a rule group's evaluations.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Progress {
-    /// The last tick that counts, Unix milliseconds.
+    /// The last completed tick, in Unix milliseconds.
     pub(crate) last_tick_ms: i64,
-    /// Of each rule: why it failed, or nothing, and how long it took, microseconds.
+    /// For each rule, its error (empty if there was none) and its duration in microseconds.
     pub(crate) rules: Vec<(String, u64)>,
 }
 
@@ -37,11 +37,11 @@ pub(crate) struct Tenant {
     pub(crate) progress: Rows<GroupName, Progress>,
     /// The alerts of each rule, by its place in the group.
     pub(crate) active: Rows<(GroupName, u32), Arc<[ActiveAlert]>>,
-    /// How many evaluations of a group were begun in a row, and never heard of again.
+    /// For each group, how many evaluations in a row were started and never finished.
     pub(crate) unfinished: Rows<GroupName, u32>,
     pub(crate) source: Rows<(), NotifySource>,
     pub(crate) notifications: Notifications,
-    /// It follows from the source.
+    /// The parsed form of `source`.
     pub(crate) config: Arc<NotifyConfig>,
 }
 
@@ -66,7 +66,7 @@ pub(crate) fn read_config(source: Option<&NotifySource>) -> Arc<NotifyConfig> {
     };
     match NotifyConfig::read_stored(&source.text, &source.templates) {
         Ok(config) => Arc::new(config),
-        // It was checked when it came. Another version may know more than this one.
+        // The configuration was checked when it was stored, but perhaps by a newer version.
         Err(diagnostics) => {
             let error = diagnostics.first().map(ToString::to_string).unwrap_or_default();
             tracing::error!(

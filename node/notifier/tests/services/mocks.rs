@@ -10,7 +10,7 @@ use std::time::Duration;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, Method};
 use quorate_alerting::notify::{Alert, Notification, NotifyConfig, Reason, TemplateFile};
-use quorate_notifier::{Attempt, Notifier, Outcome};
+use quorate_notifier::{Attempt, NetworkNotifier, Outcome};
 use quorate_outgoing::{Client, HttpConfig, Request, Response};
 use quorate_series::Labels;
 use serde_json::Value as Json;
@@ -58,7 +58,7 @@ pub(crate) struct Mocks {
     pub(crate) folder: TempDir,
     addresses: BTreeMap<String, String>,
     client: Client,
-    notifier: Notifier,
+    notifier: NetworkNotifier,
 }
 
 impl Mocks {
@@ -88,7 +88,7 @@ impl Mocks {
             _process: Process(child),
             addresses: serde_json::from_str(&line).unwrap(),
             client: Client::new(&HttpConfig::default(), folder.path()).unwrap(),
-            notifier: Notifier::new(folder.path().to_owned()),
+            notifier: NetworkNotifier::new(folder.path().to_owned()),
             folder,
         })
     }

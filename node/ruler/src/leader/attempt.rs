@@ -1,4 +1,4 @@
-//! One attempt to deliver a notification, while this node is sure to lead.
+//! One attempt to deliver a notification, made only while this node is confirmed to be the leader.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -11,13 +11,14 @@ use quorate_notifier::Outcome;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use super::Lead;
-use super::outbox::Ticket;
+use super::Leadership;
+use super::outbox::{AttemptResult, QueuedNotification};
 use crate::Ruler;
-use crate::ask::Ask;
+use crate::message::Message;
 use crate::send::once;
 
-/// An attempt goes on for so long after the lead was last confirmed. A new leader waits at most as long for the old one.
+/// An attempt may go on for this long after the leadership was last confirmed. A new leader waits at most as long for
+/// the old one.
 pub(super) const LEASE: Duration = Duration::from_secs(10);
 /// How long it may take to find out whether this node still leads.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
@@ -25,64 +26,55 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 const ATTEMPT: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
 
 /// The right to send a notification from this node.
-pub(super) struct Turn {
-    watch: Arc<Ruler>,
+pub(super) struct SendGuard {
+    ruler: Arc<Ruler>,
     /// Tenant and id.
     key: (Arc<str>, String),
 }
 
-impl Turn {
-    /// `None`: the notification is on its way already, even if this node has begun anew since.
-    pub(super) fn take(watch: &Arc<Ruler>, tenant: &Arc<str>, id: &str) -> Option<Turn> {
+impl SendGuard {
+    /// `None` if this node is sending the notification already, perhaps from before its worker restarted.
+    pub(super) fn take(ruler: &Arc<Ruler>, tenant: &Arc<str>, id: &str) -> Option<SendGuard> {
         let key = (tenant.clone(), id.to_owned());
-        let is_free = watch.sending.lock().insert(key.clone());
-        watch.metrics.sending.inc_by(is_free.into());
-        is_free.then(|| Turn {
-            watch: watch.clone(),
+        let is_free = ruler.sending.lock().insert(key.clone());
+        ruler.metrics.sending.inc_by(is_free.into());
+        is_free.then(|| SendGuard {
+            ruler: ruler.clone(),
             key,
         })
     }
 }
 
-impl Drop for Turn {
+impl Drop for SendGuard {
     fn drop(&mut self) {
-        self.watch.sending.lock().remove(&self.key);
-        self.watch.metrics.sending.dec();
+        self.ruler.sending.lock().remove(&self.key);
+        self.ruler.metrics.sending.dec();
     }
 }
 
 /// An attempt that is about to begin.
 pub(super) struct Sending {
-    pub(super) turn: Turn,
-    pub(super) ticket: Ticket,
+    pub(super) turn: SendGuard,
+    pub(super) ticket: QueuedNotification,
     pub(super) threads: [Arc<Semaphore>; 2],
     pub(super) config: Arc<NotifyConfig>,
     pub(super) notification: Notification,
 }
 
-/// What came of an attempt, for the tenant's worker.
-pub(super) struct Attempted {
-    pub(super) ticket: Ticket,
-    /// `None`: nothing was sent, since the lead wasn't confirmed.
-    pub(super) outcome: Option<Outcome>,
-    /// Is told when the outcome is committed.
-    pub(super) noted: oneshot::Sender<()>,
-}
-
-/// Begins attempts. The lead is confirmed after their turns were taken, so that a new leader which has found this node
-/// quiet is never wrong.
+/// Begins attempts. The leadership is confirmed after their guards were taken, so a new leader that has found this node
+/// idle is never wrong.
 pub(super) fn begin_all(
-    lead: &Arc<Lead>,
+    leadership: &Arc<Leadership>,
     attempts: Vec<Sending>,
-    results: &mpsc::UnboundedSender<Attempted>,
+    results: &mpsc::UnboundedSender<AttemptResult>,
 ) {
-    let confirming = lead.clone();
+    let confirming = leadership.clone();
     let confirmed = async move { confirm(&confirming).await }.shared();
     for sending in attempts {
-        let (lead, confirmed, results) = (lead.clone(), confirmed.clone(), results.clone());
+        let (leadership, confirmed, results) = (leadership.clone(), confirmed.clone(), results.clone());
         tokio::spawn(async move {
             let outcome = match confirmed.await {
-                Some(at) => sending.attempt(&lead, at).await,
+                Some(at) => sending.attempt(&leadership, at).await,
                 None => None,
             };
             sending.report(outcome, &results).await;
@@ -91,17 +83,17 @@ pub(super) fn begin_all(
 }
 
 /// A moment at which this node is sure to have led.
-async fn confirm(lead: &Lead) -> Option<Instant> {
+async fn confirm(leadership: &Leadership) -> Option<Instant> {
     let asked = Instant::now();
-    let is_current = lead.log.catch_up(CONFIRM_TIMEOUT).await.is_ok();
-    (is_current && lead.log.lead_term() == Some(lead.term)).then_some(asked)
+    let is_current = leadership.log.catch_up(CONFIRM_TIMEOUT).await.is_ok();
+    (is_current && leadership.log.lead_term() == Some(leadership.term)).then_some(asked)
 }
 
 /// Renews the lease for as long as that works.
-async fn lease_ends(lead: &Lead, mut confirmed: Instant) {
+async fn lease_ends(leadership: &Leadership, mut confirmed: Instant) {
     loop {
         sleep_until(confirmed + LEASE / 2).await;
-        match timeout_at(confirmed + LEASE, confirm(lead)).await {
+        match timeout_at(confirmed + LEASE, confirm(leadership)).await {
             Ok(Some(at)) => confirmed = at,
             _ if Instant::now() >= confirmed + LEASE => return,
             _ => sleep(CONFIRM_TIMEOUT.min(confirmed + LEASE - Instant::now())).await,
@@ -123,14 +115,14 @@ async fn with_permits<T>([first, second]: &[Arc<Semaphore>; 2], work: impl Futur
 }
 
 impl Sending {
-    async fn attempt(&self, lead: &Lead, confirmed: Instant) -> Option<Outcome> {
+    async fn attempt(&self, leadership: &Leadership, confirmed: Instant) -> Option<Outcome> {
         let (receiver, place) = &self.ticket.place;
         let integration = self.config.receivers.get(&**receiver)?.get(*place as usize)?;
         let interval_ms = self.config.routes.get(self.notification.route)?.group_interval_ms;
         let usual = Duration::from_millis(interval_ms.unsigned_abs()).clamp(ATTEMPT.0, ATTEMPT.1);
         let timeout = integration.timeout().unwrap_or(usual);
         let attempt = once(
-            &lead.watch,
+            &leadership.ruler,
             &self.config,
             integration,
             &self.notification,
@@ -138,8 +130,8 @@ impl Sending {
         );
         tokio::select! {
             biased;
-            () = lease_ends(lead, confirmed) => Some(Outcome {
-                verdict: Verdict::Unknown("the node lost the lead before the receiver answered".to_owned()),
+            () = lease_ends(leadership, confirmed) => Some(Outcome {
+                verdict: Verdict::Unknown("the node lost the leadership before the receiver answered".to_owned()),
                 receipt: None,
                 warning: None,
             }),
@@ -147,13 +139,13 @@ impl Sending {
         }
     }
 
-    /// Tells the worker or, if that has ended, whoever leads now. The turn is held until then.
-    async fn report(self, outcome: Option<Outcome>, results: &mpsc::UnboundedSender<Attempted>) {
+    /// Reports the outcome to the worker or, if that has ended, to the current leader. The guard is held until then.
+    async fn report(self, outcome: Option<Outcome>, results: &mpsc::UnboundedSender<AttemptResult>) {
         let Sending { turn, ticket, .. } = self;
         let is_delivered = outcome
             .as_ref()
             .is_some_and(|outcome| outcome.verdict == Verdict::Delivered);
-        let delivered = Ask::Outcome {
+        let delivered = Message::Outcome {
             tenant: turn.key.0.to_string(),
             intent: ticket.id.clone(),
             attempts: ticket.attempts + 1,
@@ -161,14 +153,14 @@ impl Sending {
         };
         let (noted, committed) = oneshot::channel();
         // If the worker has ended, `noted` is dropped.
-        let _ = results.send(Attempted {
+        let _ = results.send(AttemptResult {
             ticket,
             outcome,
             noted,
         });
-        // What has failed, the next leader finds open, and sends.
+        // A failure needs no report: the next leader finds the intent open, and sends it.
         if committed.await.is_err() && is_delivered {
-            turn.watch.report(delivered).await;
+            turn.ruler.report(delivered).await;
         }
     }
 }

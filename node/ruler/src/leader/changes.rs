@@ -1,4 +1,4 @@
-//! What users change: rules, alerts from elsewhere, and the configuration. A change counts once it is committed.
+//! Applies users' changes of rules, posted alerts and the configuration. A change takes effect once it is committed.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use quorate_api::{ApiError, NotifySource, RulerRequest, RulerResponse, off_worke
 use quorate_proto::ErrorCode;
 
 use super::worker::Worker;
-use crate::ask::Ask;
+use crate::message::Message;
 use crate::rows::Formats;
 use crate::tenant::{GroupName, Progress, read_config};
 
@@ -31,10 +31,10 @@ fn stored_bytes(value: &impl serde::Serialize) -> usize {
 }
 
 impl Worker {
-    pub(super) fn answer(&mut self, ask: Ask) -> Result<RulerResponse, ApiError> {
-        match ask {
-            Ask::Request { request, .. } => return self.change(request),
-            Ask::Outcome {
+    pub(super) fn answer(&mut self, message: Message) -> Result<RulerResponse, ApiError> {
+        match message {
+            Message::Request { request, .. } => return self.change(request),
+            Message::Outcome {
                 intent,
                 attempts,
                 failure: None,
@@ -43,9 +43,9 @@ impl Worker {
                 notifications.delivered(&intent, attempts, DeliveryDetails::default(), context);
             }),
             // An earlier release reports its failures too. The intent is still open here, and is sent.
-            Ask::Outcome { .. } => {}
-            Ask::Survived { groups, .. } => groups.iter().for_each(|name| self.survived(name)),
-            Ask::IsQuiet | Ask::Packed { .. } => return Err(not_a_change()),
+            Message::Outcome { .. } => {}
+            Message::Survived { groups, .. } => groups.iter().for_each(|name| self.survived(name)),
+            Message::IsQuiet | Message::Packed { .. } => return Err(not_a_change()),
         }
         Ok(RulerResponse::Done)
     }
@@ -71,11 +71,11 @@ impl Worker {
         }
     }
 
-    /// `Err` for what a user gives that can't be stored yet.
+    /// Fails for a value that is too large to be stored before the upgrade is finalised.
     pub(super) fn check_storable(&self, what: &str, value: &impl serde::Serialize) -> Result<(), ApiError> {
         /// The key of the row, which has the tenant and a name.
         const KEY_BYTES: usize = 512;
-        let most = self.lead.committer.max_row_bytes() - KEY_BYTES;
+        let most = self.leadership.committer.max_row_bytes() - KEY_BYTES;
         if stored_bytes(value) > most {
             return Err(too_large(format!(
                 "{what} may have at most {most} bytes until `quorate cluster finalize` has ended the upgrade"
@@ -109,7 +109,7 @@ impl Worker {
         &mut self,
         mut groups: BTreeMap<GroupName, Option<RuleGroup>>,
     ) -> Result<RulerResponse, ApiError> {
-        // The same again must not begin anew.
+        // An unchanged group keeps its schedule.
         groups.retain(|name, group| group.as_ref() != self.tenant.rules.get(name));
         self.check_rules(&groups)?;
         self.uncommitted.is_large = true;
@@ -148,7 +148,7 @@ impl Worker {
             let after = before + new().map(measure).sum::<usize>() - replaced.map(measure).sum::<usize>();
             (after > limit.max(before)).then_some(after)
         };
-        let max_rules = self.lead.watch.options.max_rules;
+        let max_rules = self.leadership.ruler.options.max_rules;
         // A group without rules has a tick all the same.
         if let Some(rules) = exceeds(|(_, group)| group.rules.len().max(1), max_rules) {
             return Err(refuse(format!(
@@ -180,7 +180,7 @@ impl Worker {
         self.uncommitted.is_large |= alerts.len() > FEW;
         self.with_notifications(|notifications, context| {
             for mut alert in alerts {
-                // While a rule has the same alert, the rule says when it ends.
+                // While a rule has the same alert, only the rule resolves it.
                 if notifications
                     .alerts
                     .get(&alert.labels)
@@ -208,7 +208,7 @@ impl Worker {
     /// Only what is new counts, so that a sender at the limit can repeat and resolve its alerts.
     fn check_alerts(&self, alerts: &[Alert]) -> Result<(), ApiError> {
         let (options, notifications, now_ms) = (
-            &self.lead.watch.options,
+            &self.leadership.ruler.options,
             &self.tenant.notifications,
             self.now_ms(),
         );
@@ -274,7 +274,7 @@ impl Worker {
             return Ok(RulerResponse::Done);
         }
         // A node of the previous release may still lead, and would notify nobody if it couldn't read this.
-        if self.lead.log.formats() == Formats::Level3
+        if self.leadership.log.formats() == Formats::Level3
             && let Some(source) = &source
             && let Some(feature) = newer_feature(&source.text, &source.templates)
         {

@@ -15,12 +15,12 @@ use tokio::sync::{mpsc, oneshot};
 use crate::backend::Log;
 use crate::rows::Formats;
 
-/// An entry at its limit holds so many parts.
+/// How many parts fill an entry.
 const PARTS_OF_ENTRY: usize = 8;
 /// What an entry has besides its rows.
 const FRAME_BYTES: usize = 64;
 
-/// Rows that go into one entry.
+/// Rows that are committed in the same entry.
 struct Part {
     rows: Vec<Row>,
     unpack: Option<u64>,
@@ -64,7 +64,7 @@ impl Committer {
         }
     }
 
-    /// Commits rows. From format level 6 on they count together, however many they are.
+    /// Commits rows. From format level 6 on the change is atomic, however large it is.
     pub(super) async fn commit(&self, rows: Vec<Row>) -> Result<(), ApiError> {
         let part_bytes = self.log.max_entry_bytes() / PARTS_OF_ENTRY;
         if rows.is_empty() {
@@ -86,7 +86,7 @@ impl Committer {
         Ok(())
     }
 
-    /// During an upgrade a large change counts entry by entry. A new leader repairs what it finds half done.
+    /// During an upgrade a large change is committed entry by entry. A new leader repairs one that is half done.
     async fn commit_in_turn(&self, rows: Vec<Row>) -> Result<(), ApiError> {
         let (most, mut entry, mut bytes) = (self.log.max_entry_bytes() - FRAME_BYTES, Vec::new(), 0);
         for mut row in rows {

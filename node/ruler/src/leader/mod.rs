@@ -1,15 +1,17 @@
 //! What the leader of the rules group does: it evaluates rules, decides on notifications, and sends them.
 //!
 //! All state is in the group's table. Each tenant has a [`Worker`], a task that holds the tenant's state in memory,
-//! changes it there, and commits the changes before anybody hears of them: before an answer, and before a notification
-//! is sent. Workers share only the log. If a commit fails, the leader begins anew from the table.
+//! changes it there, and commits the changes before they have any effect: before a response, and before a notification
+//! is sent. Workers share only the log. If a commit fails, the leader restarts from the table.
 
 mod attempt;
 mod backlog;
 mod changes;
 mod commit;
+mod evaluations;
 mod notify;
 mod outbox;
+mod routing;
 mod rules;
 mod silences;
 mod worker;
@@ -28,9 +30,9 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use worker::Worker;
 
-use crate::ask::Call;
 use crate::backend::Log;
 use crate::evaluate::Evaluator;
+use crate::message::Call;
 use crate::{Ruler, rows};
 
 /// How long an election may take to be confirmed.
@@ -39,30 +41,30 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_CALLS: usize = 256;
 
 /// What the workers of one term share.
-struct Lead {
-    watch: Arc<Ruler>,
+struct Leadership {
+    ruler: Arc<Ruler>,
     log: Arc<dyn Log>,
     term: u64,
     evaluator: Evaluator,
     committer: Committer,
-    /// Evaluations beyond the one that each tenant can always run.
+    /// Permits for evaluations beyond the one that each tenant can always run.
     turns: Arc<Semaphore>,
-    /// Groups that may have ended a process are evaluated one at a time, so that the others are cleared.
+    /// Groups that may have crashed a process are evaluated one at a time, so that the innocent ones are cleared.
     suspects: Arc<Semaphore>,
-    /// True once the leader before can't be sending any more.
+    /// Becomes true once the previous leader can't be sending any more.
     handed_over: watch::Sender<bool>,
 }
 
 /// The workers of all tenants. They end with the lead.
 struct Workers {
-    lead: Arc<Lead>,
+    leadership: Arc<Leadership>,
     tasks: JoinSet<Result<(), ApiError>>,
     inboxes: HashMap<String, mpsc::Sender<Call>>,
 }
 
 /// Leads until this replica doesn't any more, or something fails.
 pub(crate) async fn lead(
-    watch: &Arc<Ruler>,
+    ruler: &Arc<Ruler>,
     evaluator: Evaluator,
     table: &Table,
     (log, term): (&Arc<dyn Log>, u64),
@@ -74,27 +76,28 @@ pub(crate) async fn lead(
         (state.number, rows::by_tenant(state.rows))
     });
     let (committer, commits) = Committer::new(log.clone(), number);
-    let lead = Arc::new(Lead {
-        watch: watch.clone(),
+    let leadership = Arc::new(Leadership {
+        ruler: ruler.clone(),
         log: log.clone(),
         term,
         evaluator,
         committer,
-        turns: Arc::new(Semaphore::new(watch.options.max_concurrent)),
+        turns: Arc::new(Semaphore::new(ruler.options.max_concurrent)),
         suspects: Arc::new(Semaphore::new(1)),
         handed_over: watch::channel(mutant!("no_wait_for_old_leader")).0,
     });
     let mut workers = Workers {
-        lead: lead.clone(),
+        leadership: leadership.clone(),
         tasks: JoinSet::new(),
         inboxes: HashMap::new(),
     };
     workers.tasks.spawn(commits);
     let serving = async {
-        lead.committer
+        leadership
+            .committer
             .commit(staged.into_iter().map(|key| Row::new(key, None)).collect())
             .await?;
-        watch.metrics.leading.set(watch.options.evaluates_rules.into());
+        ruler.metrics.leading.set(ruler.options.evaluates_rules.into());
         tracing::info!(
             tenants = tenants.len(),
             "this node evaluates rules and sends notifications now"
@@ -108,8 +111,8 @@ pub(crate) async fn lead(
         workers.serve(calls).await
     };
     let handover = async {
-        let _ = tokio::time::timeout(LEASE, watch.others_are_quiet()).await;
-        lead.handed_over.send_replace(true);
+        let _ = tokio::time::timeout(LEASE, ruler.others_are_quiet()).await;
+        leadership.handed_over.send_replace(true);
         std::future::pending().await
     };
     let ended = tokio::select! {
@@ -119,8 +122,8 @@ pub(crate) async fn lead(
         never = handover => never,
     };
     workers.tasks.shutdown().await;
-    lead.evaluator.external.lead_ended();
-    watch.metrics.lead_ended();
+    leadership.evaluator.external.lead_ended();
+    ruler.metrics.lead_ended();
     ended
 }
 
@@ -128,7 +131,7 @@ impl Workers {
     fn start(&mut self, name: &str, rows: rows::Stored, is_seeded: bool) -> &mpsc::Sender<Call> {
         let (inbox, calls) = mpsc::channel(MAX_CALLS);
         self.tasks.spawn(Worker::run(
-            self.lead.clone(),
+            self.leadership.clone(),
             name.into(),
             rows,
             is_seeded,
@@ -152,11 +155,11 @@ impl Workers {
             };
             let inbox = match self
                 .inboxes
-                .get(call.ask.tenant())
+                .get(call.message.tenant())
                 .filter(|inbox| !inbox.is_closed())
             {
                 Some(inbox) => inbox,
-                None => self.start(call.ask.tenant(), Vec::new(), false),
+                None => self.start(call.message.tenant(), Vec::new(), false),
             };
             if let Err(mpsc::error::TrySendError::Full(call)) = inbox.try_send(call) {
                 let what =

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use quorate_alerting::notify::{DeliveryDetails, IntentState, Notifications, Verdict};
 
-use super::attempt::{self, Attempted, Sending, Turn};
-use super::outbox::Ticket;
+use super::attempt::{self, SendGuard, Sending};
+use super::outbox::{AttemptResult, QueuedNotification};
 use super::worker::Worker;
 
 /// `Retry-After` is obeyed up to this: a wrong header must not keep people from being notified for hours.
 const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 
-fn ticket(notifications: &Notifications, id: String, attempts: u32) -> Option<Ticket> {
+fn ticket(notifications: &Notifications, id: String, attempts: u32) -> Option<QueuedNotification> {
     let intent = notifications
         .intents
         .get(&id)
@@ -19,7 +19,7 @@ fn ticket(notifications: &Notifications, id: String, attempts: u32) -> Option<Ti
     let first = intent.alerts.as_ref().and_then(|alerts| alerts.first());
     let labels = first.map(|alert| &alert.labels);
     let labels = labels.or_else(|| Some(&notifications.groups.get(&intent.group)?.labels))?;
-    Some(Ticket {
+    Some(QueuedNotification {
         place: (intent.group.receiver.clone(), intent.integration),
         topic: labels.get("alertname").unwrap_or_default().to_owned(),
         id,
@@ -43,9 +43,9 @@ impl Worker {
         self.enqueue(self.tenant.notifications.open_intents());
     }
 
-    /// The attempts whose turn has come. They begin after the next commit.
+    /// Claims the attempts that are due. They begin after the next commit.
     pub(super) fn claim_attempts(&mut self) -> Vec<Sending> {
-        if !self.outbox.held.is_empty() && *self.lead.handed_over.borrow() {
+        if !self.outbox.held.is_empty() && *self.leadership.handed_over.borrow() {
             let held = std::mem::take(&mut self.outbox.held);
             self.with_notifications(|notifications, context| {
                 held.iter().for_each(|id| notifications.release(id, context))
@@ -54,11 +54,11 @@ impl Worker {
         }
         let opened = self.tenant.notifications.take_opened();
         self.enqueue(opened);
-        let (watch, tenant) = (&self.lead.watch, &mut self.tenant);
-        let context = watch.context(&tenant.config, &self.url);
+        let (ruler, tenant) = (&self.leadership.ruler, &mut self.tenant);
+        let context = ruler.context(&tenant.config, &self.url);
         let (mut attempts, mut taken) = (Vec::new(), Vec::new());
         self.outbox.take_due(context.now_ms, |ticket, threads| {
-            let Some(turn) = Turn::take(watch, &self.name, &ticket.id) else {
+            let Some(turn) = SendGuard::take(ruler, &self.name, &ticket.id) else {
                 taken.push(ticket);
                 return false;
             };
@@ -74,7 +74,7 @@ impl Worker {
             });
             true
         });
-        // This node is still sending them, from before it began anew.
+        // This node is still sending these, from before its worker restarted.
         for ticket in taken {
             self.outbox.push_later(ticket, context.now_ms);
         }
@@ -82,16 +82,16 @@ impl Worker {
     }
 
     pub(super) fn send(&self, attempts: Vec<Sending>) {
-        attempt::begin_all(&self.lead, attempts, &self.outbox.reporter);
+        attempt::begin_all(&self.leadership, attempts, &self.outbox.reporter);
     }
 
     pub(super) fn attempted(
         &mut self,
-        Attempted {
+        AttemptResult {
             ticket: old,
             outcome,
             noted,
-        }: Attempted,
+        }: AttemptResult,
     ) {
         self.uncommitted.noted.push(noted);
         let (now_ms, id) = (self.now_ms(), &old.id);

@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
-use tokio::sync::{Semaphore, mpsc};
-
-use super::attempt::Attempted;
+use quorate_notifier::Outcome;
+use tokio::sync::{Semaphore, mpsc, oneshot};
 
 /// Most attempts that are under way to one integration.
 const MAX_OF_QUEUE: usize = 64;
@@ -18,17 +17,26 @@ const DOWN_PAUSE_MS: i64 = 100;
 const BACKOFF_MS: (i64, i64) = (1_000, 60_000);
 
 /// A receiver, and the place of an integration in it.
-pub(super) type Place = (Arc<str>, u32);
+pub(super) type IntegrationId = (Arc<str>, u32);
 
 /// A notification that waits for an attempt.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Ticket {
+pub(super) struct QueuedNotification {
     pub(super) id: String,
-    pub(super) place: Place,
+    pub(super) place: IntegrationId,
     /// The name of its first alert.
     pub(super) topic: String,
     /// How many attempts have been made.
     pub(super) attempts: u32,
+}
+
+/// The result of an attempt, for the tenant's worker.
+pub(super) struct AttemptResult {
+    pub(super) ticket: QueuedNotification,
+    /// `None`: nothing was sent, since the lead wasn't confirmed.
+    pub(super) outcome: Option<Outcome>,
+    /// Signalled when the outcome is committed.
+    pub(super) noted: oneshot::Sender<()>,
 }
 
 /// How many attempts may compute at a time. Templates can be costly, and must not take the CPU of other tenants.
@@ -43,7 +51,7 @@ impl<const COUNT: usize> Default for Threads<COUNT> {
 #[derive(Default)]
 struct Queue {
     /// Topics take turns, so that an alert doesn't wait behind the storm of another.
-    by_topic: BTreeMap<String, VecDeque<Ticket>>,
+    by_topic: BTreeMap<String, VecDeque<QueuedNotification>>,
     last_topic: String,
     running: usize,
     failures: u32,
@@ -58,7 +66,7 @@ impl Queue {
         !self.by_topic.is_empty() && (self.running == 0 || is_free)
     }
 
-    fn pop(&mut self) -> Option<Ticket> {
+    fn pop(&mut self) -> Option<QueuedNotification> {
         use std::ops::Bound::{Excluded, Unbounded};
         let after = self
             .by_topic
@@ -74,13 +82,13 @@ impl Queue {
 }
 
 pub(super) struct Outbox {
-    /// The ids of notifications that the leader before may still be sending.
+    /// The ids of notifications that the previous leader may still be sending.
     pub(super) held: Vec<String>,
-    pub(super) results: mpsc::UnboundedReceiver<Attempted>,
-    pub(super) reporter: mpsc::UnboundedSender<Attempted>,
-    queues: HashMap<Place, Queue>,
+    pub(super) results: mpsc::UnboundedReceiver<AttemptResult>,
+    pub(super) reporter: mpsc::UnboundedSender<AttemptResult>,
+    queues: HashMap<IntegrationId, Queue>,
     /// By the time of their next attempt.
-    later: BTreeSet<(i64, Ticket)>,
+    later: BTreeSet<(i64, QueuedNotification)>,
     running: usize,
     threads: Threads<2>,
 }
@@ -99,7 +107,7 @@ impl Outbox {
         }
     }
 
-    pub(super) fn push(&mut self, ticket: Ticket) {
+    pub(super) fn push(&mut self, ticket: QueuedNotification) {
         let queue = self.queues.entry(ticket.place.clone()).or_default();
         queue
             .by_topic
@@ -109,7 +117,7 @@ impl Outbox {
     }
 
     /// Queues a notification again after a wait that doubles with its attempts.
-    pub(super) fn push_later(&mut self, ticket: Ticket, now_ms: i64) {
+    pub(super) fn push_later(&mut self, ticket: QueuedNotification, now_ms: i64) {
         let wait_ms = BACKOFF_MS.0 << ticket.attempts.saturating_sub(1).min(10);
         self.later.insert((now_ms + wait_ms.min(BACKOFF_MS.1), ticket));
     }
@@ -131,7 +139,7 @@ impl Outbox {
     pub(super) fn take_due(
         &mut self,
         now_ms: i64,
-        mut begin: impl FnMut(Ticket, [Arc<Semaphore>; 2]) -> bool,
+        mut begin: impl FnMut(QueuedNotification, [Arc<Semaphore>; 2]) -> bool,
     ) {
         while self.later.first().is_some_and(|(at_ms, _)| *at_ms <= now_ms)
             && let Some((_, ticket)) = self.later.pop_first()
@@ -155,7 +163,7 @@ impl Outbox {
     }
 
     /// Notes the end of an attempt. `is_up` is whether the receiver works; it wants no attempt before `pause_until_ms`.
-    pub(super) fn ended(&mut self, place: &Place, is_up: bool, pause_until_ms: i64, now_ms: i64) {
+    pub(super) fn ended(&mut self, place: &IntegrationId, is_up: bool, pause_until_ms: i64, now_ms: i64) {
         self.running -= 1;
         let Some(queue) = self.queues.get_mut(place) else {
             return;
@@ -188,7 +196,7 @@ mod tests {
 
     fn push(outbox: &mut Outbox, receiver: &str, topic: &str, count: usize) {
         for number in 0..count {
-            outbox.push(Ticket {
+            outbox.push(QueuedNotification {
                 id: number.to_string(),
                 place: (receiver.into(), 0),
                 topic: topic.to_owned(),
@@ -197,7 +205,7 @@ mod tests {
         }
     }
 
-    fn due(outbox: &mut Outbox, now_ms: i64) -> Vec<Ticket> {
+    fn due(outbox: &mut Outbox, now_ms: i64) -> Vec<QueuedNotification> {
         let mut tickets = Vec::new();
         outbox.take_due(now_ms, |ticket, _| {
             tickets.push(ticket);

@@ -1,26 +1,21 @@
-//! A tenant's rule groups at the leader: their evaluations begin, count, are postponed, or are suspended.
+//! A tenant's rule groups at the leader: their evaluations are started, applied, postponed or suspended.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_alerting::rules::{ActiveAlert, Rule, RuleGroup, RuleKind};
-use quorate_api::{ApiError, RuleAlerts};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::task::JoinSet;
+use quorate_api::RuleAlerts;
+use tokio::sync::OwnedSemaphorePermit;
 
-use super::Lead;
+use super::evaluations::Evaluated;
 use super::worker::Worker;
-use crate::ask::Ask;
-use crate::backend::Sample;
-use crate::evaluate::{Job, News, Scope, Transition, bytes_of, end_of, news};
-use crate::record::{AlertSeries, Problem};
-use crate::room::Room;
+use crate::evaluate::{AlertChange, Job, Scope, Transition, bytes_of, changes, stale_marker};
+use crate::message::Message;
 use crate::rows::Formats;
-use crate::schedule::Schedule;
 use crate::tenant::{GroupName, Progress};
 
-/// After so many evaluations in a row whose leader died, a group is suspended.
+/// A group is suspended after this many evaluations in a row during which the leader died.
 const MAX_UNFINISHED: u32 = 3;
 /// For how long a tick may be postponed, as during an election, before its rules show the error.
 const QUIET_FOR_MS: i64 = 2_000;
@@ -34,53 +29,6 @@ pub(super) struct Bundle {
     jobs: Vec<Job>,
     /// Held by a group that is close to its suspension.
     suspect: Option<OwnedSemaphorePermit>,
-}
-
-/// What came of a bundle's evaluation.
-pub(super) struct Evaluated {
-    jobs: Vec<Job>,
-    result: Result<(), ApiError>,
-}
-
-pub(super) struct Evaluations {
-    pub(super) schedule: Schedule,
-    pub(super) running: JoinSet<Evaluated>,
-    pub(super) room: Arc<Room>,
-    series: AlertSeries,
-    /// Samples of `ALERTS` that wait until the backlog is empty.
-    deferred: Vec<(Vec<Sample>, Problem)>,
-    /// No other tenant can take this turn.
-    own_turn: Arc<Semaphore>,
-    /// What the alerts of each rule take, and the sum.
-    bytes: HashMap<(GroupName, u32), usize>,
-    active_bytes: usize,
-    /// Whether the metrics of rules have to be counted again.
-    are_metrics_old: bool,
-}
-
-impl Evaluations {
-    pub(super) fn new(lead: &Lead, tenant: &Arc<str>) -> Evaluations {
-        Evaluations {
-            schedule: Schedule::default(),
-            running: JoinSet::new(),
-            room: Room::new(lead.watch.options.max_alerts_bytes),
-            series: lead.evaluator.alert_series(tenant),
-            deferred: Vec::new(),
-            own_turn: Arc::new(Semaphore::new(1)),
-            bytes: HashMap::new(),
-            active_bytes: 0,
-            are_metrics_old: true,
-        }
-    }
-
-    fn set_bytes(&mut self, rule: (GroupName, u32), bytes: usize) {
-        let before = if bytes == 0 {
-            self.bytes.remove(&rule)
-        } else {
-            self.bytes.insert(rule, bytes)
-        };
-        self.active_bytes = self.active_bytes + bytes - before.unwrap_or_default();
-    }
 }
 
 fn micros(duration: Duration) -> u64 {
@@ -130,8 +78,9 @@ impl Worker {
         }
         let tenant = &self.tenant;
         for (name, group) in tenant.rules.iter() {
-            let (watch, identities) = (&self.lead.watch, identities(name, group));
-            // The tenant's own Alertmanagers must hear of the end of what the leader before has sent them.
+            let (ruler, identities) = (&self.leadership.ruler, identities(name, group));
+            // The tenant's own Alertmanagers must be notified when alerts that the previous leader sent them are
+            // resolved.
             for ((_, at), alerts) in tenant.active.range((name.clone(), 0)..(name.clone(), u32::MAX)) {
                 let generator_url = self.link(&group.rules[*at as usize].expr);
                 self.evaluations
@@ -143,7 +92,7 @@ impl Worker {
                         .progress
                         .get(name)
                         .map_or(0, |progress| progress.last_tick_ms),
-                    interval_ms: watch.interval_ms(group),
+                    interval_ms: ruler.interval_ms(group),
                     generator_url,
                     alerts: alerts.clone(),
                     is_deleted: false,
@@ -152,11 +101,11 @@ impl Worker {
             let unknown = vec![None; group.rules.len()];
             self.evaluations
                 .schedule
-                .add(watch, (&self.name, tenant), (name, group), identities, unknown);
+                .add(ruler, (&self.name, tenant), (name, group), identities, unknown);
         }
     }
 
-    /// The groups whose tick has come. That their evaluation begins is a change, which is committed first.
+    /// Takes the groups that are due. The start of their evaluation is a change, which is committed first.
     pub(super) fn take_due(&mut self) -> Vec<Bundle> {
         // A tick may not overtake the alerts of the one before.
         if self.backlog.len() > 0 {
@@ -165,10 +114,14 @@ impl Worker {
         for (samples, problem) in self.evaluations.deferred.drain(..) {
             drop(self.evaluations.series.write(samples, problem));
         }
-        let (mut bundles, lead) = (Vec::new(), self.lead.clone());
-        for mut jobs in self.evaluations.schedule.take_due(&lead.watch, &self.tenant) {
+        let (mut bundles, leadership) = (Vec::new(), self.leadership.clone());
+        for mut jobs in self
+            .evaluations
+            .schedule
+            .take_due(&leadership.ruler, &self.tenant)
+        {
             for job in jobs
-                .extract_if(.., |job| !self.may_run_in_company(job))
+                .extract_if(.., |job| !self.may_be_bundled(job))
                 .collect::<Vec<_>>()
             {
                 bundles.extend(self.alone(job));
@@ -188,15 +141,16 @@ impl Worker {
         self.tenant.unfinished.get(name).copied().unwrap_or_default()
     }
 
-    fn may_run_in_company(&self, job: &Job) -> bool {
-        self.lead.watch.options.evaluates_rules && self.unfinished(&job.version.name) + 1 < MAX_UNFINISHED
+    fn may_be_bundled(&self, job: &Job) -> bool {
+        self.leadership.ruler.options.evaluates_rules
+            && self.unfinished(&job.version.name) + 1 < MAX_UNFINISHED
     }
 
-    /// A group that gets its last chance, or none.
+    /// Runs a group alone if it has one attempt left, and suspends it otherwise.
     fn alone(&mut self, job: Job) -> Option<Bundle> {
-        let (watch, name) = (self.lead.watch.clone(), &job.version.name);
-        let why = if !watch.options.evaluates_rules {
-            let node = watch.client.network().own();
+        let (ruler, name) = (self.leadership.ruler.clone(), &job.version.name);
+        let why = if !ruler.options.evaluates_rules {
+            let node = ruler.client.network().own();
             format!("not evaluated: node {node} leads, and was started with alerting.evaluate_rules: false")
         } else if self.unfinished(name) >= MAX_UNFINISHED {
             tracing::error!(
@@ -209,13 +163,13 @@ impl Worker {
                 "suspended: the evaluating node died {MAX_UNFINISHED} times in a row while it evaluated this group; \
                  change the group, or delete it and apply it again"
             )
-        } else if let Ok(turn) = self.lead.suspects.clone().try_acquire_owned() {
+        } else if let Ok(turn) = self.leadership.suspects.clone().try_acquire_owned() {
             return Some(Bundle {
                 jobs: vec![job],
                 suspect: Some(turn),
             });
         } else {
-            self.evaluations.schedule.postpone(&watch, &job);
+            self.evaluations.schedule.postpone(&ruler, &job);
             return None;
         };
         self.evaluations.schedule.suspend(&job);
@@ -240,18 +194,18 @@ impl Worker {
             let scope = Scope {
                 tenant: self.name.clone(),
                 url: self.url.clone(),
-                labeling: self.lead.evaluator.external.labeling(&self.name),
-                room: self.evaluations.room.clone(),
+                labeling: self.leadership.evaluator.external.labeling(&self.name),
+                budget: self.evaluations.budget.clone(),
                 series: self.evaluations.series.clone(),
             };
-            let (lead, own_turn) = (self.lead.clone(), self.evaluations.own_turn.clone());
+            let (leadership, own_turn) = (self.leadership.clone(), self.evaluations.own_turn.clone());
             self.evaluations.running.spawn(async move {
                 let _turn = tokio::select! {
                     biased;
                     turn = own_turn.acquire() => turn,
-                    turn = lead.turns.acquire() => turn,
+                    turn = leadership.turns.acquire() => turn,
                 };
-                let result = lead.evaluator.run(&scope, &mut jobs).await;
+                let result = leadership.evaluator.run(&scope, &mut jobs).await;
                 drop(suspect);
                 Evaluated { jobs, result }
             });
@@ -259,24 +213,24 @@ impl Worker {
     }
 
     pub(super) fn evaluated(&mut self, Evaluated { jobs, result }: Evaluated) {
-        let watch = self.lead.watch.clone();
+        let ruler = self.leadership.ruler.clone();
         for job in jobs {
             if let Err(error) = &result {
-                let Some(for_ms) = self.evaluations.schedule.postpone(&watch, &job) else {
+                let Some(for_ms) = self.evaluations.schedule.postpone(&ruler, &job) else {
                     continue;
                 };
-                watch.metrics.failed_ticks.inc();
+                ruler.metrics.failed_ticks.inc();
                 self.survived(&job.version.name);
                 if for_ms >= QUIET_FOR_MS {
                     self.fail_all_rules(&job, &format!("the evaluation is postponed: {}", error.message));
                 }
-            } else if self.evaluations.schedule.done(&watch, &job) {
+            } else if self.evaluations.schedule.done(&ruler, &job) {
                 self.count(job);
             }
         }
     }
 
-    /// An evaluation has ended without a result, and without ending a process.
+    /// Records that an evaluation has ended without a result, but without a crash.
     pub(super) fn survived(&mut self, name: &GroupName) {
         match self.unfinished(name) {
             0 | 1 => drop(self.tenant.unfinished.remove(name)),
@@ -286,9 +240,9 @@ impl Worker {
         self.evaluations.are_metrics_old = true;
     }
 
-    /// Takes what a tick made into the state.
+    /// Applies the results of a tick to the state.
     fn count(&mut self, job: Job) {
-        self.lead.watch.metrics.tick(&job, self.now_ms());
+        self.leadership.ruler.metrics.tick(&job, self.now_ms());
         let version = &job.version;
         let took = job
             .rules
@@ -312,8 +266,9 @@ impl Worker {
             }
             let generator_url = self.link(&rule.expr);
             self.set_active((version.name.clone(), at), done.alerts.clone());
-            self.count_broken_templates(rule, &done.news);
-            self.backlog.push(done.news, job.tick_ms, generator_url.clone());
+            self.count_broken_templates(rule, &done.changes);
+            self.backlog
+                .push(done.changes, job.tick_ms, generator_url.clone());
             self.uncommitted.rule_alerts.push(RuleAlerts {
                 tenant: self.name.clone(),
                 rule: version.identities[at as usize].clone(),
@@ -323,16 +278,16 @@ impl Worker {
                 alerts: done.alerts,
                 is_deleted: false,
             });
-            // Before the rule's reservation ends.
-            self.update_room();
+            // This has to happen before the rule's reservation is dropped.
+            self.update_budget();
         }
     }
 
     /// As in Prometheus, the error of a template becomes its text and leaves the rule healthy.
-    fn count_broken_templates(&self, rule: &Rule, news: &[News]) {
-        let alerts = news
+    fn count_broken_templates(&self, rule: &Rule, changes: &[AlertChange]) {
+        let alerts = changes
             .iter()
-            .filter(|(transition, _)| *transition != Transition::Ended);
+            .filter(|(transition, _)| *transition != Transition::Resolved);
         let mut errors = alerts.filter_map(|(_, alert)| alert.template_error());
         if let Some(error) = errors.next() {
             tracing::warn!(
@@ -341,8 +296,8 @@ impl Worker {
                 error = shortened(error),
                 "a template of a rule fails"
             );
-            self.lead
-                .watch
+            self.leadership
+                .ruler
                 .metrics
                 .broken_templates
                 .inc_by(1 + errors.count() as u64);
@@ -396,27 +351,27 @@ impl Worker {
                 self.set_active((name.clone(), at), alerts.unwrap_or_default());
                 all_written.push(written.flatten());
             }
-            // Errors go by the place of their rule, which may be another's now.
+            // Errors are stored by the position of their rule, where another rule may stand now.
             self.tenant.progress.change(name, |progress| {
                 progress.rules.iter_mut().for_each(|rule| rule.0.clear())
             });
-            let (watch, tenant) = (&self.lead.watch, (&*self.name, &self.tenant));
+            let (ruler, tenant) = (&self.leadership.ruler, (&*self.name, &self.tenant));
             self.evaluations
                 .schedule
-                .add(watch, tenant, (name, &group), identities, all_written);
+                .add(ruler, tenant, (name, &group), identities, all_written);
         } else {
             self.tenant.progress.remove(name);
         }
         // A tick may have begun in this very millisecond.
-        let end_ms = self.now_ms() + 1 - self.lead.watch.query_offset_ms(old);
+        let end_ms = self.now_ms() + 1 - self.leadership.ruler.query_offset_ms(old);
         for (identity, (rule, alerts, written)) in left {
             let ends = written
                 .iter()
                 .flat_map(|written| written.iter())
-                .map(|labels| (end_ms, end_of(labels)));
+                .map(|labels| (end_ms, stale_marker(labels)));
             // If this fails, the series end with the lookback of queries.
             drop(self.evaluations.series.write(ends.collect(), Default::default()));
-            self.deleted(identity, rule, &alerts, self.lead.watch.interval_ms(old));
+            self.deleted(identity, rule, &alerts, self.leadership.ruler.interval_ms(old));
         }
     }
 
@@ -424,7 +379,7 @@ impl Worker {
         if rule.kind == RuleKind::Alerting {
             let (now_ms, generator_url) = (self.now_ms(), self.link(&rule.expr));
             self.backlog
-                .push(news(alerts, &[]), now_ms, generator_url.clone());
+                .push(changes(alerts, &[]), now_ms, generator_url.clone());
             self.uncommitted.rule_alerts.push(RuleAlerts {
                 tenant: self.name.clone(),
                 rule: identity,
@@ -437,18 +392,18 @@ impl Worker {
         }
     }
 
-    fn update_room(&self) {
+    fn update_budget(&self) {
         // A firing alert of a rule is in both, and shares its texts.
         let used = self
             .evaluations
             .active_bytes
             .max(self.tenant.notifications.bytes());
-        self.evaluations.room.set_used(used);
+        self.evaluations.budget.set_used(used);
     }
 
     pub(super) fn update_metrics(&mut self) {
-        self.update_room();
-        let metrics = &self.lead.watch.metrics;
+        self.update_budget();
+        let metrics = &self.leadership.ruler.metrics;
         metrics
             .not_routed
             .inc_by(self.tenant.notifications.take_not_routed());
@@ -470,16 +425,16 @@ impl Worker {
     }
 }
 
-/// A leader that outlives its lead tells the next one that its evaluations have ended no process.
+/// A node that loses the leadership reports to the next leader that its running evaluations did not crash it.
 impl Drop for Worker {
     fn drop(&mut self) {
         let groups: Vec<GroupName> = self.evaluations.schedule.busy().cloned().collect();
         if !groups.is_empty()
-            && self.lead.log.formats() == Formats::Level6
+            && self.leadership.log.formats() == Formats::Level6
             && let Ok(runtime) = tokio::runtime::Handle::try_current()
         {
-            let (watch, tenant) = (self.lead.watch.clone(), self.name.to_string());
-            runtime.spawn(async move { watch.report(Ask::Survived { tenant, groups }).await });
+            let (ruler, tenant) = (self.leadership.ruler.clone(), self.name.to_string());
+            runtime.spawn(async move { ruler.report(Message::Survived { tenant, groups }).await });
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Users make, change and end silences.
+//! Creates, updates and expires silences.
 
 use quorate_alerting::notify::{MAX_SILENCE_BYTES, Silence, SilenceState, Silences};
 use quorate_api::{ApiError, RulerResponse};
@@ -44,7 +44,7 @@ impl Worker {
         let known = known
             .transpose()?
             .filter(|(_, known)| known.state(now_ms) != SilenceState::Expired);
-        // Who looks at an old silence must find what it was: other matchers make another silence.
+        // An old silence must keep showing what it muted, so a change of the matchers creates a new one.
         let id = match known {
             Some((id, known)) if known.matchers == silence.matchers => {
                 if silence.bytes() > known.bytes() {
@@ -86,7 +86,7 @@ impl Worker {
 
     /// Forgets old silences, and at a limit the expired ones, so that only those in force can keep one out.
     fn make_room(&mut self, count: usize, bytes: usize) -> Result<(), ApiError> {
-        let (now_ms, max_silences) = (self.now_ms(), self.lead.watch.options.max_silences);
+        let (now_ms, max_silences) = (self.now_ms(), self.leadership.ruler.options.max_silences);
         let silences = &mut self.tenant.notifications.silences;
         let is_full = |silences: &Silences| silences.rows().len() + count > max_silences;
         let is_large = |silences: &Silences| silences.bytes() + bytes > MAX_BYTES;

@@ -1,4 +1,4 @@
-//! The loop of one tenant: take what has come, do a slice of the work that waits, commit, and only then act (ALR-1).
+//! The loop of one tenant: it takes its inputs, does a slice of the pending work, commits, and only then acts (ALR-1).
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,17 +10,16 @@ use quorate_proto::ErrorCode;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinError;
 
-use super::Lead;
-use super::attempt::Attempted;
+use super::Leadership;
 use super::backlog::Backlog;
-use super::outbox::Outbox;
-use super::rules::{Evaluated, Evaluations};
-use crate::ask::Call;
+use super::evaluations::{Evaluated, Evaluations};
+use super::outbox::{AttemptResult, Outbox};
+use crate::message::Call;
 use crate::rows;
 use crate::send::new_id;
 use crate::tenant::Tenant;
 
-/// Most alerts that are taken in, and flushed, between two commits. Silences and other changes come in between.
+/// The most alerts that are routed and flushed between two commits. Silences and other changes come in between.
 const SLICE: usize = 2_000;
 /// A slice that takes longer is followed by a smaller one: routes and silences can make an alert costly.
 const SLICE_TIME: Duration = Duration::from_millis(200);
@@ -33,9 +32,9 @@ type Answer = Result<RulerResponse, ApiError>;
 
 /// The state of one tenant, at the leader.
 pub(super) struct Worker {
-    pub(super) lead: Arc<Lead>,
+    pub(super) leadership: Arc<Leadership>,
     pub(super) name: Arc<str>,
-    /// Where people reach this tenant's page.
+    /// The external URL of the tenant's web UI.
     pub(super) url: Arc<str>,
     pub(super) tenant: Tenant,
     pub(super) labeling: Option<Arc<dyn AlertLabeling>>,
@@ -63,30 +62,32 @@ pub(super) struct Uncommitted {
 enum Input {
     Call(Call),
     Evaluated(Result<Evaluated, JoinError>),
-    Attempted(Attempted),
+    AttemptResult(AttemptResult),
 }
 
 impl Worker {
     /// Works for a tenant until a commit fails, or the tenant has nothing left.
     pub(super) async fn run(
-        lead: Arc<Lead>,
+        leadership: Arc<Leadership>,
         name: Arc<str>,
         rows: rows::Stored,
         is_seeded: bool,
         mut calls: mpsc::Receiver<Call>,
     ) -> Result<(), ApiError> {
-        let mut worker = match off_worker(!rows.is_empty(), || Worker::take_over(lead, name.clone(), rows)) {
+        let mut worker = match off_worker(!rows.is_empty(), || {
+            Worker::take_over(leadership, name.clone(), rows)
+        }) {
             Ok(worker) => worker,
             Err(error) => return refuse_all(&name, &error, calls).await,
         };
         if is_seeded {
-            worker.plant();
+            worker.apply_seed();
         }
         loop {
             worker.step().await?;
             let mut input = worker.wait(&mut calls).await;
             if input.is_none() && worker.is_unused() {
-                // Whoever has called just now asks again, and gets a new worker.
+                // A caller that races with this retries, and gets a new worker.
                 return Ok(());
             }
             while let Some(next) = input {
@@ -97,19 +98,23 @@ impl Worker {
         }
     }
 
-    fn take_over(lead: Arc<Lead>, name: Arc<str>, rows: rows::Stored) -> Result<Worker, rows::LoadError> {
-        let mut tenant = rows::load(rows, lead.watch.clock.now_ms())?;
-        tenant.notifications.limits = lead.watch.notification_limits();
+    fn take_over(
+        leadership: Arc<Leadership>,
+        name: Arc<str>,
+        rows: rows::Stored,
+    ) -> Result<Worker, rows::LoadError> {
+        let mut tenant = rows::load(rows, leadership.ruler.clock.now_ms())?;
+        tenant.notifications.limits = leadership.ruler.notification_limits();
         let mut worker = Worker {
-            url: lead.watch.url_of(&name),
-            labeling: labeling(&lead, &name),
-            evaluations: Evaluations::new(&lead, &name),
+            url: leadership.ruler.url_of(&name),
+            labeling: labeling(&leadership, &name),
+            evaluations: Evaluations::new(&leadership, &name),
             backlog: Backlog::default(),
             outbox: Outbox::new(tenant.notifications.hold_open_intents()),
             uncommitted: Uncommitted::default(),
             silences_swept_ms: 0,
             slice: FEW,
-            lead,
+            leadership,
             name,
             tenant,
         };
@@ -119,9 +124,9 @@ impl Worker {
         Ok(worker)
     }
 
-    /// Gives a new cluster what it is to begin with.
-    fn plant(&mut self) {
-        for request in self.lead.watch.options.seed.clone() {
+    /// Applies the rules and the configuration that a new cluster starts with.
+    fn apply_seed(&mut self) {
+        for request in self.leadership.ruler.options.seed.clone() {
             if let Err(error) = self.change(request) {
                 tracing::error!(%error, "a file of rules or notifications isn't used");
             }
@@ -140,7 +145,7 @@ impl Worker {
     }
 
     pub(super) fn now_ms(&self) -> i64 {
-        self.lead.watch.clock.now_ms()
+        self.leadership.ruler.clock.now_ms()
     }
 
     /// Changes the tenant's notifications.
@@ -150,7 +155,7 @@ impl Worker {
     ) -> T {
         change(
             &mut self.tenant.notifications,
-            self.lead.watch.context(&self.tenant.config, &self.url),
+            self.leadership.ruler.context(&self.tenant.config, &self.url),
         )
     }
 
@@ -163,12 +168,12 @@ impl Worker {
         let is_large = std::mem::take(&mut self.uncommitted.is_large)
             || self.backlog.len() > FEW
             || (is_flush_due && notifications.alerts.len() > FEW);
-        let formats = self.lead.log.formats();
+        let formats = self.leadership.log.formats();
         let (bundles, mut attempts, rows) = off_worker(is_large, || {
             let (slice, began) = (self.slice, Instant::now());
-            self.take_in(slice);
+            self.route_backlog(slice);
             // The alerts of one evaluation go out together.
-            if !self.backlog.is_amid_batch() {
+            if !self.backlog.is_within_batch() {
                 self.with_notifications(|notifications, context| {
                     notifications.flush_some(slice, context, &mut new_id)
                 });
@@ -189,9 +194,9 @@ impl Worker {
         if mutant!("told_before_commit") {
             self.send(std::mem::take(&mut attempts));
         }
-        self.lead.committer.commit(rows).await?;
+        self.leadership.committer.commit(rows).await?;
         let uncommitted = std::mem::take(&mut self.uncommitted);
-        // Whoever waited may have gone.
+        // A caller may have stopped waiting.
         for (reply, answer) in uncommitted.answers {
             let _ = reply.send(answer);
         }
@@ -201,12 +206,12 @@ impl Worker {
         self.send(attempts);
         self.evaluate(bundles);
         for alerts in uncommitted.rule_alerts {
-            self.lead.evaluator.external.evaluated(alerts);
+            self.leadership.evaluator.external.evaluated(alerts);
         }
         Ok(())
     }
 
-    /// Waits until something comes or is due.
+    /// Waits until an input arrives or work is due.
     async fn wait(&mut self, calls: &mut mpsc::Receiver<Call>) -> Option<Input> {
         let now_ms = self.now_ms();
         let flush_ms = self.tenant.notifications.next_flush_ms();
@@ -221,19 +226,19 @@ impl Worker {
         ];
         let next_ms = next_ms.into_iter().flatten().min().unwrap_or(i64::MAX);
         let until = u64::try_from(next_ms.saturating_sub(now_ms)).unwrap_or_default();
-        let mut handed_over = self.lead.handed_over.subscribe();
+        let mut handed_over = self.leadership.handed_over.subscribe();
         tokio::select! {
             Some(call) = calls.recv() => Some(Input::Call(call)),
-            Some(attempted) = self.outbox.results.recv() => Some(Input::Attempted(attempted)),
+            Some(attempted) = self.outbox.results.recv() => Some(Input::AttemptResult(attempted)),
             Some(evaluated) = self.evaluations.running.join_next() => Some(Input::Evaluated(evaluated)),
             _ = handed_over.wait_for(|is_over| *is_over), if !self.outbox.held.is_empty() => None,
             () = tokio::time::sleep(Duration::from_millis(until).clamp(PAUSE.0, PAUSE.1)) => None,
         }
     }
 
-    /// What has come already.
+    /// The next input that has arrived already.
     fn waiting(&mut self, calls: &mut mpsc::Receiver<Call>) -> Option<Input> {
-        let attempted = self.outbox.results.try_recv().ok().map(Input::Attempted);
+        let attempted = self.outbox.results.try_recv().ok().map(Input::AttemptResult);
         attempted
             .or_else(|| self.evaluations.running.try_join_next().map(Input::Evaluated))
             .or_else(|| calls.try_recv().ok().map(Input::Call))
@@ -241,8 +246,8 @@ impl Worker {
 
     fn take(&mut self, input: Input) -> Result<(), ApiError> {
         match input {
-            Input::Call(Call { ask, reply }) => {
-                let answer = self.answer(ask);
+            Input::Call(Call { message, reply }) => {
+                let answer = self.answer(message);
                 self.uncommitted.answers.push((reply, answer));
             }
             Input::Evaluated(evaluated) => {
@@ -250,14 +255,14 @@ impl Worker {
                     evaluated.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?,
                 );
             }
-            Input::Attempted(attempted) => self.attempted(attempted),
+            Input::AttemptResult(attempted) => self.attempted(attempted),
         }
         Ok(())
     }
 
-    /// With other external labels, all alerts of rules are other alerts.
+    /// Reconciles after the external labels have changed, because that changes the identity of every alert of a rule.
     fn follow_labeling(&mut self) {
-        let labeling = labeling(&self.lead, &self.name);
+        let labeling = labeling(&self.leadership, &self.name);
         let address =
             |labeling: &Option<Arc<dyn AlertLabeling>>| labeling.as_ref().map(|one| Arc::as_ptr(one).addr());
         if address(&labeling) != address(&self.labeling) {
@@ -269,14 +274,15 @@ impl Worker {
 
 /// How the alerts of rules are labelled for the tenant's routes. A leader of an earlier release would never resolve an
 /// alert whose labels aren't its rule's.
-fn labeling(lead: &Lead, tenant: &str) -> Option<Arc<dyn AlertLabeling>> {
-    lead.evaluator
+fn labeling(leadership: &Leadership, tenant: &str) -> Option<Arc<dyn AlertLabeling>> {
+    leadership
+        .evaluator
         .external
         .labeling(tenant)
-        .filter(|_| lead.log.formats() == rows::Formats::Level6)
+        .filter(|_| leadership.log.formats() == rows::Formats::Level6)
 }
 
-/// A tenant whose rows can't be read keeps them, and costs no other tenant anything.
+/// Refuses every call of a tenant whose rows can't be decoded. The rows stay, and other tenants are not affected.
 async fn refuse_all(
     tenant: &str,
     error: &rows::LoadError,

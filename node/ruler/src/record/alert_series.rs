@@ -9,10 +9,10 @@ use prometheus_client::metrics::counter::Counter;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use super::{is_lack_of_room, write_each};
+use super::{is_out_of_capacity, write_each};
 use crate::backend::{Recorder, Sample};
 
-/// Most samples of a tenant that wait. Two rules at `alerting.max_alerts` have so many.
+/// The most samples of a tenant that may wait. Two rules at `alerting.max_alerts` have this many.
 const MAX_WAITING: usize = 400_000;
 /// Writes that wait are joined up to this many samples. With more in the queue, no evaluation waits for it.
 const JOINED: usize = 10_000;
@@ -105,7 +105,7 @@ async fn write_all(
             if !was_failing {
                 tracing::warn!(%tenant, %error, "the series ALERTS can't be written; alerts are sent all the same");
             }
-            if is_lack_of_room(error) || Instant::now() >= until {
+            if is_out_of_capacity(error) || Instant::now() >= until {
                 break written;
             }
             tokio::time::sleep(RETRY).await;

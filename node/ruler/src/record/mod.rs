@@ -1,4 +1,4 @@
-//! Stores what rules make, and finds out which rule's samples were refused.
+//! Stores the samples of rules, and finds out which rule's samples were refused.
 
 mod alert_series;
 mod shards;
@@ -13,11 +13,11 @@ pub(crate) use shards::Shards;
 
 use crate::backend::{Recorder, Refusal, Sample};
 
-/// How many rules write at a time when each has to write alone.
+/// How many rules write concurrently when each has to write alone.
 const AT_A_TIME: usize = 32;
 
 /// Whether storage refuses for want of memory or disk, or for a limit: waiting a moment doesn't help.
-pub(crate) fn is_lack_of_room(error: &ApiError) -> bool {
+pub(crate) fn is_out_of_capacity(error: &ApiError) -> bool {
     matches!(
         error.code,
         ErrorCode::Overloaded | ErrorCode::DiskReserve | ErrorCode::RateLimited

@@ -1,4 +1,4 @@
-//! What rules make goes to the shards by the way of any sample.
+//! Writes the samples of rules to the shards, by the normal write path.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,7 +11,7 @@ use quorate_series::histogram::{Histogram, Span};
 
 use crate::backend::{Recorder, Refusal, Sample};
 
-/// Name of the way by which rules write, in metrics.
+/// The protocol label of these writes in metrics.
 const PROTOCOL: &str = "rules";
 /// Most samples of one write.
 const MAX_SAMPLES: usize = 10_000;
@@ -69,7 +69,7 @@ impl Recorder for Shards {
     }
 }
 
-/// Gives a histogram in the form of the way in.
+/// Converts a histogram to the form that the write path takes.
 fn push_histogram<T>(
     histogram: &Histogram,
     timestamp_ms: i64,

@@ -45,9 +45,9 @@ pub(crate) enum Formats {
     Level6,
 }
 
-/// What a row is about. Numbers are the order of this list: append only.
+/// The key of a row within its tenant. Variants are serialised by position, so they are only appended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-enum About {
+enum RowKey {
     Rules(GroupName),
     Progress(GroupName),
     Active(GroupName, u32),
@@ -61,7 +61,7 @@ enum About {
     Unfinished(GroupName),
 }
 
-/// The number of each kind of [`About`], which follows the tenant in a key.
+/// The number of each kind of [`RowKey`], which follows the tenant in a key.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Kind {
     Rules = 0,
@@ -211,38 +211,38 @@ impl Shared {
     }
 }
 
-/// A tenant as its rows have it.
+/// Decodes the state of a tenant from its rows.
 pub(crate) fn load(rows: Stored, now_ms: i64) -> Result<Tenant, LoadError> {
     let (mut rules, mut progress, mut active, mut source) = (vec![], vec![], vec![], vec![]);
     let (mut alerts, mut groups, mut silences) = (vec![], vec![], vec![]);
     let (mut intents, mut events, mut unfinished) = (vec![], vec![], vec![]);
     let mut shared = Shared::default();
     for (key, value) in &rows {
-        let (_, about): (&str, About) = postcard::from_bytes(key).map_err(LoadError::Key)?;
+        let (_, about): (&str, RowKey) = postcard::from_bytes(key).map_err(LoadError::Key)?;
         match about {
-            About::Rules(name) => rules.push((name, decode(FIRST, value)?)),
-            About::Progress(name) => progress.push((name, decode(FIRST, value)?)),
-            About::Active(..) | About::Alert(_) if mutant!("ends_forgotten_at_restart") => {}
-            About::Active(name, rule) => active.push(((name, rule), shared.active(decode(FIRST, value)?))),
-            About::Source => source.push(((), decode(FIRST, value)?)),
-            About::Alert(_) => {
+            RowKey::Rules(name) => rules.push((name, decode(FIRST, value)?)),
+            RowKey::Progress(name) => progress.push((name, decode(FIRST, value)?)),
+            RowKey::Active(..) | RowKey::Alert(_) if mutant!("ends_forgotten_at_restart") => {}
+            RowKey::Active(name, rule) => active.push(((name, rule), shared.active(decode(FIRST, value)?))),
+            RowKey::Source => source.push(((), decode(FIRST, value)?)),
+            RowKey::Alert(_) => {
                 let alert = shared.alert(decode(FIRST, value)?);
                 alerts.push((alert.labels.clone(), Arc::new(alert)));
             }
-            About::Group(id) if value.starts_with(&[FIRST]) => {
+            RowKey::Group(id) if value.starts_with(&[FIRST]) => {
                 groups.push((id, shared.group(decode(FIRST, value)?)))
             }
-            About::Group(id) => {
+            RowKey::Group(id) => {
                 let (group, details) = decode(SECOND, value)?;
                 groups.push((id, shared.group(Group { details, ..group })));
             }
-            About::Silence(id) => silences.push((id, decode(FIRST, value)?)),
-            About::Intent(id) if value.starts_with(&[FIRST]) => {
+            RowKey::Silence(id) => silences.push((id, decode(FIRST, value)?)),
+            RowKey::Intent(id) if value.starts_with(&[FIRST]) => {
                 intents.push((id, decode::<FirstIntent>(FIRST, value)?.into()));
             }
-            About::Intent(id) => intents.push((id, decode(SECOND, value)?)),
-            About::Event(number) => events.push((number, decode(FIRST, value)?)),
-            About::Unfinished(name) => unfinished.push((name, decode(FIRST, value)?)),
+            RowKey::Intent(id) => intents.push((id, decode(SECOND, value)?)),
+            RowKey::Event(number) => events.push((number, decode(FIRST, value)?)),
+            RowKey::Unfinished(name) => unfinished.push((name, decode(FIRST, value)?)),
         }
     }
     let (source, silences) = (Rows::stored(source), Silences::stored(silences, now_ms));
@@ -264,37 +264,37 @@ pub(crate) fn take_changes(tenant: &mut Tenant, name: &str, formats: Formats) ->
         rows: Vec::new(),
     };
     let is_level_6 = formats == Formats::Level6;
-    out.add(tenant.rules.take_changes(), About::Rules, first);
-    out.add(tenant.progress.take_changes(), About::Progress, first);
+    out.add(tenant.rules.take_changes(), RowKey::Rules, first);
+    out.add(tenant.progress.take_changes(), RowKey::Progress, first);
     out.add(
         tenant.active.take_changes(),
-        |(name, rule)| About::Active(name, rule),
+        |(name, rule)| RowKey::Active(name, rule),
         first,
     );
-    out.add(tenant.source.take_changes(), |()| About::Source, first);
+    out.add(tenant.source.take_changes(), |()| RowKey::Source, first);
     let unfinished = tenant.unfinished.take_changes();
     if is_level_6 {
-        out.add(unfinished, About::Unfinished, first);
+        out.add(unfinished, RowKey::Unfinished, first);
     }
     let notifications = &mut tenant.notifications;
-    let alert = |labels: Labels| About::Alert(Blob(Bytes::copy_from_slice(labels.as_bytes())));
+    let alert = |labels: Labels| RowKey::Alert(Blob(Bytes::copy_from_slice(labels.as_bytes())));
     out.add(notifications.alerts.take_changes(), alert, first);
-    out.add(notifications.groups.take_changes(), About::Group, |group| {
+    out.add(notifications.groups.take_changes(), RowKey::Group, |group| {
         if is_level_6 && !group.details.is_empty() {
             encode(SECOND, &(group, &group.details))
         } else {
             first(group)
         }
     });
-    out.add(notifications.silences.take_changes(), About::Silence, first);
-    out.add(notifications.intents.take_changes(), About::Intent, |intent| {
+    out.add(notifications.silences.take_changes(), RowKey::Silence, first);
+    out.add(notifications.intents.take_changes(), RowKey::Intent, |intent| {
         if is_level_6 {
             encode(SECOND, intent)
         } else {
             first(&FirstIntent::from(intent))
         }
     });
-    out.add(notifications.events.take_changes(), About::Event, first);
+    out.add(notifications.events.take_changes(), RowKey::Event, first);
     out.rows
 }
 
@@ -307,7 +307,7 @@ impl Changes<'_> {
     fn add<K, V>(
         &mut self,
         changes: Vec<(K, Option<&V>)>,
-        about: impl Fn(K) -> About,
+        about: impl Fn(K) -> RowKey,
         encode: impl Fn(&V) -> Bytes,
     ) {
         for (key, value) in changes {

@@ -51,15 +51,15 @@ fn tenants_are_loaded_as_they_were_saved() {
 #[test]
 fn kinds_are_the_numbers_in_keys() {
     for (kind, about) in [
-        (Kind::Rules, About::Rules(name())),
-        (Kind::Progress, About::Progress(name())),
-        (Kind::Active, About::Active(name(), 0)),
-        (Kind::Source, About::Source),
-        (Kind::Alert, About::Alert(Blob(Bytes::new()))),
-        (Kind::Group, About::Group(group_id())),
-        (Kind::Silence, About::Silence(String::new())),
-        (Kind::Intent, About::Intent(String::new())),
-        (Kind::Event, About::Event(0)),
+        (Kind::Rules, RowKey::Rules(name())),
+        (Kind::Progress, RowKey::Progress(name())),
+        (Kind::Active, RowKey::Active(name(), 0)),
+        (Kind::Source, RowKey::Source),
+        (Kind::Alert, RowKey::Alert(Blob(Bytes::new()))),
+        (Kind::Group, RowKey::Group(group_id())),
+        (Kind::Silence, RowKey::Silence(String::new())),
+        (Kind::Intent, RowKey::Intent(String::new())),
+        (Kind::Event, RowKey::Event(0)),
     ] {
         assert_eq!(postcard::to_allocvec(&about).unwrap()[0], kind as u8);
     }

@@ -17,7 +17,7 @@ async fn tick() {
 }
 
 async fn rules(world: &World, tenant: &str) -> Vec<LoadedRule> {
-    let Ok(RulerResponse::Rules(groups)) = world.ask(tenant, RulerRequest::Rules).await else {
+    let Ok(RulerResponse::Rules(groups)) = world.message(tenant, RulerRequest::Rules).await else {
         panic!("no rules")
     };
     groups.into_iter().flat_map(|group| group.rules).collect()
@@ -60,7 +60,7 @@ fn a_rule_at_the_limit_is_delivered_and_one_past_it_fails_alone() {
         another_tenant_goes_on(world).await;
         let (namespaces, prune) = (Default::default(), true);
         world
-            .ask("t", RulerRequest::ApplyRules { namespaces, prune })
+            .message("t", RulerRequest::ApplyRules { namespaces, prune })
             .await
             .unwrap();
         tick().await;
@@ -272,7 +272,7 @@ fn a_sender_at_the_limit_can_repeat_its_alerts_but_add_none() {
         ] {
             assert_eq!(
                 world
-                    .ask("t", alerts(numbers))
+                    .message("t", alerts(numbers))
                     .await
                     .err()
                     .map(|error| error.code),
@@ -281,10 +281,10 @@ fn a_sender_at_the_limit_can_repeat_its_alerts_but_add_none() {
         }
         // Longer than `resolve_timeout`.
         for _ in 0..20 {
-            world.ask("t", alerts(0..201)).await.unwrap_err();
+            world.message("t", alerts(0..201)).await.unwrap_err();
             tick().await;
         }
-        let listed = world.ask("t", RulerRequest::Alerts).await.unwrap();
+        let listed = world.message("t", RulerRequest::Alerts).await.unwrap();
         assert!(matches!(listed, RulerResponse::Alerts(alerts) if alerts.len() == 200));
         another_tenant_goes_on(world).await;
     });
@@ -306,23 +306,26 @@ fn only_silences_in_force_keep_another_out_and_they_may_last_for_ever() {
     World::with(1, Setting::USUAL, async |world| {
         let mut last = String::new();
         for _ in 0..10 {
-            let Ok(RulerResponse::Silence(id)) = world.ask("t", silence(None)).await else {
+            let Ok(RulerResponse::Silence(id)) = world.message("t", silence(None)).await else {
                 panic!("no silence")
             };
             last = id;
         }
         assert!(
             world
-                .ask("t", silence(None))
+                .message("t", silence(None))
                 .await
                 .unwrap_err()
                 .message
                 .contains("alerting.max_silences")
         );
-        world.ask("other", silence(None)).await.unwrap();
-        world.ask("t", silence(Some(last.clone()))).await.unwrap();
-        world.ask("t", RulerRequest::ExpireSilence(last)).await.unwrap();
-        world.ask("t", silence(None)).await.unwrap();
+        world.message("other", silence(None)).await.unwrap();
+        world.message("t", silence(Some(last.clone()))).await.unwrap();
+        world
+            .message("t", RulerRequest::ExpireSilence(last))
+            .await
+            .unwrap();
+        world.message("t", silence(None)).await.unwrap();
     });
 }
 
@@ -350,7 +353,7 @@ fn a_sender_does_not_end_the_alert_of_a_rule() {
             .set_up("t", CONFIG, "{name: g, rules: [{alert: A, expr: '1'}]}")
             .await;
         tick().await;
-        let Ok(RulerResponse::Alerts(mut alerts)) = world.ask("t", RulerRequest::Alerts).await else {
+        let Ok(RulerResponse::Alerts(mut alerts)) = world.message("t", RulerRequest::Alerts).await else {
             panic!("no alerts")
         };
         let ended = Alert {
@@ -358,7 +361,7 @@ fn a_sender_does_not_end_the_alert_of_a_rule() {
             ..alerts.remove(0).alert
         };
         world
-            .ask("t", RulerRequest::PutAlerts(vec![ended]))
+            .message("t", RulerRequest::PutAlerts(vec![ended]))
             .await
             .unwrap();
         tick().await;

@@ -9,9 +9,9 @@ use crate::tenant::{GroupName, Progress, Tenant};
 
 #[tokio::test(start_paused = true)]
 async fn slow_and_failing_groups_hold_up_no_others() {
-    let watch = new_ruler(1, VirtualClock(Instant::now()));
+    let ruler = new_ruler(1, VirtualClock(Instant::now()));
     let (mut tenant, mut schedule) = (Tenant::default(), Schedule::default());
-    let begin_ms = watch.clock.now_ms();
+    let begin_ms = ruler.clock.now_ms();
     let group = super::group("{name: g, interval: 1s, rules: [{record: a, expr: up}]}");
     for (name, took_us) in [("a", 100), ("b", 2_000_000), ("c", 100), ("d", 100)] {
         let name = GroupName {
@@ -24,7 +24,7 @@ async fn slow_and_failing_groups_hold_up_no_others() {
         };
         tenant.progress.put(name.clone(), progress);
         schedule.add(
-            &watch,
+            &ruler,
             ("t", &tenant),
             (&name, &group),
             vec!["a".into()],
@@ -40,16 +40,16 @@ async fn slow_and_failing_groups_hold_up_no_others() {
             .collect()
     };
     advance(Duration::from_secs(5)).await;
-    let mut bundles = schedule.take_due(&watch, &tenant);
+    let mut bundles = schedule.take_due(&ruler, &tenant);
     assert_eq!(shown(&bundles), ["b1", "a1c1d1"]);
     assert_eq!(schedule.next_ms(), None, "all are busy");
 
     bundles[0][0].rules[0].took = Duration::from_secs(2);
     for job in [&bundles[0][0], &bundles[1][0], &bundles[1][1]] {
-        assert!(schedule.done(&watch, job));
+        assert!(schedule.done(&ruler, job));
     }
-    schedule.postpone(&watch, &bundles[1][2]);
+    schedule.postpone(&ruler, &bundles[1][2]);
     advance(Duration::from_millis(500)).await;
-    assert_eq!(shown(&schedule.take_due(&watch, &tenant)), ["b5", "d1", "a2c2"]);
-    assert_eq!(watch.metrics.missed_ticks.get(), 3);
+    assert_eq!(shown(&schedule.take_due(&ruler, &tenant)), ["b5", "d1", "a2c2"]);
+    assert_eq!(ruler.metrics.missed_ticks.get(), 3);
 }

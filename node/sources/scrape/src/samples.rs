@@ -479,7 +479,6 @@ impl ExpositionReader for Reader<'_> {
 }
 
 /// Stops the parser, which passes the message on.
-#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
 fn refused(error: ScrapeError) -> ExpositionError {
     ExpositionError::Refused(error.to_string())
 }

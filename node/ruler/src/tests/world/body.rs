@@ -159,10 +159,10 @@ impl GroupNetwork for Body {
                 let is_well = *node.health.borrow() == Health::Well;
                 node.running.clone().filter(|_| is_well)
             };
-            let Some((watch, _)) = called.filter(|_| !self.is_cut_off()) else {
+            let Some((ruler, _)) = called.filter(|_| !self.is_cut_off()) else {
                 return Err(error(ErrorCode::NoLeader));
             };
-            let server = GroupServer::new(vec![watch]);
+            let server = GroupServer::new(vec![ruler]);
             let request = tonic::Request::new(WatchCallRequest { call });
             let answer = tokio::time::timeout(timeout, server.serve(request)).await;
             self.step().await;

@@ -30,8 +30,8 @@ use rand::{RngExt as _, SeedableRng as _};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::ask::Ask;
 use crate::backend::{Log, Notifier, Recorder, Refusal, Sample};
+use crate::message::Message;
 use crate::rows::Formats;
 use crate::{RULES_TABLE, Ruler, RulerOptions};
 
@@ -271,24 +271,30 @@ impl World {
             text: config.to_owned(),
             templates: Vec::new(),
         };
-        self.ask(tenant, RulerRequest::PutConfig(source)).await.unwrap();
+        self.message(tenant, RulerRequest::PutConfig(source))
+            .await
+            .unwrap();
         self.put_rules(tenant, rules).await;
     }
 
     pub(super) async fn put_rules(&self, tenant: &str, rules: &str) {
         let (namespace, group) = ("rules".to_owned(), super::group(rules));
-        self.ask(tenant, RulerRequest::PutRules { namespace, group })
+        self.message(tenant, RulerRequest::PutRules { namespace, group })
             .await
             .unwrap();
     }
 
-    pub(super) async fn ask(&self, tenant: &str, request: RulerRequest) -> Result<RulerResponse, ApiError> {
-        let watch = {
+    pub(super) async fn message(
+        &self,
+        tenant: &str,
+        request: RulerRequest,
+    ) -> Result<RulerResponse, ApiError> {
+        let ruler = {
             let state = self.state.lock();
             state.nodes[state.leader.unwrap()].running.clone().unwrap().0
         };
         let tenant = tenant.to_owned();
-        watch.call(Ask::Request { tenant, request }).await
+        ruler.call(Message::Request { tenant, request }).await
     }
 
     /// Kills the leader, and waits until it runs again.
@@ -373,15 +379,15 @@ impl World {
                 .apply(LogPosition::new(1, index), Payload::Command(entry), false)
                 .unwrap();
         }
-        let mut watch = new_ruler(node, self.clock);
-        watch.options.evaluates_rules = self.setting.evaluates_rules;
-        watch.notifier = Arc::new(body.clone());
-        watch.client = watch.client.with_network(Arc::new(body.clone()));
-        let watch = Arc::new(watch);
+        let mut ruler = new_ruler(node, self.clock);
+        ruler.options.evaluates_rules = self.setting.evaluates_rules;
+        ruler.notifier = Arc::new(body.clone());
+        ruler.client = ruler.client.with_network(Arc::new(body.clone()));
+        let ruler = Arc::new(ruler);
         let replica = (table.clone(), Arc::new(body.clone()) as Arc<dyn Log>);
-        *watch.replica.lock() = Some(replica.clone());
-        state.nodes[node].running = Some((watch.clone(), table));
-        tokio::spawn(watch.run_over(
+        *ruler.replica.lock() = Some(replica.clone());
+        state.nodes[node].running = Some((ruler.clone(), table));
+        tokio::spawn(ruler.run_over(
             stream::iter([replica]).boxed(),
             Arc::new(body.clone()),
             Arc::new(body),

@@ -1,4 +1,4 @@
-//! Questions and changes as they travel between nodes.
+//! The requests that nodes send to each other, and the encoding of their responses.
 
 use quorate_alerting::notify::{Delivery, IntentState};
 use quorate_api::{ApiError, RulerRequest, RulerResponse};
@@ -7,44 +7,44 @@ use tokio::sync::oneshot;
 
 use crate::tenant::GroupName;
 
-/// What nodes ask each other.
+/// A request to the ruler of this or another node. It is serialised by position, so variants are only appended.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Ask {
-    /// Of a user.
+pub(crate) enum Message {
+    /// A user's request.
     Request { tenant: String, request: RulerRequest },
-    /// What became of a notification.
+    /// The outcome of an attempt that a previous leader made.
     Outcome {
         tenant: String,
         intent: String,
         attempts: u32,
-        /// `None`: it arrived.
+        /// `None` if the notification was delivered.
         failure: Option<(IntentState, String)>,
     },
-    /// Of a new leader: succeeds if no notification is on its way from this node.
+    /// Sent by a new leader. It succeeds if this node is not sending any notification.
     IsQuiet,
-    /// From format level 6 on: the sender led while these groups were evaluated, and lives.
+    /// From format level 6 on: the sender was the leader while these groups were evaluated, and is still alive.
     Survived { tenant: String, groups: Vec<GroupName> },
-    /// From format level 6 on: a question whose answer is sent with its deliveries, and compressed.
+    /// From format level 6 on: a read whose response includes the deliveries and is compressed.
     Packed { tenant: String, request: RulerRequest },
 }
 
-impl Ask {
-    /// Whose it is.
+impl Message {
+    /// The tenant of the request.
     pub(crate) fn tenant(&self) -> &str {
         match self {
-            Ask::Request { tenant, .. }
-            | Ask::Outcome { tenant, .. }
-            | Ask::Survived { tenant, .. }
-            | Ask::Packed { tenant, .. } => tenant,
-            Ask::IsQuiet => "",
+            Message::Request { tenant, .. }
+            | Message::Outcome { tenant, .. }
+            | Message::Survived { tenant, .. }
+            | Message::Packed { tenant, .. } => tenant,
+            Message::IsQuiet => "",
         }
     }
 
-    /// The request, if any replica can answer it.
-    pub(crate) fn question(&self) -> Option<&RulerRequest> {
+    /// The request, if it is a read, which any replica can answer.
+    pub(crate) fn as_read(&self) -> Option<&RulerRequest> {
         match self {
-            Ask::Request { request, .. } | Ask::Packed { request, .. } => {
-                Some(request).filter(|one| is_question(one))
+            Message::Request { request, .. } | Message::Packed { request, .. } => {
+                Some(request).filter(|one| is_read(one))
             }
             _ => None,
         }
@@ -52,7 +52,7 @@ impl Ask {
 
     /// The bytes of the answer, for the node that asked.
     pub(crate) fn encode_answer(&self, answer: &RulerResponse) -> Vec<u8> {
-        let Ask::Packed { .. } = self else {
+        let Message::Packed { .. } = self else {
             return postcard::to_allocvec(answer).unwrap_or_default();
         };
         let deliveries: Vec<&[Delivery]> = match answer {
@@ -64,7 +64,7 @@ impl Ask {
     }
 
     pub(crate) fn decode_answer(&self, bytes: &[u8]) -> Result<RulerResponse, DecodeError> {
-        let Ask::Packed { .. } = self else {
+        let Message::Packed { .. } = self else {
             return Ok(postcard::from_bytes(bytes)?);
         };
         let bytes = lz4_flex::block::decompress_size_prepended(bytes)?;
@@ -79,7 +79,7 @@ impl Ask {
 }
 
 /// Whether a request changes nothing.
-pub(crate) fn is_question(request: &RulerRequest) -> bool {
+pub(crate) fn is_read(request: &RulerRequest) -> bool {
     use RulerRequest::{Alerts, Config, Events, RuleGroups, Rules, Silences, Test};
     matches!(
         request,
@@ -89,7 +89,7 @@ pub(crate) fn is_question(request: &RulerRequest) -> bool {
 
 /// A change for the leader.
 pub(crate) struct Call {
-    pub(crate) ask: Ask,
+    pub(crate) message: Message,
     pub(crate) reply: oneshot::Sender<Result<RulerResponse, ApiError>>,
 }
 

@@ -4,15 +4,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Evaluations run at the same time, so each reserves what it adds while it goes.
-pub(crate) struct Room {
+pub(crate) struct AlertBudget {
     pub(crate) limit: usize,
     used: AtomicUsize,
     reserved: AtomicUsize,
 }
 
-impl Room {
-    pub(crate) fn new(limit: usize) -> Arc<Room> {
-        Arc::new(Room {
+impl AlertBudget {
+    pub(crate) fn new(limit: usize) -> Arc<AlertBudget> {
+        Arc::new(AlertBudget {
             limit,
             used: AtomicUsize::new(0),
             reserved: AtomicUsize::new(0),
@@ -23,9 +23,9 @@ impl Room {
         self.used.store(bytes, Ordering::Relaxed);
     }
 
-    pub(crate) fn reservation(self: &Arc<Room>) -> Reservation {
+    pub(crate) fn reservation(self: &Arc<AlertBudget>) -> Reservation {
         Reservation {
-            room: self.clone(),
+            budget: self.clone(),
             bytes: 0,
         }
     }
@@ -33,22 +33,22 @@ impl Room {
 
 /// Bytes that are taken until it is dropped.
 pub(crate) struct Reservation {
-    room: Arc<Room>,
+    budget: Arc<AlertBudget>,
     bytes: usize,
 }
 
 impl Reservation {
-    /// Makes it at least so large. `false`: that exceeds the limit.
+    /// Grows the reservation to at least `bytes`. Returns `false` if that exceeds the limit.
     pub(crate) fn grow_to(&mut self, bytes: usize) -> bool {
         let more = bytes.saturating_sub(self.bytes);
         self.bytes += more;
-        let reserved = self.room.reserved.fetch_add(more, Ordering::Relaxed) + more;
-        more == 0 || self.room.used.load(Ordering::Relaxed) + reserved <= self.room.limit
+        let reserved = self.budget.reserved.fetch_add(more, Ordering::Relaxed) + more;
+        more == 0 || self.budget.used.load(Ordering::Relaxed) + reserved <= self.budget.limit
     }
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.room.reserved.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.budget.reserved.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }

@@ -1,0 +1,63 @@
+//! The state of a tenant's rule evaluations at the leader.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use quorate_api::ApiError;
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+
+use super::Leadership;
+use crate::backend::Sample;
+use crate::budget::AlertBudget;
+use crate::evaluate::Job;
+use crate::record::{AlertSeries, Problem};
+use crate::schedule::Schedule;
+use crate::tenant::GroupName;
+
+/// The result of a bundle's evaluation.
+pub(super) struct Evaluated {
+    pub(super) jobs: Vec<Job>,
+    pub(super) result: Result<(), ApiError>,
+}
+
+pub(super) struct Evaluations {
+    pub(super) schedule: Schedule,
+    pub(super) running: JoinSet<Evaluated>,
+    pub(super) budget: Arc<AlertBudget>,
+    pub(super) series: AlertSeries,
+    /// Samples of `ALERTS` that wait until the backlog is empty.
+    pub(super) deferred: Vec<(Vec<Sample>, Problem)>,
+    /// The permit for one evaluation, which no other tenant can take.
+    pub(super) own_turn: Arc<Semaphore>,
+    /// What the alerts of each rule take, and the sum.
+    pub(super) bytes: HashMap<(GroupName, u32), usize>,
+    pub(super) active_bytes: usize,
+    /// Whether the metrics of rules have to be counted again.
+    pub(super) are_metrics_old: bool,
+}
+
+impl Evaluations {
+    pub(super) fn new(leadership: &Leadership, tenant: &Arc<str>) -> Evaluations {
+        Evaluations {
+            schedule: Schedule::default(),
+            running: JoinSet::new(),
+            budget: AlertBudget::new(leadership.ruler.options.max_alerts_bytes),
+            series: leadership.evaluator.alert_series(tenant),
+            deferred: Vec::new(),
+            own_turn: Arc::new(Semaphore::new(1)),
+            bytes: HashMap::new(),
+            active_bytes: 0,
+            are_metrics_old: true,
+        }
+    }
+
+    pub(super) fn set_bytes(&mut self, rule: (GroupName, u32), bytes: usize) {
+        let before = if bytes == 0 {
+            self.bytes.remove(&rule)
+        } else {
+            self.bytes.insert(rule, bytes)
+        };
+        self.active_bytes = self.active_bytes + bytes - before.unwrap_or_default();
+    }
+}
