@@ -14,6 +14,8 @@ pub enum Command {
     #[command(subcommand, hide = true)]
     Check(crate::check::CheckCommand),
     /// Run a development cluster on this machine.
+    ///
+    /// Stop it with Ctrl-C. It keeps its data and ports for the next start.
     Dev(crate::dev::DevArgs),
     /// Run a PromQL query.
     Query(crate::query::QueryArgs),
@@ -24,10 +26,22 @@ pub enum Command {
     /// Analyze the cardinality, churn and size of stored series.
     Tsdb(crate::tsdb::TsdbArgs),
     /// Write samples in the Prometheus text format.
+    ///
+    /// Reads stdin. Each line has a metric name, labels, a value, and an optional timestamp in milliseconds.
     Write(crate::write::WriteArgs),
     /// Import Prometheus TSDB blocks or OpenMetrics text.
+    ///
+    /// Samples keep their timestamps and exact values. They can backfill series that are being written, and never
+    /// overwrite a stored sample. Samples older than the retention are rejected and make the command fail: raise the
+    /// retention first, with `quorate cluster limits set retention=90d`, or skip them with --start.
+    ///
+    /// An interrupted import resumes when you run the same command again. Importing the same data twice is harmless.
     Import(crate::import::ImportArgs),
     /// Export samples as OpenMetrics text or by remote write.
+    ///
+    /// Data is read in batches of bounded size, and --timeout applies to each batch. The export is not a snapshot:
+    /// samples that are written meanwhile may be missing. An interrupted export to a file or by remote write resumes
+    /// when you run the same command again.
     Export(crate::export::ExportArgs),
     /// Manage scrape configurations, and list targets.
     Scrape(crate::scrape::ScrapeArgs),

@@ -28,8 +28,7 @@ const NEW_TOKEN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of invalid lines that are listed.
 const MAX_LISTED_ERRORS: usize = 10;
 
-/// Write samples from stdin in the Prometheus text format: name, labels, value, and an optional timestamp in
-/// milliseconds
+/// Flags of `quorate write`.
 #[derive(Debug, Args)]
 pub struct WriteArgs {
     /// The timestamp of samples that have none: RFC 3339, Unix seconds, or relative, such as now-1h. Default: now.

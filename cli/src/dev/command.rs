@@ -20,7 +20,7 @@ const MAX_NODES: u64 = 64;
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 const RESTART_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Run a development cluster on this machine. Stop it with Ctrl-C; it keeps its data and ports for the next start.
+/// Flags of `quorate dev`.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct DevArgs {

@@ -36,11 +36,7 @@ const STATE_SUFFIX: &str = ".quorate-export";
 /// Times are clamped to about 285,000 years, so that sums don't overflow.
 const FARTHEST_MS: i64 = 9_000_000_000_000_000;
 
-/// Export samples as OpenMetrics text or by remote write
-///
-/// Data is read in batches of bounded size, and --timeout applies to each batch. The export is not a snapshot: samples
-/// that are written meanwhile may be missing. An interrupted export to a file or by remote write resumes when you run
-/// the same command again.
+/// Flags of `quorate export`.
 #[derive(Debug, Args)]
 #[group(id = "target", required = true, multiple = false, args = ["openmetrics", "remote_write"])]
 pub struct ExportArgs {

@@ -39,13 +39,7 @@ const SAVE_SAMPLES: u64 = 500_000;
 /// How many samples and metadata entries are read from a text before they are sent.
 const GATHERED: usize = 100_000;
 
-/// Import samples from a Prometheus data directory or from OpenMetrics text
-///
-/// Samples keep their timestamps and exact values. They can backfill series that are being written, and never overwrite
-/// a stored sample. Samples older than the retention are rejected and make the command fail: raise the retention first,
-/// with `quorate cluster limits set retention=90d`, or skip them with --start.
-///
-/// An interrupted import resumes when you run the same command again. Importing the same data twice is harmless.
+/// Flags of `quorate import`.
 #[derive(Debug, Args)]
 #[group(id = "source", required = true, multiple = false, args = ["prometheus_tsdb", "openmetrics"])]
 pub struct ImportArgs {
