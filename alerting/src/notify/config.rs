@@ -6,9 +6,10 @@ use quorate_go_template::{TemplateError, Templates};
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Node, Value};
 
 use super::Notification;
+use super::exchange::{Outcome, Transport};
 use super::inhibit::InhibitRule;
 use super::intervals::Interval;
-use super::receivers::{Globals, Integration, Outcome, Report, Transport};
+use super::receivers::{Globals, Integration, Report};
 use super::render::{RenderError, Renderer, RouteFunctions, RouteTemplates, Text};
 use super::route::{Names, Routes};
 

@@ -4,11 +4,13 @@ mod alert;
 mod config;
 mod delivery;
 mod event;
+mod exchange;
 mod functions;
 mod group;
 mod inhibit;
 mod intent;
 mod intervals;
+mod mail;
 mod mask;
 mod matchers;
 mod message;
@@ -26,17 +28,16 @@ pub use alert::{Alert, fingerprint, show_time};
 pub use config::{NotifyConfig, TemplateFile};
 pub use delivery::{Delivery, DeliveryState};
 pub use event::{Event, EventKind};
+pub use exchange::{Answer, Method, Outcome, Pending, Request, Transport, Verdict};
 pub use functions::NotifyFunctions;
 pub use group::{ByIntegration, DeliveryDetails, Group, GroupId, LogEntry};
 pub use intent::{Intent, IntentState};
+pub use mail::{Mail, MailEncryption, MailLogin};
 pub use mask::{file_key, mask_secrets};
 pub use matchers::{ParseMatcherError, all_match, parse_matchers, show_matcher};
 pub use newer::newer_feature;
 pub use notification::{Notification, Reason};
-pub use receivers::{
-    AddressError, Answer, Integration, Mail, MailEncryption, MailLogin, Mailbox, Method, Outcome, Pending,
-    Request, Transport, Verdict,
-};
+pub use receivers::{AddressError, Integration, Mailbox};
 pub use silence::{MAX_SILENCE_BYTES, Silence, SilenceError, SilenceMatcher, SilenceState};
 pub use silences::Silences;
 pub use state::{AlertStatus, Context, Limits, Notifications};

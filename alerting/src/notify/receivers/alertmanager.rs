@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use quorate_http_config::HttpConfig;
 
-use super::exchange::join_url;
 use super::keys::Secret;
 use super::{Globals, Keys, Receiver, Sending, Verdict};
+use crate::notify::exchange::join_url;
 use crate::notify::message::AlertJson;
 
 /// How long an alert fires there without news of it. News comes only as often as `repeat_interval` says.

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use quorate_http_config::HttpConfig;
 use serde_json::json;
 
-use super::exchange::with_query;
 use super::keys::Secret;
 use super::signature::hmac_base64;
 use super::{Globals, Keys, Receiver, Sending, Verdict, wechat};
+use crate::notify::exchange::with_query;
 use crate::notify::render::{Limit, Text};
 use crate::text::escape_query;
 

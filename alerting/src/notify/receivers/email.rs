@@ -9,8 +9,8 @@ use jiff::Timestamp;
 use quorate_http_config::TlsConfig;
 
 use super::keys::Secret;
-use super::mail::{Mail, MailEncryption, MailLogin};
 use super::{Globals, Keys, Receiver, Sending, Verdict};
+use crate::notify::mail::{Mail, MailEncryption, MailLogin};
 use crate::notify::render::{Limit, Text};
 
 /// Each part of a mail. Servers commonly take 10 MB, after encoding.

@@ -9,9 +9,9 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value as Json, json};
 
-use super::exchange::join_url;
 use super::json::JsonTemplate;
 use super::{Globals, Keys, Method, Receiver, Request, Sending, Verdict};
+use crate::notify::exchange::join_url;
 use crate::notify::render::{Limit, Text};
 use crate::text::escape_path;
 

@@ -4,12 +4,11 @@
 //! A receiver renders its texts and makes its requests anew in each attempt. It reaches the network and files only
 //! through a [`Transport`], so this crate needs no runtime.
 
-mod exchange;
 mod globals;
 mod json;
 mod keys;
 mod logins;
-mod mail;
+
 mod sending;
 mod signature;
 
@@ -45,13 +44,14 @@ use std::time::Duration;
 use quorate_yaml::{Fields, Node};
 
 pub use email::{AddressError, Mailbox};
-pub use exchange::{Answer, Method, Outcome, Pending, Request, Transport, Verdict};
+
 pub(super) use globals::Globals;
 use keys::Keys;
 pub(super) use keys::Report;
-pub use mail::{Mail, MailEncryption, MailLogin};
+
 use sending::Sending;
 
+use super::exchange::{Method, Outcome, Pending, Request, Transport, Verdict};
 use super::notification::Notification;
 use super::render::RouteTemplates;
 

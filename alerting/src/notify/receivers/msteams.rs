@@ -5,9 +5,9 @@ use std::sync::Arc;
 use quorate_http_config::HttpConfig;
 use serde_json::{Value as Json, json};
 
-use super::exchange::Answer;
 use super::keys::Secret;
 use super::{Globals, Keys, Receiver, Sending, Verdict};
+use crate::notify::exchange::Answer;
 use crate::notify::render::{Limit, Text};
 
 /// Teams refuses a message of more than 28 KB.

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use quorate_http_config::HttpConfig;
 use serde_json::{Value as Json, json};
 
-use super::exchange::join_url;
 use super::json::{with_optional, without_empty};
 use super::keys::Secret;
 use super::{Globals, Keys, Method, Receiver, Request, Sending, Verdict};
+use crate::notify::exchange::join_url;
 use crate::notify::render::{Limit, Renderer, Text};
 
 const MESSAGE: Limit = Limit::Chars(130);
@@ -90,7 +90,7 @@ impl OpsGenie {
         let alias = sending.group_hash();
         let of_alert = |action: &str| {
             let url = join_url(&self.api_url, &format!("v2/alerts/{alias}/{action}"));
-            super::exchange::with_query(&url, "identifierType=alias")
+            crate::notify::exchange::with_query(&url, "identifierType=alias")
         };
         if !sending.is_firing() {
             let body = json!({"source": sending.render.value(&self.source)});

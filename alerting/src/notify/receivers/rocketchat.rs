@@ -5,11 +5,11 @@ use std::sync::Arc;
 use quorate_http_config::HttpConfig;
 use serde_json::{Value as Json, json};
 
-use super::exchange::join_url;
 use super::json::{with_optional, without_empty};
 use super::keys::Secret;
 use super::slack::Field;
 use super::{Globals, Keys, Receiver, Sending, Verdict};
+use crate::notify::exchange::join_url;
 use crate::notify::render::{Limit, Renderer, Text};
 
 const TITLE: Limit = Limit::Chars(1_024);

@@ -5,10 +5,10 @@ use std::sync::OnceLock;
 use quorate_http_config::HttpConfig;
 use serde::Serialize;
 
-use super::exchange::{Answer, Method, Outcome, Request, Transport, Verdict};
 use super::keys::{Secret, Source, is_http_url};
 use super::logins;
 use super::signature::sha256_hex;
+use crate::notify::exchange::{Answer, Method, Outcome, Request, Transport, Verdict};
 use crate::notify::notification::Notification;
 use crate::notify::render::{Renderer, RouteTemplates, Text};
 use crate::text::{cut, escape_path, escape_query};

@@ -7,11 +7,11 @@ use quorate_http_config::HttpConfig;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use super::exchange::Answer;
 use super::json::{with_optional, without_empty};
 use super::keys::Secret;
 use super::{Globals, Keys, Receiver, Sending, Verdict};
 use crate::notify::Reason;
+use crate::notify::exchange::Answer;
 use crate::notify::render::{Limit, Renderer, Text};
 
 const TITLE: Limit = Limit::Chars(1_024);
@@ -234,7 +234,7 @@ impl Slack {
             Endpoint::App { url, token } => (url.clone(), Some(sending.secret(token).await?)),
         };
         if let Some(method) = method {
-            url = super::exchange::join_url(url.trim_end_matches("chat.postMessage"), method);
+            url = crate::notify::exchange::join_url(url.trim_end_matches("chat.postMessage"), method);
         }
         let mut request = sending.post(url, body);
         if let Some(token) = token {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use quorate_http_config::HttpConfig;
 use serde_json::json;
 
-use super::exchange::join_url;
 use super::json::with_optional;
 use super::keys::Secret;
 use super::{Globals, Keys, Receiver, Sending, Verdict};
+use crate::notify::exchange::join_url;
 use crate::notify::render::{Limit, Text};
 use crate::text::escape_path;
 

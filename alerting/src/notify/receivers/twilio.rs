@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use quorate_http_config::HttpConfig;
 
-use super::exchange::join_url;
 use super::keys::Secret;
 use super::{Globals, Keys, Receiver, Request, Sending, Verdict};
+use crate::notify::exchange::join_url;
 use crate::notify::render::{Limit, Text};
 use crate::text::{base64, escape_path};
 

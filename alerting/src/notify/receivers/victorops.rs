@@ -6,10 +6,10 @@ use std::sync::Arc;
 use quorate_http_config::HttpConfig;
 use serde_json::json;
 
-use super::exchange::join_url;
 use super::keys::Secret;
 use super::sending::is_dot_segment;
 use super::{Globals, Keys, Receiver, Sending, Verdict};
+use crate::notify::exchange::join_url;
 use crate::notify::render::{Limit, Text};
 use crate::text::escape_path;
 

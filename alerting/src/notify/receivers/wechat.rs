@@ -5,10 +5,10 @@ use std::sync::Arc;
 use quorate_http_config::HttpConfig;
 use serde_json::{Value as Json, json};
 
-use super::exchange::{Answer, join_url, with_query};
 use super::json::with_optional;
 use super::keys::Secret;
 use super::{Globals, Keys, Method, Receiver, Request, Sending, Verdict};
+use crate::notify::exchange::{Answer, join_url, with_query};
 use crate::notify::render::{Limit, Renderer, Text};
 use crate::text::escape_query;
 

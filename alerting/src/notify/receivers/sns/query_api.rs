@@ -3,7 +3,8 @@
 use quorate_aws::{Call, Credentials, element};
 use quorate_http_config::HttpConfig;
 
-use crate::notify::receivers::{Answer, Method, Request, Sending, Verdict};
+use crate::notify::exchange::Answer;
+use crate::notify::receivers::{Method, Request, Sending, Verdict};
 
 /// The body of the answer, if the call has succeeded.
 pub(super) async fn send(

@@ -15,8 +15,8 @@ use quorate_http_config::HttpConfig;
 use quorate_series::Labels;
 use serde_json::Value as Json;
 
-use super::{Answer, Mail, Outcome, Pending, Request, Transport, Verdict};
 use crate::notify::{Alert, Notification, NotifyConfig, Reason};
+use crate::notify::{Answer, Mail, Outcome, Pending, Request, Transport, Verdict};
 
 const START: i64 = 1_700_000_000_000;
 
