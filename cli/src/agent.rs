@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use quorate_access::Descriptors;
 use quorate_agent::{Agent, AgentOptions, RemoteWrite};
 use quorate_config::Config;
 use quorate_outgoing::{Client, HttpConfig, Secret};
+use quorate_scrape::ScrapeOptions;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::connect::parse_duration;
@@ -77,14 +79,15 @@ pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
     );
     let hostname = || format!("{}:9100", rustix::system::uname().nodename().to_string_lossy());
     // Each target needs a file descriptor for its connection.
-    quorate_access::raise_limit(&Config::default());
+    let defaults = Config::default();
+    quorate_access::raise_limit(&defaults);
     let options = AgentOptions {
         buffer_dir: args.buffer_dir.clone(),
         max_buffer_bytes: u64::from(args.buffer_mib) << 20,
         instance: args.instance.clone().unwrap_or_else(hostname),
         interval: args.interval,
         gathers_host: !args.no_host,
-        scrape: scrape::options(&Config::default()),
+        scrape: ScrapeOptions::new(&defaults, Descriptors::of(&defaults).tables),
     };
     let agent = Agent::start(options, remote_write(&args)?);
     let agent = agent.with_context(|| format!("can't open the buffer in {}", args.buffer_dir.display()))?;

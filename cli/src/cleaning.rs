@@ -6,9 +6,9 @@ use anyhow::{Context as _, anyhow, ensure};
 use clap::{Args, Subcommand};
 use quorate_clean::Cleaning;
 use quorate_client::GetCleaningResponse;
+use quorate_config::file_errors;
 
 use super::connect::ConnectArgs;
-use super::files::wrong;
 use super::time::show_time;
 use super::{print, table};
 
@@ -92,7 +92,7 @@ pub(crate) fn check(CheckArgs { file, series }: &CheckArgs) -> anyhow::Result<()
 
 fn read(file: &Path) -> anyhow::Result<(String, Cleaning)> {
     let text = quorate_config::read_file(file)?;
-    let cleaning = Cleaning::read(&text).map_err(|diagnostics| wrong(file, &diagnostics))?;
+    let cleaning = Cleaning::read(&text).map_err(|diagnostics| file_errors(file, &diagnostics))?;
     Ok((text, cleaning))
 }
 

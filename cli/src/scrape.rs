@@ -5,15 +5,13 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
-use quorate_access::Descriptors;
 use quorate_client::{ScrapeJob, ScrapeTarget};
-use quorate_config::Config;
-use quorate_scrape::{Diagnostic, Reading, ScrapeConfig, ScrapeOptions};
+use quorate_config::file_errors;
+use quorate_config::patterns::matching;
+use quorate_scrape::{Diagnostic, Reading, ScrapeConfig};
 use serde_json::{Value, json};
 
 use super::connect::ConnectArgs;
-use super::files::wrong;
-use super::patterns::matching;
 use super::time::show_time;
 use super::{print, table};
 
@@ -119,20 +117,6 @@ pub(crate) fn check(file: &Path) -> anyhow::Result<()> {
     print::line(format!("the configuration is valid\n  jobs: {contents}"))
 }
 
-/// The bounds of a node's scraper. An agent has the defaults.
-pub fn options(config: &Config) -> ScrapeOptions {
-    ScrapeOptions {
-        node: config.node_id,
-        max_body_bytes: config.scrape.max_body_bytes.bytes(),
-        max_samples: config.scrape.max_samples as usize,
-        max_targets_per_job: config.scrape.max_targets_per_job as usize,
-        // Half of the open files that the ports leave. The database must never lack one.
-        max_connections: usize::try_from(Descriptors::of(config).tables).unwrap_or(1 << 16) / 2,
-        dns_server: config.scrape.dns_server.parse().ok(),
-        allow_aws_credentials: config.scrape.allow_aws_credentials,
-    }
-}
-
 /// The jobs, and a line for each of the file's alerting settings.
 pub(crate) fn contents(jobs: &[String], config: &ScrapeConfig) -> Vec<String> {
     let mut lines = vec![if jobs.is_empty() {
@@ -194,7 +178,7 @@ fn read_by(
             print::note(format_args!("warning: {}:{warning}", file.display()));
         }
     };
-    let mut config = read(&text, &reading).map_err(|diagnostics| wrong(file, &diagnostics))?;
+    let mut config = read(&text, &reading).map_err(|diagnostics| file_errors(file, &diagnostics))?;
     warn(file, &mut config);
     for pattern in config.includes.clone() {
         let found = matching(&reading.folder, Path::new(&pattern))?;
@@ -208,7 +192,7 @@ fn read_by(
             let text = quorate_config::read_file(&file)?;
             config = config
                 .include(&text, &reading)
-                .map_err(|diagnostics| wrong(&file, &diagnostics))?;
+                .map_err(|diagnostics| file_errors(&file, &diagnostics))?;
             warn(&file, &mut config);
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use quorate_api::{Clock as _, SystemClock};
+use quorate_runtime::{Clock as _, SystemClock};
 
 use super::connect::parse_duration;
 

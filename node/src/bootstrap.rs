@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_cluster::meta::{
-    Cluster, Command, FIRST_ALLOTTED_REPLICA, GroupInfo, META_GROUP, MetaMachine, ReplicaInfo, Tenants,
-    encode_command,
+    Cluster, ClusterLimits, Command, FIRST_ALLOTTED_REPLICA, GroupInfo, META_GROUP, MetaMachine, ReplicaInfo,
+    Tenants, encode_command,
 };
 use quorate_cluster::{Identity, Peers, level};
 use quorate_config::Config;
@@ -108,16 +108,17 @@ fn describe(config: &Config, identity: &Identity) -> anyhow::Result<Cluster> {
             },
         );
     }
+    let limits = ClusterLimits::new(|limit| config.limits.get(limit));
     Ok(Cluster {
         id: identity.cluster_id.clone(),
         ring: ring.encode(),
         replication_factor: config.replication_factor,
-        limits: settings::cluster_limits(&config.limits),
+        limits,
         nodes: nodes.into_iter().map(|n| (n.id, n)).collect(),
         groups,
         next_replica,
         joins: BTreeMap::new(),
-        tenants: Tenants::default(),
+        tenants: Tenants::new(&limits, |limit| config.limits.get(limit)),
         level: level::FIRST,
         access: Arc::default(),
         scraping: Arc::default(),

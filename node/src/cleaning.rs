@@ -6,13 +6,13 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
-use quorate_api::{ApiError, Caller, Change, Clock as _, QueryApi, RawParams, RawPart, SystemClock};
+use quorate_admin::Audit;
+use quorate_api::{ApiError, Caller, Change, QueryApi, RawParams, RawPart};
 use quorate_clean::{Document, Ground, Key, Put};
 use quorate_cluster::meta::{Command, DocumentBody, DocumentChange, DocumentKind, DocumentOutcome, Reply};
 use quorate_cluster::{CurrentView, Leaders, MetaReplica, Peers, level};
 use quorate_proto::ErrorCode;
-
-use crate::cluster_api::Audit;
+use quorate_runtime::{Clock as _, SystemClock};
 
 /// How long this node may take to hear of a change of the meta group.
 const LEARNED_WITHIN: Duration = Duration::from_secs(2);

@@ -2,14 +2,11 @@
 
 mod bootstrap;
 mod cleaning;
-mod cluster_api;
 #[deny(clippy::print_stdout, clippy::print_stderr)]
 pub mod command_line;
 mod database;
 pub mod grpc;
 pub mod node;
-#[deny(clippy::print_stdout, clippy::print_stderr)]
-mod offline;
 mod own_metrics;
 mod scraping;
 pub mod server;

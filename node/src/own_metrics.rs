@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use prometheus_client::metrics::counter::Counter;
-use quorate_api::{ApiError, Caller, Clock, WriteApi as _};
+use quorate_api::{ApiError, Caller, WriteApi as _};
 use quorate_ingest::{Batch, DecodeError, DecodeLimits, MetadataRef, Says, TextEntries, TextEntry};
 use quorate_metrics::Metrics;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
+use quorate_runtime::Clock;
 use quorate_write::WriteFrontend;
 use tokio::time::MissedTickBehavior;
 
@@ -33,7 +34,7 @@ pub(crate) struct OwnMetrics {
 }
 
 impl OwnMetrics {
-    /// Stores the metrics again and again. What the cluster doesn't take is counted and forgotten.
+    /// Stores the metrics periodically. Samples that the cluster doesn't accept are counted and dropped.
     pub(crate) async fn run(self) {
         let lost = Counter::<u64>::default();
         self.metrics.register(|registry| {

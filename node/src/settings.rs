@@ -4,16 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_clean::CleaningOptions;
-use quorate_cli::seed::seed;
+use quorate_cluster::NodeInfo;
 use quorate_cluster::memory::MemoryBudget;
-use quorate_cluster::{ClusterLimits, NodeInfo};
-use quorate_config::{Balance, Config, LimitsConfig, ReadBalance, WriteConfig};
+use quorate_config::{Balance, Config, ReadBalance, WriteConfig};
 use quorate_ingest::DecodeLimits;
 use quorate_query::source::CURSOR_BYTES;
 use quorate_raft_log::{GroupConfig, LogOptions};
 use quorate_read::{QueryLimits, QueryMemory, ReaderOptions, ReplicaPolicy};
 use quorate_ring::balance::Policy;
 use quorate_ruler::RulerOptions;
+use quorate_ruler_files::seed;
 use quorate_storage::SelectLimits;
 use quorate_write::{BatchLimits, WriteOptions};
 
@@ -85,7 +85,7 @@ pub(crate) fn ruler_options(config: &Config, http_scheme: &str) -> RulerOptions 
     }
 }
 
-/// Raft's times.
+/// Raft's intervals and timeouts.
 pub(crate) fn group_config(config: &Config) -> GroupConfig {
     GroupConfig {
         heartbeat_interval_ms: millis(config.raft.heartbeat_interval),
@@ -116,28 +116,11 @@ pub(crate) fn replica_policy(config: &Config) -> ReplicaPolicy {
     }
 }
 
-/// How the peer to ask is chosen for a write to a shard whose leader is not known.
+/// How a write is forwarded if the leader of its shard is unknown.
 pub(crate) fn forward_policy(config: &Config) -> Policy {
     match config.write.balance {
         Balance::RoundRobin => Policy::RoundRobin,
         Balance::Weighted => Policy::Weighted,
-    }
-}
-
-/// The limits that a new cluster starts with.
-pub(crate) fn cluster_limits(limits: &LimitsConfig) -> ClusterLimits {
-    ClusterLimits {
-        ooo_window_ms: millis(limits.ooo_window),
-        retention_ms: millis(limits.retention),
-        max_ahead_ms: millis(limits.max_ahead),
-        max_series_per_shard: limits.max_series_per_shard,
-        max_exemplars_per_shard: limits.max_exemplars_per_shard,
-        max_metadata_per_shard: limits.max_metadata_per_shard,
-        max_labels: limits.max_labels,
-        max_label_name_bytes: limits.max_label_name_bytes,
-        max_label_value_bytes: limits.max_label_value_bytes,
-        max_series: limits.max_series,
-        max_samples_per_second: limits.max_samples_per_second,
     }
 }
 

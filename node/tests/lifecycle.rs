@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use quorate_api::{ApiError, Apis};
+use quorate_api::ApiError;
+use quorate_backend::Apis;
 use quorate_config::{Config, Loaded};
 use quorate_node::server::{Core, Kind, Start, run};
 use quorate_proto::ErrorCode;

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use quorate_client::TemplateFile;
+use quorate_ruler_files::read_notify_file;
 
 use crate::connect::ConnectArgs;
-use crate::files::read_notify_file;
 use crate::print;
 use crate::table::counted;
 

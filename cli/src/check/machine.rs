@@ -8,10 +8,10 @@ use anyhow::{Context as _, ensure};
 use quorate_access::{Provider, Tls};
 use quorate_config::{Config, KafkaConfig, Loaded, SaslMechanism};
 use quorate_outgoing::{Dialer, TlsConfig};
+use quorate_ruler_files::read_seed;
 use rustix::fs::{Access, access};
 
 use crate::print;
-use crate::seed::read_seed;
 use crate::time::now_ms;
 
 /// Fails if the data directory belongs to another node, or to a cluster other than the given one. It is passed in,

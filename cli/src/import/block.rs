@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use quorate_client::Histogram;
+use quorate_tsdb_chunks::decode::{histogram, xor};
 use serde::Deserialize;
 
 use super::bytes::{Cursor, check};
-use super::{histogram, xor};
 
 const INDEX_MAGIC: u32 = 0xBAAA_D700;
 const CHUNKS_MAGIC: u32 = 0x85BD_40DD;
@@ -350,9 +350,9 @@ fn read_chunk(
     let (body, crc) = bytes.split_last_chunk::<4>().context("it is truncated")?;
     check(body, u32::from_be_bytes(*crc))?;
     match body.split_first() {
-        Some((&ENCODING_XOR, data)) => xor::decode(data, &mut out.samples),
+        Some((&ENCODING_XOR, data)) => Ok(xor::decode(data, &mut out.samples)?),
         Some((encoding @ (&histogram::ENCODING_INTEGER | &histogram::ENCODING_FLOAT), data)) => {
-            histogram::decode(*encoding, data, &mut out.histograms)
+            Ok(histogram::decode(*encoding, data, &mut out.histograms)?)
         }
         Some((encoding, _)) => bail!("it has the unknown encoding {encoding}"),
         None => bail!("it is empty"),

@@ -1,18 +1,12 @@
 //! `quorate import`: imports Prometheus TSDB blocks and OpenMetrics text.
 
-mod bits;
 mod block;
 mod blocks;
 mod bytes;
-mod histogram;
 mod openmetrics;
 pub(crate) mod progress;
 pub(crate) mod send;
 mod state;
-mod xor;
-
-pub use histogram::decode as decode_histogram_chunk;
-pub use xor::decode as decode_xor_chunk;
 
 use std::collections::BTreeMap;
 use std::fs::File;

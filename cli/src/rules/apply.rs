@@ -9,8 +9,8 @@ use quorate_alerting::rules::{MAX_RULE_BYTES, Reading, write_rules};
 use quorate_client::{ApplyRuleFilesRequest, Client, RuleFile, RuleGroupChange};
 use quorate_proto::v1::rule_group_change::Kind;
 use quorate_query::Features;
+use quorate_ruler_files::{Naming, RuleSet};
 
-use super::sources::{Naming, RuleSet};
 use crate::connect::{ConnectArgs, needs_newer_node};
 use crate::print::{self, one_line};
 use crate::table::counted;

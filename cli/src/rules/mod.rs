@@ -6,19 +6,17 @@ mod list;
 mod order;
 mod past;
 mod replay;
-pub(crate) mod sources;
-
-use std::path::{Path, PathBuf};
+pub(crate) use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
 use clap::{Args, Subcommand};
 use quorate_alerting::rule_tests::TestFile;
 use quorate_alerting::rules::{Reading, duplicates};
+use quorate_config::patterns::matching;
 use quorate_query::Features;
+use quorate_ruler_files::{Naming, RuleSet};
 
-use self::sources::{Naming, RuleSet};
 use crate::connect::ConnectArgs;
-use crate::patterns::matching;
 use crate::print;
 use crate::table::counted;
 

@@ -12,9 +12,9 @@ use quorate_api::histogram_message;
 use quorate_client::{Client, ClientError, ErrorCode, QueryOptions, RangeWindow, ReadLevel};
 use quorate_query::Features;
 use quorate_query::value::VectorSample;
+use quorate_ruler_files::{Naming, RuleSet};
 use quorate_series::Labels;
 
-use super::sources::{Naming, RuleSet};
 use crate::connect::{ConnectArgs, parse_duration};
 use crate::print;
 use crate::table::counted;

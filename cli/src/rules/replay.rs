@@ -7,11 +7,11 @@ use clap::Args;
 use quorate_alerting::rules::{
     ActiveAlert, AlertState, Compiled, GroupContext, Rule, RuleError, RuleGroup, RuleKind,
 };
-use quorate_api::off_worker;
 use quorate_client::{Client, QueryOptions, RangeWindow};
 use quorate_query::parse::format_duration;
 use quorate_query::value::{Value, VectorSample};
 use quorate_query::{Features, parse_with};
+use quorate_runtime::off_worker;
 use quorate_series::{Labels, Matcher};
 use serde_json::json;
 

@@ -12,11 +12,12 @@ use http::{Extensions, HeaderMap};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
-use quorate_api::{ApiError, Clock, Grant, Need, Role, Scope, Token, User};
+use quorate_api::{ApiError, Grant, Need, Role, Scope, Token, User};
 use quorate_config::Config;
 use quorate_fault::mutant;
 use quorate_metrics::Metrics;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode, TENANT_HEADER};
+use quorate_runtime::Clock;
 
 use crate::oidc::{self, Flaw};
 use crate::passwords::{Attempt, NOBODY_HERE, Passwords, Verdict};

@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 
 use parking_lot::Mutex;
-use quorate_api::{Clock as _, RefusedRequests, SystemClock};
+use quorate_api::RefusedRequests;
+use quorate_runtime::{Clock as _, SystemClock};
 
 const MOST_KEPT: usize = 2_048;
 /// For so long, a refusal that repeats is counted in the same record.

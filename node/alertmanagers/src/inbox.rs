@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-use quorate_api::RuleAlerts;
+use quorate_ruler_api::RuleAlerts;
 
 /// It always has the last evaluation of each rule. Earlier ones are kept while there is room, so that an alert of one
 /// tick isn't overlooked.

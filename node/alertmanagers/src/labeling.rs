@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_api::AlertLabeling;
 use quorate_relabel::Relabelling;
+use quorate_ruler_api::AlertLabeling;
 use quorate_scrape::AlertingConfig;
 use quorate_series::{Labels, LabelsBuilder};
 

@@ -22,7 +22,9 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
-use quorate_api::{AlertLabeling, AlertmanagerList, Clock, ExternalAlerting, RuleAlerts};
+use quorate_api::AlertmanagerList;
+use quorate_ruler_api::{AlertLabeling, ExternalAlerting, RuleAlerts};
+use quorate_runtime::Clock;
 use quorate_scrape::{AlertingConfig, ScrapeOptions};
 
 use crate::tenant::Tenant;

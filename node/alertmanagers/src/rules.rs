@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorate_alerting::Annotations;
 use quorate_alerting::rules::AlertState;
-use quorate_api::RuleAlerts;
+use quorate_ruler_api::RuleAlerts;
 use quorate_series::Labels;
 
 use crate::alert::{Alert, RESOLVED_RETENTION_MS, text_bytes};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use quorate_api::Clock;
+use quorate_runtime::Clock;
 use quorate_scrape::AlertmanagerSet;
 use quorate_series::show_time_ms;
 use tokio::sync::Notify;

@@ -1,4 +1,4 @@
-//! Who may do what: roles, each for one tenant or for all.
+//! Access control: roles, credentials and the audit log.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -7,27 +7,28 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use quorate_proto::ErrorCode;
+use quorate_runtime::{Clock as _, SystemClock};
 
-use crate::{ApiError, Clock as _, SystemClock, check_tenant};
+use crate::{ApiError, check_tenant};
 
-/// What somebody may do with the data of a tenant.
+/// What a client may do with the data of a tenant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Role {
     /// Send samples.
     Write,
-    /// Ask questions.
+    /// Run queries.
     Read,
-    /// Change rules and silences, and who is told of alerts.
+    /// Change rules, silences and receivers.
     Rules,
-    /// Everything, deletion too.
+    /// Everything, including deletion.
     Admin,
 }
 
 impl Role {
-    /// All of them.
+    /// All roles.
     pub const ALL: [Role; 4] = [Role::Write, Role::Read, Role::Rules, Role::Admin];
 
-    /// As it is written in a scope.
+    /// The role's name in a scope.
     pub fn name(self) -> &'static str {
         match self {
             Role::Write => "write",
@@ -48,7 +49,7 @@ pub struct Scope {
 }
 
 impl Scope {
-    /// Everything everywhere.
+    /// The role `admin` for all tenants and the cluster.
     pub const ADMIN: Scope = Scope {
         role: Role::Admin,
         tenant: None,
@@ -97,12 +98,12 @@ impl FromStr for Scope {
     }
 }
 
-/// What a request needs of who sends it.
+/// The permission that a request requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need {
     /// Nothing: probes can't log in.
     Nothing,
-    /// Some credential.
+    /// Any valid credential.
     Login,
     /// A role for the tenant that the request is about.
     Tenant(Role),
@@ -110,26 +111,26 @@ pub enum Need {
     Cluster(Role),
 }
 
-/// A request was let in.
+/// The identity and permissions of an authorized request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Grant {
-    /// Who sent it, for people.
+    /// The sender's name, for logs and the audit log.
     pub who: Arc<str>,
     /// Whether the sender may do everything: `admin@*`.
     pub is_admin: bool,
     /// Whether the sender may read every tenant: `read@*`.
     pub reads_all: bool,
-    /// Where from.
+    /// The sender's address.
     pub from: Option<IpAddr>,
     /// The tenant that it is about.
     pub tenant: Arc<str>,
 }
 
 impl Grant {
-    /// Who sends a request that needs no credential.
+    /// The name of the sender of a request that needs no credential.
     pub const ANYBODY: &str = "anybody";
 
-    /// The record of a change that the sender asks for now.
+    /// The audit record of a change that the sender requests now.
     pub fn asks(&self, what: String) -> Change {
         Change {
             time_ms: SystemClock.now_ms(),
@@ -139,7 +140,8 @@ impl Grant {
         }
     }
 
-    /// For a configuration with a `key` that names a file. Nodes would send any file anywhere, their own keys too.
+    /// Refuses a configuration whose `key` names a file, unless the sender has `admin@*`. A node would otherwise send any
+    /// of its files anywhere, including its private keys.
     /// A configuration that couldn't be searched is refused with its syntax error.
     pub fn check_file_key(&self, key: Result<Option<String>, impl ToString>) -> Result<(), ApiError> {
         if self.is_admin {
@@ -153,16 +155,16 @@ impl Grant {
     }
 }
 
-/// A change that somebody asked for.
+/// An audit record: a change that a client requested.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
     /// When, in milliseconds since 1970.
     pub time_ms: i64,
-    /// Who.
+    /// The name of the client.
     pub who: String,
     /// The address that it came from; empty if that isn't known.
     pub from: String,
-    /// What, in words.
+    /// A description of the change.
     pub what: String,
 }
 
@@ -175,7 +177,7 @@ pub struct RefusedRequests {
     pub last_ms: i64,
     /// How many they were.
     pub times: u64,
-    /// Who the sender said it was; empty for a stranger.
+    /// The name that the sender gave; empty if it gave none.
     pub who: String,
     /// The address that they came from.
     pub from: String,
@@ -185,21 +187,21 @@ pub struct RefusedRequests {
     pub why: String,
 }
 
-/// A node's id, with what it has refused or why it doesn't tell.
+/// A node's id, with the requests that it refused or the error of asking it.
 pub type RefusedBy = (u64, Result<Vec<RefusedRequests>, String>);
 
-/// A token, without what proves it.
+/// A token without its secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Token {
-    /// The part of the token that is no secret.
+    /// The public part of the token.
     pub id: String,
-    /// What it is for, for people.
+    /// A description of its purpose.
     pub name: String,
     /// What it allows.
     pub scopes: Vec<Scope>,
     /// When it was made, in milliseconds since 1970.
     pub created_ms: i64,
-    /// When it ends.
+    /// When it expires.
     pub expires_ms: i64,
 }
 
@@ -210,11 +212,11 @@ pub struct NewToken {
     pub name: String,
     /// What it allows.
     pub scopes: Vec<Scope>,
-    /// For how long.
+    /// How long it is valid.
     pub lifetime_ms: u64,
 }
 
-/// Somebody who logs in with a password, without the password.
+/// A user who logs in with a password. The password is not part of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct User {
     /// The name.
@@ -235,22 +237,22 @@ pub struct NewUser {
     pub password: String,
 }
 
-/// The credentials that a cluster gives out. Each change is stored together with its `record`.
+/// The credentials that a cluster issues. Each change is stored together with its `record`.
 pub trait AccessApi: Send + Sync {
-    /// Makes a token. Its text, the second part of the answer, can't be had again.
+    /// Creates a token, and returns it with its secret text, which can't be retrieved later.
     fn create_token(&self, new: NewToken, record: Change)
     -> BoxFuture<'_, Result<(Token, String), ApiError>>;
     /// All tokens that were not revoked.
     fn tokens(&self) -> Result<Vec<Token>, ApiError>;
-    /// Ends a token.
+    /// Revokes a token.
     fn revoke_token(&self, id: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
     /// Adds a user, or replaces the one of this name.
     fn add_user(&self, new: NewUser, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
     /// All users.
     fn users(&self) -> Result<Vec<User>, ApiError>;
-    /// Ends a user's login.
+    /// Removes a user.
     fn remove_user(&self, name: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
-    /// Notes what somebody is about to change. Without the note it must not be done.
+    /// Writes an audit record of a change that is about to be made. If this fails, the change must not be made.
     fn record(&self, by: &Grant, what: String) -> BoxFuture<'_, Result<(), ApiError>>;
     /// The last changes, the oldest first.
     fn changes(&self) -> Result<Vec<Change>, ApiError>;

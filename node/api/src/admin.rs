@@ -7,7 +7,7 @@ use crate::{ApiError, Caller};
 /// What to delete.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeleteParams {
-    /// PromQL selectors; a series is meant when it matches any.
+    /// PromQL selectors; a series is deleted if it matches any.
     pub matches: Vec<String>,
     /// Milliseconds since the Unix epoch.
     pub start_ms: i64,
@@ -16,7 +16,7 @@ pub struct DeleteParams {
 }
 
 impl DeleteParams {
-    /// For the record of changes.
+    /// Describes the deletion for the audit log.
     pub fn in_words(&self, tenant: &str) -> String {
         let series = self.matches.join(" and ");
         let (start, end) = (self.start_ms, self.end_ms);
@@ -29,7 +29,7 @@ impl DeleteParams {
 
 /// Administration of what is stored.
 pub trait AdminApi: Send + Sync {
-    /// [`ErrorCode::Disabled`](quorate_proto::ErrorCode::Disabled) when the configuration leaves this off.
+    /// [`ErrorCode::Disabled`](quorate_proto::ErrorCode::Disabled) unless `enable_admin_api` is set.
     fn check(&self) -> Result<(), ApiError>;
     /// Deletes what is stored of the series that match when each shard gets to it. What is written later
     /// stays. Deleting again after an error is harmless.

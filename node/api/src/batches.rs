@@ -1,4 +1,4 @@
-//! Batches that requests are decoded into, used again and again.
+//! A pool of the batches that requests are decoded into.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Who asks.
+//! The tenant and the deadline of a request.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -7,7 +7,7 @@ use quorate_proto::ErrorCode;
 
 use crate::ApiError;
 
-/// Who asks, and until when an answer is of use.
+/// The tenant and the deadline of a request.
 #[derive(Debug, Clone)]
 pub struct Caller {
     /// From `X-Scope-OrgID`, checked by [`check_tenant`].

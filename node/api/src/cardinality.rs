@@ -76,9 +76,9 @@ impl Cardinality {
 /// Series that began or ended lately.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Churn {
-    /// How many.
+    /// The number of such series.
     pub series: u64,
-    /// When they did, in order of time.
+    /// The counts for each span of time, oldest first.
     pub spans: Vec<SpanChurn>,
     /// Such series by metric.
     pub series_by_metric: Counts,
@@ -119,7 +119,7 @@ pub struct SeriesMemory {
 /// Flushed chunks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ChunkStats {
-    /// How many.
+    /// The number of chunks.
     pub chunks: u64,
     /// Samples of a chunk.
     pub samples: Percentiles,
@@ -132,25 +132,25 @@ pub struct ChunkStats {
 /// How a number is distributed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Percentiles {
-    /// A tenth is at most this.
+    /// The 10th percentile.
     pub p10: u64,
     /// The median.
     pub p50: u64,
-    /// Nine tenths are at most this.
+    /// The 90th percentile.
     pub p90: u64,
     /// The largest.
     pub max: u64,
 }
 
-/// What is encoded in one way.
+/// The chunks of one codec.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CodecStats {
-    /// The way.
+    /// The name of the codec.
     pub codec: String,
     /// Chunks.
     pub chunks: u64,
     /// Samples in them.
     pub samples: u64,
-    /// What they take before RocksDB's compression.
+    /// Their size before RocksDB's compression.
     pub bytes: u64,
 }

@@ -14,6 +14,6 @@ pub trait CleaningApi: Send + Sync {
     /// Replaces the file of a tenant. An empty one ends its cleaning.
     fn apply(&self, tenant: String, yaml: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
 
-    /// The file, who is elected, and how far aggregation is.
+    /// Returns the tenant's file, the elected server of each HA pair, and the progress of aggregation.
     fn describe(&self, tenant: &str) -> Result<GetCleaningResponse, ApiError>;
 }

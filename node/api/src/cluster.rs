@@ -1,4 +1,4 @@
-//! What operators ask of the cluster: how it stands, its limits, and who leads.
+//! Administration of the cluster: its status, its limits and its leaders.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ pub struct Overview {
     pub status: ClusterStatus,
     /// By shard, how many slots of the ring it owns.
     pub slots: BTreeMap<u32, usize>,
-    /// What every node says of itself, by id, or why it says nothing.
+    /// The report of each node by its id, or the error of asking it.
     pub reports: BTreeMap<u64, Result<NodeReport, String>>,
 }
 
@@ -29,9 +29,9 @@ pub struct ClusterStatus {
     pub nodes: Vec<NodeStatus>,
     /// Every group, the meta group first.
     pub groups: Vec<GroupStatus>,
-    /// Which formats nodes write.
+    /// The format level at which nodes write.
     pub format_level: u32,
-    /// The newest that this node knows. It is higher until an upgrade is finalized.
+    /// The highest format level that this node knows. It is higher until an upgrade is finalized.
     pub highest_format_level: u32,
 }
 
@@ -50,11 +50,11 @@ pub struct NodeStatus {
     pub weight: f64,
     /// Whether it answered this node lately.
     pub reachable: bool,
-    /// What it runs; empty if it never said.
+    /// The version that it runs; empty if unknown.
     pub version: String,
 }
 
-/// A Raft group. What only members know is 0 if this node has no replica of it.
+/// A Raft group. The fields about the local replica are 0 if this node has no replica of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupStatus {
     /// 0 is the meta group, the others are shards.
@@ -75,7 +75,7 @@ pub struct GroupStatus {
     pub flushed_index: u64,
     /// Series of the replica here.
     pub series: u64,
-    /// What the replica here is in its group: `leader`, `follower`.
+    /// The Raft role of the local replica: `leader`, `follower`.
     pub state: String,
 }
 
@@ -90,14 +90,14 @@ pub struct ReplicaStatus {
     pub voter: bool,
 }
 
-/// What a replica on this node holds, in one number.
+/// The checksum of a replica on this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GroupChecksum {
     /// The shard.
     pub group: u32,
     /// The last entry that it had applied.
     pub applied_index: u64,
-    /// Of tenants, labels, timestamps and the bits of values.
+    /// The checksum over tenants, labels, timestamps and the bits of values.
     pub checksum: u64,
     /// Series.
     pub series: u64,
@@ -128,27 +128,27 @@ pub struct LimitValue {
 /// Changes of limits: all of them are made, or none.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LimitChanges {
-    /// `None` for all tenants that have none of their own.
+    /// `None` changes the limits of all tenants that don't override them.
     pub tenant: Option<String>,
-    /// Names and values. `None` gives the tenant the limit of all again.
+    /// Names and values. `None` removes the tenant's override.
     pub changes: Vec<(String, Option<u64>)>,
 }
 
-/// Tells how the cluster stands, and administers it.
+/// Reports the status of the cluster, and administers it.
 pub trait ClusterApi: Send + Sync {
-    /// This node.
+    /// The id of this node.
     fn node(&self) -> u64;
-    /// How the cluster stands.
+    /// The status of the cluster.
     fn status(&self) -> Result<ClusterStatus, ApiError>;
-    /// The same with what every node says of itself, as of a moment ago. Nodes that don't answer in time are named.
+    /// The status with a recent report of every node. Nodes that don't answer in time are named.
     fn overview(&self) -> BoxFuture<'_, Result<Arc<Overview>, ApiError>>;
-    /// Reads all that the replicas here hold of these shards, or of every shard if none is named.
+    /// Computes the checksums of the local replicas of these shards, or of every shard if none is named.
     fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>>;
     /// What the series of a tenant look like, in lists of at most `limit` entries. Looks at every series here.
     fn head_stats(&self, tenant: Arc<str>, limit: usize) -> BoxFuture<'_, Result<HeadStats, ApiError>>;
     /// The same with churn, memory and disk. Reads flushed chunks, so it takes seconds.
     fn cardinality(&self, tenant: Arc<str>, limit: usize) -> BoxFuture<'_, Result<Cardinality, ApiError>>;
-    /// Has a node lead a group. [`ErrorCode::NotLeader`](quorate_proto::ErrorCode::NotLeader) if this node doesn't
+    /// Transfers the leadership of a group to a node. [`ErrorCode::NotLeader`](quorate_proto::ErrorCode::NotLeader) if this node doesn't
     /// lead it now.
     fn transfer_leader(&self, group: u32, to_node: u64) -> BoxFuture<'_, Result<(), ApiError>>;
     /// The limits that count for all tenants, or for one.
@@ -159,6 +159,6 @@ pub trait ClusterApi: Send + Sync {
         changes: LimitChanges,
         record: crate::Change,
     ) -> BoxFuture<'_, Result<LimitsInForce, ApiError>>;
-    /// Lets nodes write the newest formats that all of them know, and returns their level. There is no way back.
+    /// Lets nodes write the newest formats that all of them know, and returns their level. This can't be undone.
     fn finalize(&self) -> BoxFuture<'_, Result<u32, ApiError>>;
 }

@@ -1,6 +1,7 @@
 //! The error that all interfaces share.
 
 use quorate_proto::ErrorCode;
+use quorate_runtime::UnpackError;
 use tonic::Status;
 
 /// A refusal or failure, in the terms of the one error table.
@@ -9,7 +10,7 @@ use tonic::Status;
 pub struct ApiError {
     /// Status, `errorType` and retry behaviour follow from it.
     pub code: ErrorCode,
-    /// For the caller's eyes; says what was expected or what is missing.
+    /// The message for the caller. It says what was expected or what is missing.
     pub message: String,
     /// When a retry makes sense. For retryable codes without it, frontends say one second.
     pub retry_after_ms: Option<u64>,
@@ -31,6 +32,16 @@ impl ApiError {
             retry_after_ms: Some(ms),
             ..self
         }
+    }
+}
+
+impl From<UnpackError> for ApiError {
+    fn from(error: UnpackError) -> ApiError {
+        let code = match error {
+            UnpackError::Invalid(..) => ErrorCode::BadData,
+            UnpackError::TooLarge(_) => ErrorCode::TooLarge,
+        };
+        ApiError::new(code, error.to_string())
     }
 }
 

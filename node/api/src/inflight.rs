@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use quorate_proto::ErrorCode;
+use quorate_runtime::MemoryAccount;
 
 use crate::ApiError;
 
@@ -86,7 +87,7 @@ impl Charge {
     }
 
     /// Adds memory that the request holds already. The charge stops at three quarters of the budget: a request that
-    /// needs more would else be told to retry for ever.
+    /// needs more would otherwise be asked to retry forever.
     pub fn grow_by_held(&mut self, bytes: usize) -> Result<(), ApiError> {
         let most = self.budget.limit - self.budget.limit / 4;
         self.grow(most.saturating_sub(self.bytes).min(bytes as u64))
@@ -95,6 +96,14 @@ impl Charge {
     /// Bytes charged.
     pub fn bytes(&self) -> u64 {
         self.bytes
+    }
+}
+
+impl MemoryAccount for Charge {
+    type Error = ApiError;
+
+    fn charge(&mut self, bytes: u64) -> Result<(), ApiError> {
+        self.grow(bytes)
     }
 }
 

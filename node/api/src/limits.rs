@@ -1,49 +1,116 @@
-//! The limits that can be changed while the cluster runs.
+//! The limits that can be changed while the cluster runs. This is their only declaration: the configuration key with
+//! its flag, variable and help, the bounds, `quorate cluster limits` and the stored value all follow from it.
+//!
+//! To add a limit, declare it here and enforce it with `View::limit` of `quorate_cluster`. Earlier releases refuse a
+//! limit that they don't know, so its `level` must be a format level that no release has yet.
 
-const HOUR_MS: u64 = 3_600_000;
+const MINUTE_MS: u64 = 60_000;
+const HOUR_MS: u64 = 60 * MINUTE_MS;
+const DAY_MS: u64 = 24 * HOUR_MS;
+const CENTURY_MS: u64 = 100 * 365 * DAY_MS;
+const U32_MAX: u64 = u32::MAX as u64;
 
-/// A limit that can be changed: its name, and what it bounds.
-#[derive(Debug, Clone, Copy)]
+/// The declaration of a limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limit {
-    /// As in the configuration below `limits.`
+    /// Its name in commands, in stored state, and in the section `limits` of the configuration.
     pub name: &'static str,
-    /// Whether a tenant can have one of its own.
+    /// The lines of its documentation, each with a leading space.
+    pub help: &'static [&'static str],
+    /// Whether a tenant can override it.
     pub by_tenant: bool,
-    /// Whether the value is a time in milliseconds.
+    /// Whether the value is a duration in milliseconds.
     pub is_time: bool,
-    /// Its least value.
+    /// The value if the configuration gives none, and in a cluster that is older than the limit.
+    pub default: u64,
+    /// Its smallest value.
     pub least: u64,
     /// Its largest value.
     pub most: u64,
+    /// The format level from which it can be set.
+    pub level: u32,
 }
 
-const fn limit(name: &'static str, by_tenant: bool, is_time: bool, least: u64, most: u64) -> Limit {
-    Limit {
-        name,
-        by_tenant,
-        is_time,
-        least,
-        most,
+/// Declares a constant for each limit, and [`LIMITS`] with all of them.
+macro_rules! limits {
+    ($( $(#[doc = $help:literal])+ $constant:ident { $($field:ident: $value:expr),+ $(,)? } )+) => {
+        $(
+            $(#[doc = $help])+
+            pub const $constant: Limit = Limit { help: &[$($help),+], $($field: $value),+ };
+        )+
+
+        /// Every limit.
+        pub const LIMITS: &[Limit] = &[$($constant),+];
+    };
+}
+
+limits! {
+    /// The out-of-order window: how much older than the newest sample of its series a sample may be.
+    OOO_WINDOW {
+        name: "ooo_window", by_tenant: false, is_time: true, level: 1,
+        default: 30 * MINUTE_MS, least: 0, most: CENTURY_MS,
+    }
+
+    /// How long samples are kept. A tenant's own retention can only be shorter than that of the cluster.
+    RETENTION {
+        name: "retention", by_tenant: true, is_time: true, level: 1,
+        default: 15 * DAY_MS, least: HOUR_MS, most: CENTURY_MS,
+    }
+
+    /// How far in the future the timestamp of a sample may be.
+    MAX_AHEAD {
+        name: "max_ahead", by_tenant: false, is_time: true, level: 1,
+        default: 10 * MINUTE_MS, least: 0, most: CENTURY_MS,
+    }
+
+    /// Maximum number of active series on one shard. Samples of further series are refused.
+    MAX_SERIES_PER_SHARD {
+        name: "max_series_per_shard", by_tenant: false, is_time: false, level: 1,
+        default: 2_000_000, least: 1, most: U32_MAX,
+    }
+
+    /// Maximum number of exemplars that a shard keeps for a tenant. New ones replace the oldest. 0 keeps none.
+    MAX_EXEMPLARS_PER_SHARD {
+        name: "max_exemplars_per_shard", by_tenant: false, is_time: false, level: 1,
+        default: 10_000, least: 0, most: U32_MAX,
+    }
+
+    /// Maximum number of metric families of a tenant whose type, help and unit a shard keeps. The metadata of
+    /// further families is dropped.
+    MAX_METADATA_PER_SHARD {
+        name: "max_metadata_per_shard", by_tenant: false, is_time: false, level: 1,
+        default: 20_000, least: 0, most: U32_MAX,
+    }
+
+    /// Maximum number of active series of a tenant in the whole cluster. 0 means no limit. A series stays active
+    /// for 2 h 20 min to 4 h 40 min after its newest sample.
+    MAX_SERIES {
+        name: "max_series", by_tenant: true, is_time: false, level: 1,
+        default: 0, least: 0, most: u64::MAX,
+    }
+
+    /// Maximum number of samples per second that one node accepts from a tenant. Beyond it, senders get 503 with
+    /// the time to wait. 0 means no limit.
+    MAX_SAMPLES_PER_SECOND {
+        name: "max_samples_per_second", by_tenant: true, is_time: false, level: 1,
+        default: 0, least: 0, most: u64::MAX,
+    }
+
+    /// Maximum number of labels of a series, including the metric name.
+    MAX_LABELS {
+        name: "max_labels", by_tenant: true, is_time: false, level: 1,
+        default: 64, least: 1, most: U32_MAX,
+    }
+
+    /// Maximum length of a label name or metric name, in bytes.
+    MAX_LABEL_NAME_BYTES {
+        name: "max_label_name_bytes", by_tenant: true, is_time: false, level: 1,
+        default: 1_024, least: 8, most: U32_MAX,
+    }
+
+    /// Maximum length of a label value, in bytes.
+    MAX_LABEL_VALUE_BYTES {
+        name: "max_label_value_bytes", by_tenant: true, is_time: false, level: 1,
+        default: 4_096, least: 1, most: U32_MAX,
     }
 }
-
-const YEARS_MS: u64 = 100 * 365 * 24 * HOUR_MS;
-const U32: u64 = u32::MAX as u64;
-
-/// How long samples are kept. That of all tenants is the upper bound of a tenant's own.
-pub const RETENTION: Limit = limit("retention", true, true, HOUR_MS, YEARS_MS);
-
-/// Every limit that can be changed.
-pub const LIMITS: &[Limit] = &[
-    limit("ooo_window", false, true, 0, YEARS_MS),
-    RETENTION,
-    limit("max_ahead", false, true, 0, YEARS_MS),
-    limit("max_series_per_shard", false, false, 1, U32),
-    limit("max_exemplars_per_shard", false, false, 0, U32),
-    limit("max_metadata_per_shard", false, false, 0, U32),
-    limit("max_series", true, false, 0, u64::MAX),
-    limit("max_samples_per_second", true, false, 0, u64::MAX),
-    limit("max_labels", true, false, 1, U32),
-    limit("max_label_name_bytes", true, false, 8, U32),
-    limit("max_label_value_bytes", true, false, 1, U32),
-];

@@ -1,4 +1,4 @@
-//! Matchers between nodes.
+//! Converts matchers to and from the messages between nodes.
 
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::MatcherProto;
@@ -6,7 +6,7 @@ use quorate_series::{MatchOp, Matcher};
 
 use crate::ApiError;
 
-/// A matcher as it travels.
+/// The message for a matcher.
 pub fn matcher_to_proto(matcher: &Matcher) -> MatcherProto {
     let op = match matcher.op() {
         MatchOp::Eq => 0,
@@ -21,7 +21,7 @@ pub fn matcher_to_proto(matcher: &Matcher) -> MatcherProto {
     }
 }
 
-/// What [`matcher_to_proto`] was given.
+/// The inverse of [`matcher_to_proto`].
 pub fn matcher_from_proto(matcher: &MatcherProto) -> Result<Matcher, ApiError> {
     let op = match matcher.op {
         0 => MatchOp::Eq,

@@ -1,9 +1,9 @@
 //! What each node adds to the overview of the cluster.
 
-/// What a node says of itself.
+/// A node's report of its own state.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct NodeReport {
-    /// What it waits for before it is ready, a reason each; empty when ready.
+    /// The reasons why it is not ready; empty if it is ready.
     pub waits_for: Vec<String>,
     /// Processor time that it has used, in seconds.
     pub cpu_seconds: f64,
@@ -13,7 +13,7 @@ pub struct NodeReport {
     pub memory_budget_bytes: u64,
     /// Free space where its data is.
     pub free_disk_bytes: u64,
-    /// All space there.
+    /// The size of that file system.
     pub disk_bytes: u64,
     /// Free space below which it refuses writes.
     pub disk_reserve_bytes: u64,
@@ -23,12 +23,12 @@ pub struct NodeReport {
     pub replicas: Vec<ReplicaReport>,
 }
 
-/// What a node says of one of its replicas.
+/// A node's report of one of its replicas.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReplicaReport {
     /// 0 is the meta group, the others are shards.
     pub group: u32,
-    /// What it is in its group: `leader`, `follower`.
+    /// Its Raft role: `leader`, `follower`.
     pub state: String,
     /// Whether a majority follows it, or the leader that it knows.
     pub has_quorum: bool,

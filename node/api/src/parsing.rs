@@ -1,4 +1,4 @@
-//! Reading queries and selectors without holding up others.
+//! Parses queries and selectors without blocking other tasks.
 
 use quorate_proto::ErrorCode;
 use quorate_query::{Features, parse_selectors, parse_with};
@@ -9,12 +9,12 @@ use crate::ApiError;
 /// Shorter texts without regular expressions are parsed in microseconds.
 const QUICK_BYTES: usize = 4 << 10;
 
-/// Whether parsing a text takes no time to speak of.
+/// Whether parsing a text is fast enough for an async worker.
 pub fn is_quick(text: &str) -> bool {
     text.len() <= QUICK_BYTES && !text.contains('~')
 }
 
-/// Parses at once if that is quick, else where it may block: compiling regular expressions can take a second.
+/// Parses at once if that is quick, else on a blocking thread: compiling regular expressions can take a second.
 pub async fn parse<T: Send + 'static>(
     is_quick: bool,
     parse: impl FnOnce() -> Result<T, ApiError> + Send + 'static,

@@ -13,9 +13,9 @@ pub type GroupingKey = BTreeMap<String, String>;
 /// Metrics for a group.
 #[derive(Debug, Clone, Copy)]
 pub struct GroupPush<'a> {
-    /// As a target would show them.
+    /// The metrics in an exposition format.
     pub page: &'a [u8],
-    /// How they are written.
+    /// Their format.
     pub format: ExpositionFormat,
     /// Whether the group keeps its metrics of other names.
     pub keeps_others: bool,
@@ -26,7 +26,7 @@ pub struct GroupPush<'a> {
 /// A group in a list. Times are ms since the Unix epoch, 0 for never.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PushedGroup {
-    /// Which one.
+    /// The labels that identify the group.
     pub key: GroupingKey,
     /// The last push that was taken.
     pub pushed_ms: i64,

@@ -1,4 +1,4 @@
-//! The way out.
+//! The interface of the read path.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -51,7 +51,7 @@ pub struct ReadOptions {
     pub partial_response: bool,
     /// Read all series and evaluate everything at this node, whatever the configuration says.
     pub no_push_down: bool,
-    /// Evaluate every step, and keep nothing of the answer.
+    /// Evaluate every step, and bypass the query cache.
     pub no_cache: bool,
 }
 
@@ -158,7 +158,7 @@ pub struct RawPart {
     pub report: Option<ReadReport>,
 }
 
-/// An answer and how it was come by.
+/// A result with its annotations and statistics.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Answer<T> {
     /// The answer itself.
@@ -196,7 +196,7 @@ impl Reserved {
     }
 }
 
-/// Where its memory comes from is no part of what an answer says.
+/// The reservation is not part of an answer's value.
 impl PartialEq for Reserved {
     fn eq(&self, _: &Reserved) -> bool {
         true
@@ -260,9 +260,9 @@ pub trait QueryApi: Send + Sync {
         caller: Caller,
         params: RawParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<RawSeries>>, ApiError>>;
-    /// The same as it is read, shard by shard, however much it is. Only as much is read ahead as a slow taker needs,
+    /// The same as it is read, shard by shard, however much it is. Only as much is read ahead as a slow consumer needs,
     /// and dropping the stream ends the reading. It fails rather than leave out a shard, whatever
-    /// [`ReadOptions::partial_response`] says: there are no warnings to tell by.
+    /// [`ReadOptions::partial_response`] says: a stream has no warnings that could report the gap.
     fn raw_stream(&self, caller: Caller, params: RawParams) -> BoxStream<'static, Result<RawPart, ApiError>>;
     /// The exemplars of series that match, by series, sorted by labels.
     fn exemplars(
@@ -270,7 +270,7 @@ pub trait QueryApi: Send + Sync {
         caller: Caller,
         params: ExemplarParams,
     ) -> BoxFuture<'_, Result<Answer<Vec<SeriesExemplars>>, ApiError>>;
-    /// What metrics are, by the name of the family.
+    /// The type, help and unit of metric families, by name.
     fn metadata(
         &self,
         caller: Caller,

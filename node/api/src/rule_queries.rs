@@ -15,7 +15,7 @@ use crate::ApiError;
 pub struct ParsedQuery {
     /// As it was written.
     pub text: String,
-    /// What it means.
+    /// The parsed expression.
     pub expr: Expr,
     /// The experimental parts of PromQL that it was parsed with.
     pub features: Features,
@@ -32,7 +32,7 @@ impl ParsedQuery {
 /// An instant query of a rule.
 #[derive(Debug, Clone)]
 pub struct RuleQuery {
-    /// What is asked.
+    /// The expression.
     pub query: Arc<ParsedQuery>,
     /// Unix milliseconds.
     pub time_ms: i64,
@@ -40,7 +40,7 @@ pub struct RuleQuery {
     pub timeout: Duration,
 }
 
-/// What a [`RuleQuery`] came to.
+/// The result of a [`RuleQuery`].
 #[derive(Debug)]
 pub struct RuleAnswer {
     /// An error is the query's own fault: it is wrong, too large or too slow.

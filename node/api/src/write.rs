@@ -1,4 +1,4 @@
-//! The way in.
+//! The interface of the write path.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,7 @@ use quorate_proto::{ErrorCode, RETRY_AFTER_MS};
 
 use crate::{ApiError, Caller, LentBatch};
 
-/// What became of the parts of a write that are resolved for good: stored, there already or refused.
+/// The final results of a write: samples that were stored, were duplicates or were refused.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct WriteReport {
     /// Samples newly stored.
@@ -19,12 +19,12 @@ pub struct WriteReport {
     pub histograms: u64,
     /// Exemplars that came to their shards, which keep the last ones.
     pub exemplars: u64,
-    /// Samples refused for good, by reason, in the order in which they were met.
+    /// Samples refused permanently, by reason, in the order in which they were met.
     pub rejections: Vec<Refused>,
 }
 
 impl WriteReport {
-    /// Adds what became of another part of the write.
+    /// Adds the result of another part of the write.
     pub fn add(&mut self, part: WriteReport) {
         self.stored += part.stored;
         self.duplicates += part.duplicates;
@@ -42,7 +42,7 @@ impl WriteReport {
         }
     }
 
-    /// Samples refused for good.
+    /// Samples refused permanently.
     pub fn refused_samples(&self) -> u64 {
         self.rejections.iter().map(|refused| refused.samples).sum()
     }
@@ -80,7 +80,7 @@ impl WriteReport {
 pub struct Refused {
     /// As in the label `reason` of `quorate_rejected_samples_total`.
     pub reason: &'static str,
-    /// How many. None, if it is a series without samples or an exemplar that was refused.
+    /// The number of samples. It is 0 if a series without samples or an exemplar was refused.
     pub samples: u64,
     /// The first, with series, timestamp and bound.
     pub first: String,
@@ -101,10 +101,10 @@ pub struct Receipt {
     pub samples: u64,
 }
 
-/// What became of a write.
+/// The outcome of a write.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct WriteOutcome {
-    /// The parts that are resolved for good.
+    /// The parts whose result is final.
     pub report: WriteReport,
     /// Where they were committed.
     pub receipts: Vec<Receipt>,
@@ -113,7 +113,7 @@ pub struct WriteOutcome {
 }
 
 impl WriteOutcome {
-    /// Adds what became of another part of the write. The first failure stays.
+    /// Adds the result of another part of the write. The first failure stays.
     pub fn add(&mut self, part: WriteOutcome) {
         self.report.add(part.report);
         self.receipts.extend(part.receipts);
@@ -151,7 +151,7 @@ pub trait WriteApi: Send + Sync {
     ) -> BoxFuture<'a, WriteOutcome>;
 }
 
-/// Repeats an `attempt` while its failure may pass, but begins none after `until`. For senders that never resend.
+/// Repeats an `attempt` while its error is retryable, but begins none after `until`. For senders that never resend.
 pub async fn hold<T, F>(until: Instant, attempt: impl Fn() -> F) -> Result<T, ApiError>
 where
     F: Future<Output = Result<T, ApiError>>,
@@ -183,12 +183,12 @@ impl From<DecodeError> for ApiError {
     }
 }
 
-/// Counts what becomes of writes.
+/// Counts the outcomes of writes.
 pub trait WriteObserver: Send + Sync {
     /// A write was resolved.
     fn count_write(&self, protocol: &'static str, report: &WriteReport);
     /// A limit kept samples out.
     fn count_limited(&self, limit: &'static str, samples: u64);
-    /// A write was refused for want of memory.
+    /// A write was refused for lack of memory.
     fn count_shed(&self);
 }

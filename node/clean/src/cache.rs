@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use hashbrown::{HashMap, HashSet};
 use parking_lot::RwLock;
-use quorate_api::off_worker;
 use quorate_ingest::{Batch, CacheHasher, DecodeLimits, canonicalize};
+use quorate_runtime::off_worker;
 use quorate_series::Labels;
 
 use crate::file::Cleaning;

@@ -8,11 +8,12 @@ use parking_lot::RwLock;
 use prometheus_client::registry::Registry;
 use quorate_api::{
     ApiError, BytesInFlight, Caller, Change, CleaningApi, INPUTS_SUFFIX, LentBatch, MAX_TENANT_BYTES,
-    WriteApi, WriteOutcome, off_worker,
+    WriteApi, WriteOutcome,
 };
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{ElectedReplica, GetCleaningResponse};
+use quorate_runtime::off_worker;
 use quorate_series::show_time_ms;
 use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};

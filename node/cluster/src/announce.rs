@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_api::next_round;
+use quorate_runtime::next_round;
 use tokio_util::sync::CancellationToken;
 
 use super::meta::{Command, NodeInfo};

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_api::{ApiError, next_round};
+use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
+use quorate_runtime::next_round;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

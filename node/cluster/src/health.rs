@@ -9,10 +9,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use quorate_api::{ApiError, Clock, next_round};
+use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
 use quorate_replica::RaftLog;
+use quorate_runtime::{Clock, next_round};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use quorate_api::{ApiError, next_round};
+use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
+use quorate_runtime::next_round;
 use tokio_util::sync::CancellationToken;
 
 /// How often the resident memory is read: one small file of /proc.

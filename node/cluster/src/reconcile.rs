@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_api::next_round;
 use quorate_raft_log::{GroupStatus, ReplicaId, Role};
 use quorate_replica::Group;
+use quorate_runtime::next_round;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use quorate_api::ApiError;
+use quorate_api::limits::MAX_SERIES;
+use quorate_api::{ApiError, Limit};
 use quorate_proto::ErrorCode;
 use quorate_raft_log::{GroupId, ReplicaId};
 use quorate_ring::{Ring, RingError};
@@ -13,8 +14,7 @@ use quorate_storage::TenantRetentions;
 use tokio::sync::watch;
 
 use super::meta::{
-    Access, Cluster, ClusterLimits, Documents, GroupInfo, NodeInfo, ScrapeTexts, TenantLimits, Tenants,
-    is_shard,
+    Access, Cluster, ClusterLimits, Documents, GroupInfo, NodeInfo, ScrapeTexts, Tenants, is_shard,
 };
 
 /// Ring, placement and limits of one meta state.
@@ -65,9 +65,9 @@ impl View {
         })
     }
 
-    /// The limits in force for a tenant.
-    pub fn limits_of(&self, tenant: &str) -> TenantLimits {
-        self.tenants.limits_of(tenant, &self.limits)
+    /// The value of a limit for a tenant.
+    pub fn limit(&self, limit: &Limit, tenant: &str) -> u64 {
+        self.tenants.limit(limit, Some(tenant), &self.limits)
     }
 
     /// The epoch of quotas that shards have to be in; 0 while no tenant's series are limited.
@@ -77,7 +77,7 @@ impl View {
 
     /// Whether all that a tenant may have is given out to shards.
     pub fn used_up(&self, tenant: &str) -> bool {
-        let limit = self.limits_of(tenant).max_series;
+        let limit = self.limit(&MAX_SERIES, tenant);
         limit > 0 && self.tenants.leased(tenant) >= limit
     }
 

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt as _, StreamExt as _};
-use quorate_api::{Readiness, SystemClock};
+use quorate_api::Readiness;
 use quorate_cluster::groups::{GroupHost, Replicas};
 use quorate_cluster::meta::{
     self, Cluster, ClusterLimits, GroupInfo, META_GROUP, MetaState, NodeInfo, ReplicaInfo, Tenants,
@@ -22,6 +22,7 @@ use quorate_raft_log::{
 };
 use quorate_replica::{Group, RaftLog, Shards};
 use quorate_ring::{Ring, ShardWeight};
+use quorate_runtime::SystemClock;
 use quorate_storage::{Store, StoreOptions};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;

@@ -1,15 +1,15 @@
 //! The flags of `quorate server`: `--config` and one for each key.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::{Arg, ArgMatches, Command};
 
-use super::Config;
+use super::diagnostic::Diagnostic;
 use super::load::{Loaded, Sources, environment_variable, flag, load};
-use super::mistake::Mistake;
 use super::slot::{Item, Visit};
+use crate::sections::Config;
 use crate::text_input::read_text;
 
 /// What was given on the command line.
@@ -22,7 +22,7 @@ pub struct ServerArgs {
 }
 
 impl ServerArgs {
-    /// Reads the file, the environment and the flags. The error lists every mistake, a line each.
+    /// Reads the file, the environment and the flags. The error lists every error, a line each.
     pub fn load(&self) -> anyhow::Result<Loaded> {
         let file = match &self.config {
             Some(path) => Some((path.display().to_string(), read_file(path)?)),
@@ -34,27 +34,23 @@ impl ServerArgs {
             environment: Some(&environment),
             flags: self.flags.clone(),
         };
-        load(&sources).map_err(|mistakes| anyhow::anyhow!(report(&mistakes)))
+        load(&sources).map_err(|errors| anyhow::anyhow!(report(&errors)))
     }
 }
 
-/// All mistakes, a line each, and how many.
-pub fn report(mistakes: &[Mistake]) -> String {
+/// All errors, a line each, and how many.
+pub fn report(errors: &[Diagnostic]) -> String {
     let mut out = String::from("the configuration can't be used:\n");
-    for mistake in mistakes {
-        out.push_str(&format!("{mistake}\n"));
+    for error in errors {
+        out.push_str(&format!("{error}\n"));
     }
-    let noun = if mistakes.len() == 1 {
-        "mistake"
-    } else {
-        "mistakes"
-    };
-    out.push_str(&format!("{} {noun}", mistakes.len()));
+    let noun = if errors.len() == 1 { "error" } else { "errors" };
+    out.push_str(&format!("{} {noun}", errors.len()));
     out
 }
 
 /// Reads a configuration file of bounded size.
-pub fn read_file(path: &std::path::Path) -> anyhow::Result<String> {
+pub fn read_file(path: &Path) -> anyhow::Result<String> {
     let context = || format!("can't read the configuration file {}", path.display());
     let file = std::fs::File::open(path).with_context(context)?;
     read_text(file, quorate_yaml::MAX_FILE_BYTES as u64).with_context(context)
@@ -129,4 +125,12 @@ impl clap::FromArgMatches for ServerArgs {
         }
         Ok(())
     }
+}
+
+/// One error that lists the problems of a file, each on a line that begins with the file's name.
+pub fn file_errors(file: &Path, problems: &[impl std::fmt::Display]) -> anyhow::Error {
+    let lines = problems
+        .iter()
+        .map(|problem| format!("{}:{problem}", file.display()));
+    anyhow::anyhow!(lines.collect::<Vec<_>>().join("\n"))
 }

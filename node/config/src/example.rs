@@ -1,15 +1,15 @@
-//! The commented example file, made from the declarations of the keys.
+//! What follows from the declarations of the keys: their list, and the commented example file.
 
-use super::Config;
 use super::slot::{Item, Visit};
+use crate::sections::Config;
 
 const INTRODUCTION: &str = "\
-# Configuration of `quorate server --config FILE`. Every key with its default, but for node_id and
-# peers, which have none. Each is also a flag (write.balance: --write-balance) and an environment
-# variable (QUORATE_WRITE_BALANCE). A flag beats the variable, which beats the file.
+# Configuration of `quorate server --config FILE`. It shows every key with its default; node_id and
+# peers have none. Each key is also a flag (write.balance: --write-balance) and an environment
+# variable (QUORATE_WRITE_BALANCE). A flag overrides the variable, which overrides the file.
 #
 # Durations: 300ms, 10s, 1h30m, 15d. Sizes: 64MiB, 1GiB, 500MB.
-# `quorate config check FILE` reports every mistake in a file with its line.
+# `quorate config check FILE` reports every error in a file with its line.
 ";
 
 const PEERS: &str = "\
@@ -25,6 +25,35 @@ peers:
     grpc: 127.0.0.1:7421
 ";
 
+/// A key or a section of the configuration, as it is declared.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Key {
+    /// Its path, such as `write.balance`.
+    pub path: String,
+    /// Its help text, in one line.
+    pub help: String,
+    /// The values that it accepts, in words. A section has none.
+    pub accepts: Option<&'static str>,
+    /// Its default as it is written in the file.
+    pub default: String,
+}
+
+/// All keys and sections, in the order of the example file.
+pub fn declared_keys() -> Vec<Key> {
+    let mut keys = Vec::new();
+    Config::default().visit("", &[], &mut |Item { path, doc, slot }| {
+        if !path.is_empty() {
+            keys.push(Key {
+                path: path.to_owned(),
+                help: doc.concat().trim().to_owned(),
+                accepts: slot.as_ref().map(|slot| slot.expected()),
+                default: slot.map(|slot| slot.show()).unwrap_or_default(),
+            });
+        }
+    });
+    keys
+}
+
 /// Every key and its value, as it is in force.
 pub fn effective(config: &Config) -> Vec<(String, String)> {
     let mut found = Vec::new();
@@ -34,15 +63,6 @@ pub fn effective(config: &Config) -> Vec<(String, String)> {
         }
     });
     found
-}
-
-/// The value of a limit as the configuration has it.
-pub fn show_limit(limit: &quorate_api::Limit, value: u64) -> String {
-    if limit.is_time {
-        crate::duration::format_ms(value)
-    } else {
-        value.to_string()
-    }
 }
 
 /// The text of `deploy/quorate.example.yaml`.

@@ -13,34 +13,38 @@ use super::values::{HostPort, KafkaStart, SaslMechanism};
 section! {
     /// Topics of Kafka that the cluster reads.
     pub struct KafkaConfig {
-        /// Brokers that are asked for the others, as host:port: a list, or separated by commas.
+        /// The bootstrap brokers, as host:port. Give a list, or separate the values by commas.
         pub brokers: List<HostPort> = List(Vec::new()),
-        /// What is read, as TOPIC=FORMAT or TOPIC=FORMAT@TENANT: a list, or separated by commas. Formats: remote_write, otlp,
-        /// otlp_json, influx, graphite, opentsdb, collectd, text, json_lines.
+        /// The topics to consume, as `TOPIC=FORMAT` or `TOPIC=FORMAT@TENANT`. The formats are remote_write,
+        /// otlp, otlp_json, influx, graphite, opentsdb, collectd, text and json_lines. Give a list, or
+        /// separate the values by commas.
         pub topics: List<KafkaTopic> = List(Vec::new()),
-        /// Where a partition without a stored offset begins: earliest or latest.
+        /// Where to start in a partition that has no stored offset: earliest or latest.
         pub start: KafkaStart = KafkaStart::Earliest,
-        /// Raise it to forget the stored offsets.
+        /// Raise this number to discard the stored offsets and start again at `kafka.start`.
         pub generation: u32 = 0,
-        /// How often an offset is stored. After a takeover, the messages since then are read again.
+        /// How often offsets are stored. When another node takes over a partition, it reads the messages
+        /// since then again.
         pub commit_interval: Duration = Duration::from_secs(5),
-        /// Most partitions that this node reads, each by a connection of its own. Further ones wait.
+        /// Maximum number of partitions that this node consumes, each over its own connection. Further
+        /// partitions wait.
         pub max_partitions: u32 = 256,
-        /// Connections to brokers are encrypted.
+        /// Connects to the brokers with TLS.
         pub tls: bool = false,
-        /// The authorities of the brokers' certificates. Empty: those of the system.
+        /// The certificate authorities that sign the brokers' certificates. If empty, those of the system are
+        /// used.
         pub tls_ca_file: Option<PathBuf> = None,
-        /// The certificate that this node shows, if brokers want one…
+        /// The client certificate, for brokers that require one.
         pub tls_cert_file: Option<PathBuf> = None,
-        /// …and its key.
+        /// The key of the client certificate.
         pub tls_key_file: Option<PathBuf> = None,
-        /// The name in the brokers' certificates. Empty: each one's host.
+        /// The name to expect in the brokers' certificates. If empty, it is each broker's host name.
         pub tls_server_name: String = String::new(),
-        /// How this node logs in: none, PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512.
+        /// The SASL mechanism: none, PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512.
         pub sasl_mechanism: SaslMechanism = SaslMechanism::None,
-        /// As whom.
+        /// The SASL user name.
         pub sasl_username: String = String::new(),
-        /// The file with the password. Like the certificates, it is read for each connection.
+        /// The file with the SASL password. Like the certificates, it is read again for each connection.
         pub sasl_password_file: Option<PathBuf> = None,
     }
 }
@@ -60,18 +64,18 @@ impl KafkaConfig {
 pub struct KafkaTopic {
     /// Its name in Kafka.
     pub name: String,
-    /// What its messages are.
+    /// The format of its messages.
     pub format: MessageFormat,
-    /// Who gets the samples.
+    /// The tenant that gets the samples.
     pub tenant: String,
 }
 
-/// What a message is.
+/// The format of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MessageFormat {
     /// A request of remote write 1.0.
     RemoteWrite,
-    /// The body of another push.
+    /// The request body of another push protocol.
     Push(Format),
 }
 

@@ -1,11 +1,11 @@
-//! Brings the sources together and collects every mistake with its place.
+//! Brings the sources together and collects every error with its place.
 
 use std::collections::BTreeMap;
 
-use super::Config;
 use super::check;
-use super::mistake::{Mistake, Origin};
+use super::diagnostic::{Diagnostic, Origin};
 use super::slot::{Item, Problem, Visit};
+use crate::sections::Config;
 use quorate_yaml::{Node, Value};
 
 /// Gives the value of an environment variable.
@@ -29,8 +29,8 @@ pub struct Loaded {
     pub config: Config,
     /// By key; a key without an entry has its default.
     pub origins: BTreeMap<String, Origin>,
-    /// Legal, and perhaps not what was meant.
-    pub warnings: Vec<Mistake>,
+    /// Settings that are valid, but probably not intended.
+    pub warnings: Vec<Diagnostic>,
 }
 
 /// The flag of a key: `write.balance` is `--write-balance`.
@@ -43,30 +43,30 @@ pub fn environment_variable(key: &str) -> String {
     format!("QUORATE_{}", key.replace('.', "_").to_ascii_uppercase())
 }
 
-/// Reads a configuration. On failure there is at least one mistake; they are sorted by place, those of
+/// Reads a configuration. On failure there is at least one error; they are sorted by place, those of
 /// the file in its order.
-pub fn load(sources: &Sources<'_>) -> Result<Loaded, Vec<Mistake>> {
+pub fn load(sources: &Sources<'_>) -> Result<Loaded, Vec<Diagnostic>> {
     let mut loader = Loader::default();
     let mut config = Config::default();
     if let Some((name, text)) = sources.file {
         loader.file(name, text, &mut config);
     }
     loader.text_sources(sources, &mut config);
-    let verdict = match loader.unreadable {
-        true => check::Verdict::default(),
+    let findings = match loader.unreadable {
+        true => check::Findings::default(),
         false => check::check(&config, &loader.origins, &loader.bad),
     };
-    loader.mistakes.extend(verdict.mistakes);
-    match loader.mistakes.is_empty() {
+    loader.errors.extend(findings.errors);
+    match loader.errors.is_empty() {
         true => Ok(Loaded {
             config,
             origins: loader.origins,
-            warnings: verdict.warnings,
+            warnings: findings.warnings,
         }),
         false => {
-            loader.mistakes.sort();
-            loader.mistakes.dedup();
-            Err(loader.mistakes)
+            loader.errors.sort();
+            loader.errors.dedup();
+            Err(loader.errors)
         }
     }
 }
@@ -74,14 +74,14 @@ pub fn load(sources: &Sources<'_>) -> Result<Loaded, Vec<Mistake>> {
 #[derive(Default)]
 struct Loader {
     origins: BTreeMap<String, Origin>,
-    /// Keys whose given value can't be read; what depends on them isn't judged.
+    /// Keys whose given value can't be read; checks that depend on them are skipped.
     bad: Vec<String>,
-    /// The file is no YAML, so that nothing is known of what was meant.
+    /// The file is not valid YAML, so no check can run.
     unreadable: bool,
-    mistakes: Vec<Mistake>,
+    errors: Vec<Diagnostic>,
 }
 
-/// A value in the file that has found no key yet.
+/// A value in the file that is not yet assigned to a key.
 struct Given<'a> {
     origin: Origin,
     node: &'a Node,
@@ -98,7 +98,7 @@ impl Loader {
                     line: error.line,
                     column: error.column,
                 };
-                self.mistakes.push(Mistake {
+                self.errors.push(Diagnostic {
                     origin,
                     key: String::new(),
                     message: error.message,
@@ -129,7 +129,7 @@ impl Loader {
                     line,
                     column,
                 };
-                self.mistakes.push(Mistake {
+                self.errors.push(Diagnostic {
                     origin,
                     key: format!("{path}{below}"),
                     message,
@@ -139,7 +139,7 @@ impl Loader {
         });
         for (key, Given { origin, .. }) in given {
             let message = unknown_key(&key);
-            self.mistakes.push(Mistake { origin, key, message });
+            self.errors.push(Diagnostic { origin, key, message });
         }
     }
 
@@ -162,7 +162,7 @@ impl Loader {
                     column: node.column,
                 };
                 let message = format!("expected a mapping of keys, found {}", node.kind());
-                self.mistakes.push(Mistake {
+                self.errors.push(Diagnostic {
                     origin,
                     key: path.to_string(),
                     message,
@@ -183,7 +183,7 @@ impl Loader {
             };
             if let Some(line) = seen.insert(&key.name, key.line) {
                 let message = format!("expected once, found again after line {line}");
-                self.mistakes.push(Mistake {
+                self.errors.push(Diagnostic {
                     origin,
                     key: below,
                     message,
@@ -216,7 +216,7 @@ impl Loader {
                 Ok(()) => self.bad.retain(|bad| bad != path),
                 Err(message) => {
                     self.bad.push(path.to_string());
-                    self.mistakes.push(Mistake {
+                    self.errors.push(Diagnostic {
                         origin: origin.clone(),
                         key: path.to_string(),
                         message,

@@ -4,29 +4,34 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use ipnet::IpNet;
-use quorate_ingest::push::{Naming, otlp::Translation};
 use quorate_yaml::{Node, Value};
 
-use super::Config;
 use super::slot::{Problem, Slot, leaf, section, wrong};
 use super::values::{ByteSize, TranslationStrategy};
 
 section! {
     /// How OpenTelemetry's metrics become series.
     pub struct OtlpConfig {
-        /// UnderscoreEscapingWithSuffixes, UnderscoreEscapingWithoutSuffixes, NoUTF8EscapingWithSuffixes or NoTranslation.
+        /// How metric and label names are translated: UnderscoreEscapingWithSuffixes,
+        /// UnderscoreEscapingWithoutSuffixes, NoUTF8EscapingWithSuffixes or NoTranslation.
         pub translation_strategy: TranslationStrategy = TranslationStrategy::EscapingWithSuffixes,
-        /// Resource attributes that become labels of every series: a list, or separated by commas.
+        /// The resource attributes that become labels of every series. Give a list, or separate the values by
+        /// commas.
         pub promote_resource_attributes: Names = Names::default(),
-        /// All resource attributes become labels of every series, as in VictoriaMetrics…
+        /// Turns all resource attributes into labels of every series, except those in
+        /// `otlp.ignore_resource_attributes`.
         pub promote_all_resource_attributes: bool = false,
-        /// …but these.
+        /// The resource attributes that `otlp.promote_all_resource_attributes` leaves out. Give a list, or
+        /// separate the values by commas.
         pub ignore_resource_attributes: Names = Names::default(),
-        /// target_info has service.name, service.namespace and service.instance.id beside job and instance.
+        /// Keeps `service.name`, `service.namespace` and `service.instance.id` as labels of `target_info`, in
+        /// addition to `job` and `instance`.
         pub keep_identifying_resource_attributes: bool = false,
-        /// Name, version and attributes of the scope become labels that begin with otel_scope_.
+        /// Turns the name, version and attributes of the instrumentation scope into labels that begin with
+        /// `otel_scope_`.
         pub promote_scope_metadata: bool = false,
-        /// A histogram with explicit bounds becomes one native histogram instead of a series for each bucket.
+        /// Stores a histogram with explicit bounds as one native histogram instead of one series for each
+        /// bucket.
         pub convert_histograms_to_nhcb: bool = false,
     }
 }
@@ -34,37 +39,41 @@ section! {
 section! {
     /// Protocols with ports of their own.
     pub struct SocketsConfig {
-        /// Where Graphite's lines are taken, by TCP and UDP. Its usual port is 2003. Empty: nowhere.
+        /// The TCP and UDP address for Graphite's plaintext protocol. The usual port is 2003.
         pub graphite_listen: Option<SocketAddr> = None,
-        /// The same for Graphite's pickle protocol, by TCP: 2004.
+        /// The TCP address for Graphite's pickle protocol. The usual port is 2004.
         pub graphite_pickle_listen: Option<SocketAddr> = None,
-        /// The same for InfluxDB's line protocol, by TCP and UDP: 8089.
+        /// The TCP and UDP address for InfluxDB's line protocol. The usual port is 8089.
         pub influx_listen: Option<SocketAddr> = None,
-        /// The same for OpenTSDB's lines, by TCP and UDP: 4242.
+        /// The TCP and UDP address for OpenTSDB's telnet protocol. The usual port is 4242.
         pub opentsdb_listen: Option<SocketAddr> = None,
-        /// The same for StatsD and DogStatsD, by TCP and UDP: 8125.
+        /// The TCP and UDP address for StatsD and DogStatsD. The usual port is 8125.
         pub statsd_listen: Option<SocketAddr> = None,
-        /// The same for Zabbix's senders and active agents, by TCP: 10051.
+        /// The TCP address for Zabbix senders and active agents. The usual port is 10051.
         pub zabbix_listen: Option<SocketAddr> = None,
-        /// Networks that may send beside this machine's loopback, such as 10.0.0.0/8: a list, or separated by commas.
+        /// The networks that may send in addition to loopback, such as 10.0.0.0/8. Give a list, or separate
+        /// the values by commas.
         pub allow_from: List<IpNet> = List(Vec::new()),
         /// The tenant that gets the samples.
         pub tenant: String = "default".into(),
-        /// Most connections at a time, on all these ports together. Further ones are closed at once.
+        /// Maximum number of open connections on all these ports together. Further connections are closed at
+        /// once.
         pub max_connections: u32 = 1_024,
-        /// A connection that sends nothing for so long is closed.
+        /// A connection that sends nothing for this long is closed.
         pub idle_timeout: Duration = Duration::from_secs(3_600),
-        /// How long samples are kept and tried again while the cluster can't store them. Their senders never resend.
+        /// How long samples are buffered and retried while the cluster can't store them. Senders of these
+        /// protocols never resend.
         pub hold_timeout: Duration = Duration::from_secs(600),
-        /// How often what StatsD has gathered is stored.
+        /// How often the aggregated StatsD values are stored.
         pub statsd_flush_interval: Duration = Duration::from_secs(10),
-        /// A series of StatsD gets samples until nothing was heard of it for so long.
+        /// A StatsD series ends when it has received no value for this long.
         pub statsd_forget_after: Duration = Duration::from_secs(3_600),
-        /// Most memory for what StatsD gathers. A series needs about 1.5 KiB of it.
+        /// Maximum memory for aggregating StatsD values. A series needs about 1.5 KiB.
         pub statsd_max_bytes: ByteSize = ByteSize::mib(128),
-        /// The keys of the items that Zabbix's active agents are asked for: a list, or separated by commas.
+        /// The item keys that active Zabbix agents are asked to report. Give a list, or separate the values
+        /// by commas.
         pub zabbix_items: Names = Names(ZABBIX_ITEMS.map(String::from).into()),
-        /// How often the agents check them.
+        /// How often active Zabbix agents check their items.
         pub zabbix_interval: Duration = Duration::from_secs(60),
     }
 }
@@ -72,9 +81,10 @@ section! {
 section! {
     /// Groups that are pushed as to a Pushgateway.
     pub struct PushgatewayConfig {
-        /// How often each group is written again. Keep it below half of read.lookback.
+        /// How often the samples of each pushed group are written again. Keep it below half of
+        /// `read.lookback`.
         pub interval: Duration = Duration::from_secs(60),
-        /// A group ends when nothing was pushed to it for so long. 0: only when it is deleted.
+        /// A group expires when nothing was pushed to it for this long. With 0, it stays until it is deleted.
         pub ttl: Duration = Duration::ZERO,
     }
 }
@@ -135,36 +145,6 @@ impl SocketsConfig {
         match self.listeners().count() as u64 {
             0 => 0,
             ports => 2 * ports + u64::from(self.max_connections),
-        }
-    }
-}
-
-impl Config {
-    /// The address that takes both OpenTSDB's lines and HTTP, as OpenTSDB does.
-    pub fn shared_opentsdb_address(&self) -> Option<SocketAddr> {
-        self.sockets
-            .opentsdb_listen
-            .filter(|address| self.http_also_listen.0.contains(address))
-    }
-
-    /// How pushed series are named.
-    pub fn naming(&self) -> Naming {
-        use TranslationStrategy::*;
-        let otlp = &self.otlp;
-        Naming {
-            otlp: Translation {
-                keep_utf8: matches!(otlp.translation_strategy, Suffixes | Nothing),
-                without_suffixes: matches!(otlp.translation_strategy, Escaping | Nothing),
-                promote: otlp.promote_resource_attributes.0.clone(),
-                promote_all: otlp.promote_all_resource_attributes,
-                ignore: otlp.ignore_resource_attributes.0.clone(),
-                keep_identifying: otlp.keep_identifying_resource_attributes,
-                promote_scope: otlp.promote_scope_metadata,
-                custom_buckets: otlp.convert_histograms_to_nhcb,
-            },
-            escape_names: self.write.escape_names,
-            zabbix_items: self.sockets.zabbix_items.0.clone(),
-            influx_databases: self.write.influx_databases.0.clone(),
         }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::slot::{Item, Visit};
 use super::*;
 
-fn read(text: &str) -> Result<Loaded, Vec<Mistake>> {
+fn read(text: &str) -> Result<Loaded, Vec<Diagnostic>> {
     load(&Sources {
         file: Some(("q.yaml", text)),
         ..Sources::default()
@@ -16,7 +16,7 @@ fn read(text: &str) -> Result<Loaded, Vec<Mistake>> {
 /// A single node, to which tests add what they are about.
 const ONE: &str = "node_id: 1\nreplication_factor: 1\n";
 
-fn mistakes(text: &str) -> Vec<String> {
+fn errors(text: &str) -> Vec<String> {
     read(text)
         .err()
         .unwrap_or_default()
@@ -125,13 +125,13 @@ fn peers_say_where_this_node_is_reached() {
 
 #[test]
 fn an_invisible_cause_is_named() {
-    let found = mistakes("node_id: 1\ndata_dir:\u{a0}/tmp/q\nreplication_factor: 1\n");
+    let found = errors("node_id: 1\ndata_dir:\u{a0}/tmp/q\nreplication_factor: 1\n");
     assert!(found[0].contains("no-break space"), "{found:?}");
-    assert!(!mistakes("node_id: [1\n")[0].contains("no-break"));
+    assert!(!errors("node_id: [1\n")[0].contains("no-break"));
 }
 
 #[test]
-fn all_mistakes_are_reported_at_once_in_file_order() {
+fn all_errors_are_reported_at_once_in_file_order() {
     let text = "\
 node_id: one
 data_dir: /tmp/q
@@ -155,7 +155,7 @@ limits:
   retention: 20d
 ";
     assert_eq!(
-        mistakes(text),
+        errors(text),
         [
             "q.yaml:1:10: node_id: expected a whole number from 0 to 18446744073709551615, found `one`",
             "q.yaml:3:1: htp_listen: unknown key, expected perhaps http_listen",
@@ -375,9 +375,9 @@ fn each_contradiction_is_named_with_its_line() {
     ];
     for (base, added, want) in cases {
         let peers = if added.contains("node_id: 4") { peers } else { "" };
-        let found = mistakes(&format!("{base}{added}{peers}"));
+        let found = errors(&format!("{base}{added}{peers}"));
         assert!(
-            found.iter().any(|mistake| mistake.starts_with(want)),
+            found.iter().any(|error| error.starts_with(want)),
             "{added}\nwant {want}\nfound {found:#?}"
         );
     }
@@ -388,16 +388,16 @@ fn each_contradiction_is_named_with_its_line() {
         ),
         ("peers: []\n", "peers: expected once, found again"),
     ] {
-        let found = mistakes(&format!("node_id: 1\n{peers}{added}"));
+        let found = errors(&format!("node_id: 1\n{peers}{added}"));
         assert!(
-            found.iter().any(|mistake| mistake.contains(want)),
+            found.iter().any(|error| error.contains(want)),
             "{added} {found:#?}"
         );
     }
 }
 
 #[test]
-fn mistakes_in_flags_and_variables_name_them() {
+fn errors_in_flags_and_variables_name_them() {
     let environment = |name: &str| (name == "QUORATE_SHARDS").then(|| "many".to_string());
     let flags = BTreeMap::from([
         ("peers".into(), "1=a:1,1=b:1".into()),

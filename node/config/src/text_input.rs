@@ -1,4 +1,4 @@
-//! Text as people's programs save it: UTF-8 with or without a byte-order mark, or UTF-16, as Windows has it.
+//! Reads text in the encodings that editors save it in: UTF-8 with or without a byte-order mark, or UTF-16, as Windows has it.
 //!
 //! Everything that reads text from users goes through here, so that the same file means the same everywhere.
 
@@ -7,7 +7,7 @@ use std::io::{self, Read};
 /// Bytes read at a time.
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// How characters are written.
+/// The encoding of the input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Form {
     Utf8,
@@ -22,7 +22,7 @@ pub struct TextInput<R> {
     /// Known once the first bytes are there.
     form: Option<Form>,
     raw: Vec<u8>,
-    /// What is ready, from `given` on.
+    /// Decoded bytes. Those before `given` were already returned.
     ready: Vec<u8>,
     given: usize,
     ended: bool,
@@ -108,7 +108,7 @@ impl<R: Read> Read for TextInput<R> {
     }
 }
 
-/// The form of a text by its first bytes, and how many of them only say so.
+/// Detects the encoding from the first bytes, and returns it with the length of the byte-order mark.
 fn recognise(first: &[u8]) -> io::Result<(Form, usize)> {
     let utf16 = |big_endian| Form::Utf16 { big_endian };
     Ok(match first {
@@ -151,7 +151,7 @@ pub fn read_text(input: impl Read, max_bytes: u64) -> io::Result<String> {
             .map_or(0, |at| at + 1);
         not_utf8(line as u64, &error.as_bytes()[start..])
     })?;
-    // Lines of an old Mac.
+    // Classic Mac OS ends lines with a carriage return.
     Ok(match text.contains('\r') && !text.contains('\n') {
         true => text.replace('\r', "\n"),
         false => text,

@@ -310,7 +310,7 @@ choice! {
 choice! {
     /// How a node logs in to Kafka.
     SaslMechanism, "none, PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512",
-    /// Not at all, or by its certificate.
+    /// No SASL. A client certificate may still identify the node.
     None = "none",
     /// It sends the password.
     Plain = "PLAIN",
@@ -325,7 +325,7 @@ named!(ReadLevel, "linearizable, bounded or local");
 choice! {
     /// How log lines look.
     LogFormat, "text or json",
-    /// For people.
+    /// Plain text.
     Text = "text",
     /// One JSON object a line.
     Json = "json",

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_api::{
-    self as api, ApiError, Apis, DeleteParams, LimitChanges, LimitsInForce, NewToken, NewUser,
-};
+use quorate_api::{self as api, ApiError, DeleteParams, LimitChanges, LimitsInForce, NewToken, NewUser};
+use quorate_backend::Apis;
 use quorate_metrics::VERSION;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::cluster_server::Cluster;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_api::next_round;
 use quorate_proto::v1::query_server::SERVICE_NAME as QUERY;
 use quorate_proto::v1::write_server::SERVICE_NAME as WRITE;
+use quorate_runtime::next_round;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 

@@ -23,7 +23,8 @@ mod write;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use quorate_api::{ApiError, Apis, BytesInFlight, Clock};
+use quorate_api::{ApiError, BytesInFlight};
+use quorate_backend::Apis;
 use quorate_ingest::push::Naming;
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
@@ -35,6 +36,7 @@ use quorate_proto::v1::scrape_server::{Scrape, ScrapeServer};
 use quorate_proto::v1::streaming_query_server::{StreamingQuery, StreamingQueryServer};
 use quorate_proto::v1::write_server::{Write, WriteServer};
 use quorate_query::Features;
+use quorate_runtime::Clock;
 use tonic::codec::CompressionEncoding::Gzip;
 
 pub use admission::{Admission, Admitted};

@@ -5,9 +5,10 @@ use std::task::{Context, Poll};
 
 use futures_util::future::BoxFuture;
 use prost::bytes::{Buf as _, BufMut as _, Bytes};
-use quorate_api::{ApiError, off_worker};
+use quorate_api::ApiError;
 use quorate_ingest::push::{self, Format, otlp};
 use quorate_proto::DEFAULT_TENANT;
+use quorate_runtime::off_worker;
 use tonic::body::Body;
 use tonic::codec::{Codec, CompressionEncoding, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::server::{Grpc, NamedService};

@@ -8,13 +8,14 @@ use quorate_api::histogram_message::message;
 use quorate_api::parsing::parse_for_selectors;
 use quorate_api::{
     Caller, ExemplarParams, InstantParams, MetaParams, MetadataParams, QueryApi, RangeParams, RawParams,
-    RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport, off_worker,
+    RawPart, RawSeries, ReadLevel, ReadOptions, ReadReport,
 };
 use quorate_proto::v1::query_server::Query;
 use quorate_proto::v1::{self, instant_response};
 use quorate_proto::{ErrorCode, status};
 use quorate_query::parse_selector;
 use quorate_query::value::{MatrixSeries, Value};
+use quorate_runtime::off_worker;
 use quorate_series::Exemplar;
 use tonic::{Request, Response, Status};
 

@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
-use quorate_api::{ApiError, Apis, Readiness};
+use quorate_api::{ApiError, Readiness};
+use quorate_backend::Apis;
 use quorate_proto::ErrorCode;
 use tokio::sync::Notify;
 

@@ -2,7 +2,8 @@
 //!
 //! The node behind it is reached through the traits in [`quorate_api`] alone, see [`Backend`].
 
-use quorate_api::{ApiError, Clock, Grant, Need, Role};
+use quorate_api::{ApiError, Grant, Need, Role};
+use quorate_runtime::Clock;
 
 mod admin;
 mod admission;

@@ -12,9 +12,10 @@ use http::header::{CONTENT_ENCODING, CONTENT_TYPE, VARY};
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use quorate_api::parsing::parse_matches;
 use quorate_api::{
-    Answer, ApiError, Apis, Caller, Charge, DeleteParams, InstantParams, MetaParams, QueryCost, RangeParams,
+    Answer, ApiError, Caller, Charge, DeleteParams, InstantParams, MetaParams, QueryCost, RangeParams,
     ReadReport, Reserved,
 };
+use quorate_backend::Apis;
 use quorate_proto::ErrorCode;
 use quorate_query::value::Value;
 use quorate_series::Matcher;

@@ -15,7 +15,7 @@ use http::header::{
     REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS,
 };
 use http::{HeaderMap, HeaderValue, StatusCode};
-use quorate_api::off_worker;
+use quorate_runtime::off_worker;
 
 use super::{App, body};
 

@@ -8,10 +8,11 @@ use axum::response::Response;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
-use quorate_api::{ApiError, Caller, Charge, WriteApi, WriteReport, hold, off_worker};
+use quorate_api::{ApiError, Caller, Charge, WriteApi, WriteReport, hold};
 use quorate_fault::mutant;
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
+use quorate_runtime::off_worker;
 
 use super::{App, body, heads, tenant};
 

@@ -91,22 +91,22 @@ impl Metrics {
         };
         registry.register(
             "quorate_rejected_samples",
-            "Samples refused for good, by reason",
+            "Samples that were rejected permanently, by reason",
             metrics.rejected.clone(),
         );
         registry.register(
             "quorate_received_samples",
-            "Samples received in writes that were resolved: stored, there already or refused",
+            "Samples that this node received and that were stored, duplicates or rejected, by protocol",
             metrics.received.clone(),
         );
         registry.register(
             "quorate_skipped_values",
-            "Values that were sent and are no numbers, such as texts",
+            "Received values that were skipped because they are not numbers, by protocol",
             metrics.skipped.clone(),
         );
         registry.register(
             "quorate_duplicate_samples",
-            "Samples received that were stored already with the same bits",
+            "Received samples that were already stored with the same timestamp and value",
             metrics.duplicates.clone(),
         );
         registry.register(
@@ -160,7 +160,7 @@ impl Metrics {
         &self.read_inflight
     }
 
-    /// Counts values that a protocol allows and that are no samples.
+    /// Counts values that a protocol allows but that can't be samples, such as strings.
     pub fn count_skipped(&self, protocol: &'static str, values: u64) {
         self.skipped
             .get_or_create(&ProtocolLabels { protocol })
@@ -269,12 +269,12 @@ impl Collector for Fixed {
         for (name, help, budget) in [
             (
                 "quorate_bytes_in_flight",
-                "Bytes that write requests being received and decoded hold",
+                "Memory held by write requests that are being received and decoded",
                 &self.inflight,
             ),
             (
                 "quorate_read_bytes_in_flight",
-                "Bytes of forms and long addresses that requests hold which aren't answered",
+                "Memory held by the bodies and long URLs of read requests that are not answered yet",
                 &self.read_inflight,
             ),
         ] {
@@ -289,7 +289,7 @@ impl Collector for Fixed {
             ConstGauge::<f64>::new(*value).encode(limits.encode_family(&labels)?)?;
         }
 
-        let help = "1, labelled with what this program was built from";
+        let help = "Always 1, labelled with the version of this program";
         let mut build = encoder.encode_descriptor("quorate_build_info", help, None, kind)?;
         let labels = [("version", VERSION)];
         ConstGauge::<u64>::new(1).encode(build.encode_family(&labels)?)

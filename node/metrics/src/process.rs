@@ -44,24 +44,32 @@ impl Collector for ProcessCollector {
         if let Ok(limits) = process.limits()
             && let procfs::process::LimitValue::Value(most) = limits.max_open_files.soft_limit
         {
-            gauge("process_max_fds", "Most open file descriptors", most as f64)?;
+            gauge(
+                "process_max_fds",
+                "Maximum number of open file descriptors",
+                most as f64,
+            )?;
         }
         let Ok(stat) = process.stat() else { return Ok(()) };
         let resident = stat.rss.saturating_mul(procfs::page_size());
         gauge(
             "process_resident_memory_bytes",
-            "Resident memory",
+            "Resident memory of this process",
             resident as f64,
         )?;
         gauge(
             "process_virtual_memory_bytes",
-            "Virtual memory",
+            "Virtual memory of this process",
             stat.vsize as f64,
         )?;
-        gauge("process_threads", "Threads", stat.num_threads as f64)?;
+        gauge(
+            "process_threads",
+            "Threads of this process",
+            stat.num_threads as f64,
+        )?;
         let ticks = stat.utime.saturating_add(stat.stime);
         let seconds = ticks as f64 / procfs::ticks_per_second() as f64;
-        let help = "Processor time of user and system";
+        let help = "User and system CPU time of this process";
         let encoder = encoder.encode_descriptor("process_cpu_seconds", help, None, MetricType::Counter)?;
         ConstCounter::<f64>::new(seconds).encode(encoder)
     }

@@ -11,7 +11,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 
 /// Gives the metrics of the moment. Called at every scrape, so it must be quick and must not block.
 pub trait MetricSource: Send + Sync + Debug + 'static {
-    /// The metrics of now.
+    /// The current values.
     fn metrics(&self) -> CoreMetrics;
 }
 
@@ -102,51 +102,57 @@ pub(super) struct MetricCollector(pub(super) Arc<dyn MetricSource>);
 type GroupGauge = (&'static str, &'static str, fn(&GroupMetrics) -> Option<u64>);
 
 const GROUP_GAUGES: [GroupGauge; 16] = [
-    ("quorate_group_term", "Raft term", |group| Some(group.term)),
+    (
+        "quorate_group_term",
+        "Current Raft term of the local replica",
+        |group| Some(group.term),
+    ),
     (
         "quorate_group_leader_node",
         "Node that leads the group; absent while unknown",
         |group| group.leader_node,
     ),
-    (
-        "quorate_group_leads",
-        "1 where this node leads the group",
-        |group| Some(u64::from(group.leads)),
-    ),
+    ("quorate_group_leads", "1 if this node leads the group", |group| {
+        Some(u64::from(group.leads))
+    }),
     (
         "quorate_group_quorum_lost",
-        "1 while no majority of the group was heard of for raft.quorum_timeout",
+        "1 while the group has had no reachable majority for raft.quorum_timeout",
         |group| Some(u64::from(group.quorum_lost)),
     ),
     (
         "quorate_group_last_log_index",
-        "Newest entry in the log",
+        "Index of the last entry in the local Raft log",
         |group| Some(group.last_log_index),
     ),
     (
         "quorate_group_committed_index",
-        "Newest entry known to be committed",
+        "Index of the last entry that the local replica knows to be committed",
         |group| Some(group.committed_index),
     ),
-    ("quorate_group_applied_index", "Newest entry applied", |group| {
-        Some(group.applied_index)
-    }),
+    (
+        "quorate_group_applied_index",
+        "Index of the last entry that the local replica has applied",
+        |group| Some(group.applied_index),
+    ),
     (
         "quorate_group_flushed_index",
-        "Newest entry in storage",
+        "Index of the last entry that the local replica has flushed to storage",
         |group| Some(group.flushed_index),
     ),
     (
         "quorate_group_purged_index",
-        "Newest entry that is gone from the log",
+        "Index of the last entry that was purged from the local Raft log",
         |group| Some(group.purged_index),
     ),
-    ("quorate_group_series", "Series that are not retired", |group| {
-        Some(group.series)
-    }),
+    (
+        "quorate_group_series",
+        "Series of the shard that retention has not removed yet",
+        |group| Some(group.series),
+    ),
     (
         "quorate_group_active_series",
-        "Series that count for max_series_per_shard",
+        "Active series of the shard, which count towards max_series_per_shard",
         |group| Some(group.active_series),
     ),
     (
@@ -156,20 +162,22 @@ const GROUP_GAUGES: [GroupGauge; 16] = [
     ),
     (
         "quorate_group_generations",
-        "Sets of stored samples that are not merged",
+        "Generations (sets of flushed samples) of the shard; compaction reduces their number",
         |group| Some(group.generations),
     ),
-    ("quorate_group_stored_samples", "Samples in storage", |group| {
-        Some(group.stored_samples)
-    }),
+    (
+        "quorate_group_stored_samples",
+        "Flushed samples of the shard",
+        |group| Some(group.stored_samples),
+    ),
     (
         "quorate_group_stored_bytes",
-        "Bytes of samples in storage, before compression by blocks",
+        "Size of the shard's flushed samples, before RocksDB's block compression",
         |group| Some(group.stored_bytes),
     ),
     (
         "quorate_group_queue_depth",
-        "Proposals waiting for a batch",
+        "Writes that wait at the shard's leader to be batched",
         |group| Some(group.queue_depth),
     ),
 ];
@@ -179,7 +187,7 @@ type TenantGauge = (&'static str, &'static str, fn(&TenantMetrics) -> u64);
 const TENANT_GAUGES: [TenantGauge; 2] = [
     (
         "quorate_tenant_active_series",
-        "Series that count for a tenant's max_series, on the shards that this node leads",
+        "Active series of a tenant, which count towards its max_series, on the shards that this node leads",
         |tenant| tenant.active_series,
     ),
     (
@@ -226,7 +234,7 @@ impl Collector for MetricCollector {
         if sync.buckets.is_empty() {
             return Ok(());
         }
-        let help = "Time of the log writer's synced writes";
+        let help = "Duration of synced writes to the Raft log";
         let mut encoder =
             encoder.encode_descriptor("quorate_log_sync_seconds", help, None, MetricType::Histogram)?;
         let count = sync.buckets.iter().map(|(_, count)| count).sum();

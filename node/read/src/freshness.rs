@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::RwLock;
-use quorate_api::next_round;
 use quorate_cluster::groups::ReadIndexes;
 use quorate_replica::Shards;
+use quorate_runtime::next_round;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;

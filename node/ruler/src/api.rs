@@ -10,11 +10,13 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_alerting::rules::RuleGroup;
-use quorate_api::{ApiError, RulerApi, RulerRequest, RulerResponse, off_worker};
+use quorate_api::ApiError;
 use quorate_cluster::groups::{CallError, GroupHandler, GroupRequest};
 use quorate_cluster::level;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
+use quorate_ruler_api::{RulerApi, RulerRequest, RulerResponse};
+use quorate_runtime::off_worker;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 

@@ -13,12 +13,12 @@ use quorate_alerting::rules::{
     ActiveAlert, AlertState, AlertsSize, Evaluation, GroupContext, QueryError, RuleError, RuleGroup,
     RuleKind, RuleResult, STALE, series_of_alerts,
 };
-use quorate_api::{
-    AlertLabeling, ApiError, ExternalAlerting, ParsedQuery, RuleAnswer, RuleQueries, RuleQuery, off_worker,
-};
+use quorate_api::{ApiError, ParsedQuery, RuleAnswer, RuleQueries, RuleQuery};
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_query::value::{Value, VectorSample};
+use quorate_ruler_api::{AlertLabeling, ExternalAlerting};
+use quorate_runtime::off_worker;
 use quorate_series::Labels;
 use tokio::runtime::Handle;
 

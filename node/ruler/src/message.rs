@@ -1,7 +1,8 @@
 //! The requests that nodes send to each other, and the encoding of their responses.
 
 use quorate_alerting::notify::{Delivery, IntentState};
-use quorate_api::{ApiError, RulerRequest, RulerResponse};
+use quorate_api::ApiError;
+use quorate_ruler_api::{RulerRequest, RulerResponse};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 

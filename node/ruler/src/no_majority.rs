@@ -37,7 +37,7 @@ pub(crate) async fn notify_of_lost_majorities(ruler: &Ruler, (table, log): &Loca
         while log.catch_up(ROUND).await.is_err() {
             if Instant::now() >= due {
                 let unsent = unsent.get_or_insert_with(|| {
-                    quorate_api::off_worker(true, || {
+                    quorate_runtime::off_worker(true, || {
                         let tenants = rows::by_tenant(table.state().rows).0.into_iter();
                         let tenants =
                             tenants.filter_map(|(name, rows)| Some((name, rows::load(rows, i64::MAX).ok()?)));

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_alerting::notify::{Alert, Notifications, NotifyConfig, Verdict};
-use quorate_api::{
-    ApiError, LoadedGroup, LoadedRule, RulerRequest, RulerResponse, Tested, ToldAlert, off_worker,
-};
+use quorate_api::ApiError;
 use quorate_cluster::table::Table;
 use quorate_proto::ErrorCode;
+use quorate_ruler_api::{LoadedGroup, LoadedRule, RulerRequest, RulerResponse, Tested, ToldAlert};
+use quorate_runtime::off_worker;
 use quorate_series::Labels;
 
 use crate::rows::{self, Kind};

@@ -8,10 +8,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use quorate_alerting::notify::{Context, Limits, NotifyConfig};
 use quorate_alerting::rules::RuleGroup;
-use quorate_api::{Clock, RulerRequest};
 use quorate_cluster::groups::{GroupClient, Replicas};
 use quorate_cluster::{CurrentView, Peers};
 use quorate_proto::DEFAULT_TENANT;
+use quorate_ruler_api::RulerRequest;
+use quorate_runtime::Clock;
 use tokio::sync::{Semaphore, mpsc};
 
 use crate::backend::{LocalReplica, Notifier};

@@ -6,8 +6,9 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream};
-use quorate_api::{ExternalAlerting, RuleQueries, WriteApi};
+use quorate_api::{RuleQueries, WriteApi};
 use quorate_cluster::table::Table;
+use quorate_ruler_api::ExternalAlerting;
 use tokio::sync::mpsc;
 
 use crate::backend::{LocalReplica, Log, RaftLog, Recorder};

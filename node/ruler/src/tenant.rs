@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use quorate_alerting::Rows;
 use quorate_alerting::notify::{Notifications, NotifyConfig};
 use quorate_alerting::rules::{ActiveAlert, RuleGroup};
-use quorate_api::NotifySource;
+use quorate_ruler_api::NotifySource;
 use serde::{Deserialize, Serialize};
 
 /// Without a configuration nobody is notified. Alerts can be seen all the same.

@@ -3,17 +3,17 @@
 use std::sync::{Arc, OnceLock};
 
 use quorate_access::AccessControl;
-use quorate_api::Clock;
+use quorate_admin::Reports;
 use quorate_cluster::groups::GroupServer;
 use quorate_cluster::{Binding, CurrentView, Gate, Leaders, MetaReplica, Peers};
 use quorate_grpc::Frontend;
 use quorate_proto::{ErrorCode, status};
 use quorate_read::Reader;
 use quorate_replica::RaftLog;
+use quorate_runtime::Clock;
 use quorate_write::{Batchers, ShardCommands};
 use tonic::Status;
 
-use crate::cluster_api::Reports;
 use crate::scraping::Scraping;
 
 /// The parts of a node that answer other nodes.

@@ -86,7 +86,7 @@ impl Former {
             http_scheme: "http",
             peers: peers.clone(),
             binding: binding.clone(),
-            clock: Arc::new(quorate_api::SystemClock),
+            clock: Arc::new(quorate_runtime::SystemClock),
             log: Arc::default(),
             node: Arc::default(),
             public: quorate_grpc::Frontend {
@@ -97,10 +97,15 @@ impl Former {
                 write_timeout: Duration::from_secs(1),
                 naming: Arc::default(),
                 features: config.query_features(),
-                clock: Arc::new(quorate_api::SystemClock),
+                clock: Arc::new(quorate_runtime::SystemClock),
             },
-            gate: Arc::new(quorate_cluster::Gate::new(Arc::new(quorate_api::SystemClock))),
-            access: AccessControl::new(&config, port.tls(), Arc::new(quorate_api::SystemClock), &metrics),
+            gate: Arc::new(quorate_cluster::Gate::new(Arc::new(quorate_runtime::SystemClock))),
+            access: AccessControl::new(
+                &config,
+                port.tls(),
+                Arc::new(quorate_runtime::SystemClock),
+                &metrics,
+            ),
         };
         let stop = tokio_util::sync::CancellationToken::new();
         tokio::spawn(crate::grpc::serve(port, cells, stop.clone()));

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::Stream;
+use quorate_admin::{own_refusals, report_to_proto};
 use quorate_cluster::meta::{META_GROUP, decode_command};
 use quorate_cluster::propose_error;
 use quorate_proto::internal::peer_server::Peer;
@@ -26,7 +27,6 @@ use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::cells::{Cells, ForPeers};
-use crate::cluster_api::{own_refusals, sent};
 
 /// Messages of a shard read that wait for a slow peer.
 const READ_QUEUE: usize = 4;
@@ -204,7 +204,7 @@ impl Peer for PeerService {
 
     async fn report(&self, request: Request<ReportRequest>) -> Result<Response<ReportResponse>, Status> {
         let node = self.node(request.metadata())?;
-        Ok(Response::new(sent(node.reports.own())))
+        Ok(Response::new(report_to_proto(node.reports.own())))
     }
 
     type ReadExtrasStream = Replies<ReadExtrasResponse>;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use quorate_admin::Audit;
 use quorate_cluster as cluster;
 use quorate_cluster::groups::{GroupHost, GroupKind, Replicas};
 use quorate_cluster::memory::MemoryBudget;
@@ -17,7 +18,6 @@ use quorate_replica::{RaftLog, Shards};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster_api::Audit;
 use crate::server::{Kind, Tasks, until};
 use crate::{database, grpc, settings};
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, Weak};
 
+use quorate_api::limits::MAX_SERIES;
 use quorate_cluster::meta::SHARD_GROUPS;
 use quorate_metrics::{CoreMetrics, GroupMetrics, HistogramMetrics, MetricSource, Reasons, TenantMetrics};
 use quorate_raft_log::WriterStats;
@@ -89,7 +90,7 @@ impl MetricSource for NodeMetrics {
                 .chain([
                     (
                         "quorate_replica_reads",
-                        "Selections that the replicas of this node answered, for any node",
+                        "Series selections that the replicas on this node served, for queries of any node",
                         reads,
                     ),
                     (
@@ -99,12 +100,12 @@ impl MetricSource for NodeMetrics {
                     ),
                     (
                         "quorate_retired_series",
-                        "Series of shards here that were forgotten because retention took their last sample",
+                        "Series that were removed from the replicas on this node because their last sample expired",
                         retired_series,
                     ),
                     (
                         "quorate_start_timestamps_dropped",
-                        "Start timestamps in requests to this node that were refused as samples are",
+                        "Start timestamps in requests to this node that were rejected, for the same reasons as samples",
                         node.write.dropped_starts(),
                     ),
                 ])
@@ -143,7 +144,7 @@ fn limited_tenants(node: &Node) -> Vec<TenantMetrics> {
         .chain(view.tenants.with_quotas())
         .collect();
     let of_tenant = |tenant: &str| {
-        let max_series = view.limits_of(tenant).max_series;
+        let max_series = view.limit(&MAX_SERIES, tenant);
         (max_series > 0).then(|| TenantMetrics {
             tenant: tenant.to_owned(),
             active_series: led
@@ -173,12 +174,12 @@ fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64);
         ),
         (
             "quorate_log_journal_bytes",
-            "Bytes of the logs in the journal, with those that are purged and not removed yet",
+            "Size of the journal, including entries that are purged but not yet removed",
             node.groups.journal.bytes() as f64,
         ),
         (
             "quorate_format_level",
-            "Formats that the cluster writes; differs from that of new clusters until an upgrade is finalized",
+            "Format level of the cluster, which rises when an upgrade is finalized",
             node.groups.view.get().map_or(0, |view| view.level).into(),
         ),
         (
@@ -203,17 +204,17 @@ fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64);
         ),
         (
             "quorate_cached_series",
-            "Series whose ids are remembered",
+            "Series whose ids this node has cached for writes",
             node.write.cached_series() as f64,
         ),
         (
             "quorate_clock_skew_seconds",
-            "How far this clock is ahead of the cluster's median",
+            "How far this node's clock is ahead of the cluster's median",
             node.groups.gate.skew_ms() as f64 / 1e3,
         ),
         (
             "quorate_disk_stalled",
-            "1 while the disk of the log does not answer",
+            "1 while a write or sync of the Raft log is stalled",
             f64::from(u8::from(log.stalled)),
         ),
         (
@@ -239,11 +240,19 @@ fn log_counters(log: &WriterStats) -> [(&'static str, &'static str, u64); 4] {
             "Batches that the log writer wrote",
             log.batches,
         ),
-        ("quorate_log_operations", "Operations in them", log.operations),
-        ("quorate_log_bytes", "Bytes of entries in them", log.bytes),
+        (
+            "quorate_log_operations",
+            "Operations that the log writer wrote",
+            log.operations,
+        ),
+        (
+            "quorate_log_bytes",
+            "Bytes of entries that the log writer wrote",
+            log.bytes,
+        ),
         (
             "quorate_disk_stalls",
-            "How often the disk of the log did not answer",
+            "Times that a write or sync of the Raft log stalled",
             log.stalls,
         ),
     ]
@@ -283,12 +292,12 @@ impl ExtraMetrics {
         [
             (
                 "quorate_exemplars_stored",
-                "Exemplars that the replicas of this node took",
+                "Exemplars that the replicas on this node stored",
                 self.counts.exemplars,
             ),
             (
                 "quorate_metadata_stored",
-                "Descriptions of metric families that the replicas of this node took",
+                "Metadata updates of metric families that the replicas on this node stored",
                 self.counts.metadata,
             ),
         ]
@@ -299,7 +308,7 @@ impl ExtraMetrics {
         [
             (
                 "quorate_exemplars_dropped",
-                "Exemplars that the replicas of this node did not take; invalid: that requests to this node held",
+                "Exemplars that were dropped, by reason; invalid ones count on the receiving node, others on each replica",
                 vec![
                     ("duplicate", counts.duplicate_exemplars),
                     ("out_of_order", counts.out_of_order_exemplars),
@@ -311,7 +320,7 @@ impl ExtraMetrics {
             ),
             (
                 "quorate_metadata_dropped",
-                "Descriptions of metric families that were not taken; limit: max_metadata_per_shard",
+                "Metadata updates that were dropped, by reason: invalid, or limit for max_metadata_per_shard",
                 vec![("limit", counts.dropped_metadata), ("invalid", invalid.metadata)],
             ),
         ]

@@ -9,7 +9,9 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_api::{Apis, Clock, Readiness, SystemClock};
+use quorate_admin::{Administration, Credentials, Reports, follow_tokens, warn_of_unused_limits};
+use quorate_api::Readiness;
+use quorate_backend::Apis;
 use quorate_clean::Cleaner;
 use quorate_cluster as cluster;
 use quorate_cluster::groups::{FLUSH_INTERVAL, GroupServer, ReadIndexes};
@@ -25,11 +27,11 @@ use quorate_pushgateway::Pushgateway;
 use quorate_read::{Freshness, Queries, Reader};
 use quorate_replica::{CompactionStats, FlushPolicy, Shards, run_flushes};
 use quorate_ruler::Ruler;
+use quorate_runtime::{Clock, SystemClock};
 use quorate_write::{Admin, Batchers, Forwarder, Quotas, ShardCommands, WriteFrontend, WritePath};
 
 use crate::bootstrap::bootstrap;
 use crate::cleaning::CleaningGround;
-use crate::cluster_api::{Administration, Credentials, Reports, follow_tokens, warn_of_unused_limits};
 use crate::grpc;
 use crate::own_metrics::OwnMetrics;
 use crate::scraping::{ClusterGround, Scraping};
@@ -145,7 +147,7 @@ pub async fn start(start: Start) -> anyhow::Result<Arc<dyn Core>> {
     let _ = cells.node.set(Arc::new(node.for_peers()));
     let _ = cells.public.apis.set(node.apis());
     node.opened().await;
-    let configured = settings::cluster_limits(&config.limits);
+    let configured = config.limits.clone();
     let (view, readiness) = (node.groups.view.clone(), node.readiness.clone());
     tasks.spawn("unused limits", Kind::Passing, move |stop| {
         until(stop, warn_of_unused_limits(view, readiness, configured, origins))
@@ -489,7 +491,7 @@ impl Core for Node {
                 has_certificates: self.has_certificates,
                 refusals: self.refusals.clone(),
             }),
-            watch: self.watch.clone(),
+            ruler: self.watch.clone(),
             scrape: self.scraping.clone(),
         }
     }

@@ -7,11 +7,10 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_api::{
-    Caller, Clock as _, QueryApi, RawParams, ReadLevel, ReadOptions, SystemClock, WriteApi, off_worker,
-};
+use quorate_api::{Caller, QueryApi, RawParams, ReadLevel, ReadOptions, WriteApi};
 use quorate_cluster::{CurrentView, Leaders};
 use quorate_ingest::decode_write_request;
+use quorate_runtime::{Clock as _, SystemClock, off_worker};
 use quorate_scrape::{Backend, Refusal, Stored, TargetKey};
 use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::RejectReason;

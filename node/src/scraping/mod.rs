@@ -12,21 +12,19 @@ use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use prost::Message as _;
+use quorate_admin::Audit;
 use quorate_alertmanagers::Alertmanagers;
-use quorate_api::{
-    AlertLabeling, AlertmanagerList, ApiError, Change, ExternalAlerting, RuleAlerts, ScrapeApi, SystemClock,
-    off_worker,
-};
+use quorate_api::{AlertmanagerList, ApiError, Change, ScrapeApi};
 use quorate_cluster::meta::{Command, Reply, ScrapeText, ScrapeTexts};
 use quorate_cluster::{MetaReplica, Peers, Purpose, level};
 use quorate_config::Config;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{ScrapedRequest, ScrapedResponse};
 use quorate_proto::v1::ListTargetsResponse;
+use quorate_ruler_api::{AlertLabeling, ExternalAlerting, RuleAlerts};
+use quorate_runtime::{SystemClock, off_worker};
 use quorate_scrape::{Diagnostic, Reading, ScrapeConfig, Scraper, add_scrapes, hide_secrets, newer_feature};
 use tonic::Status;
-
-use crate::cluster_api::Audit;
 
 pub(crate) use ground::ClusterGround;
 
@@ -65,7 +63,7 @@ impl Scraping {
     ) -> Scraping {
         let (ground, folders) = (Arc::new(ground), config.scrape.folders());
         let (options, max_alerts) = (
-            quorate_cli::scrape::options(config),
+            quorate_scrape::ScrapeOptions::new(config, quorate_access::Descriptors::of(config).tables),
             config.alerting.max_alerts as usize,
         );
         Scraping {

@@ -1,4 +1,4 @@
-//! The seam between the process and the database in it.
+//! The interface between the server process and the node that runs in it.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use quorate_access::{AccessControl, GrpcPort};
-use quorate_api::{Apis, Readiness};
+use quorate_api::Readiness;
+use quorate_backend::Apis;
 use quorate_config::{Config, Origin};
 use quorate_metrics::Metrics;
 
-use super::Tasks;
+use super::tasks::Tasks;
 
 /// What the core is given to start with.
 pub struct Start {
@@ -28,7 +29,7 @@ pub struct Start {
     pub metrics: Arc<Metrics>,
     /// Everything that runs in the background is spawned here, by name.
     pub tasks: Tasks,
-    /// Who may call it. The core tells it which tokens there are.
+    /// Access control. The core keeps its tokens up to date.
     pub access: Arc<AccessControl>,
     /// Where the core says what it waits for while it starts.
     pub readiness: Arc<Readiness>,

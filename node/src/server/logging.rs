@@ -37,20 +37,20 @@ pub(super) fn init(config: &Config) -> anyhow::Result<()> {
     result.map_err(|error| anyhow::anyhow!("can't set up logging: {error}"))
 }
 
-/// Lines that nobody took.
+/// Lines that could not be written.
 static LOST: LazyLock<Counter> = LazyLock::new(Counter::default);
-/// Whether the last line was one of them. Then the next doesn't wait.
-static DEAF: AtomicBool = AtomicBool::new(false);
+/// Whether the last line was lost. If so, the next one doesn't wait for the reader.
+static LAST_WAS_LOST: AtomicBool = AtomicBool::new(false);
 
 /// Counts the lines that are lost.
 pub(super) fn register(metrics: &Metrics) {
     metrics.register(|registry| {
-        let help = "Lines of the log that were lost because nobody read them";
+        let help = "Log lines that were dropped because standard error was not being read";
         registry.register("quorate_log_lines_lost", help, LOST.clone());
     });
 }
 
-/// Where lines go as long as somebody takes them. A write never fails, and never waits for long: a pipe whose
+/// The writer of log lines. A write never fails, and never waits for long: a pipe whose
 /// reader has gone, or stands still, must not take the node with it.
 pub(super) struct Log<W>(W);
 
@@ -63,13 +63,14 @@ impl Log<StderrLock<'static>> {
 
 impl<W: Write + AsFd> Log<W> {
     fn put(&mut self, line: &[u8]) -> io::Result<()> {
-        let patience = match DEAF.load(Ordering::Relaxed) {
-            true => Timespec::default(),
-            false => READER_TIMEOUT,
+        let timeout = if LAST_WAS_LOST.load(Ordering::Relaxed) {
+            Timespec::default()
+        } else {
+            READER_TIMEOUT
         };
         for piece in line.chunks(PIECE_BYTES) {
             let mut wanted = [PollFd::new(&self.0, PollFlags::OUT)];
-            if poll(&mut wanted, Some(&patience))? == 0 {
+            if poll(&mut wanted, Some(&timeout))? == 0 {
                 return Err(io::ErrorKind::TimedOut.into());
             }
             self.0.write_all(piece)?;
@@ -82,7 +83,7 @@ impl<W: Write + AsFd> Write for Log<W> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let lost = self.put(line).is_err();
         LOST.inc_by(u64::from(lost));
-        DEAF.store(lost, Ordering::Relaxed);
+        LAST_WAS_LOST.store(lost, Ordering::Relaxed);
         Ok(line.len())
     }
 

@@ -15,7 +15,8 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use quorate_access::{AccessControl, GrpcPort, Listeners, Provider, Tls, raise_limit};
-use quorate_api::{Readiness, SystemClock};
+use quorate_api::Readiness;
+use quorate_runtime::SystemClock;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub use self::core::{Core, Start};

@@ -1,4 +1,4 @@
-//! Word to systemd, for units of `Type=notify`.
+//! Notifications to systemd, for units of `Type=notify`.
 
 use std::ffi::OsStr;
 use std::io;

@@ -30,7 +30,7 @@ pub(super) fn abort_on_panic() {
         let name = thread.name().unwrap_or("unnamed").to_string();
         let backtrace = Backtrace::force_capture();
         tracing::error!(thread = name, "{info}\n{backtrace}");
-        // Once more past the logger, which may be what panicked or filtered out.
+        // Also write directly to stderr: the logger may have panicked, or may filter the message out.
         let _unread = writeln!(Log::stderr(), "thread {name}: {info}");
         std::process::abort();
     }));

@@ -8,7 +8,8 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::{Core, Tasks};
+use super::core::Core;
+use super::tasks::Tasks;
 
 /// How often the log says what a phase waits for.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
@@ -135,7 +136,7 @@ impl Shutdown {
         }
     }
 
-    /// Ends the shutdown; the phases that did not finish.
+    /// Ends the shutdown, and returns the phases that did not finish.
     pub(super) fn finish(self) -> Vec<&'static str> {
         let took_ms = self.begun.elapsed().as_millis() as u64;
         tracing::info!(took_ms, unfinished = self.unfinished.join(", "), "stopped");
@@ -152,7 +153,7 @@ mod tests {
 
     use super::super::Kind;
     use super::*;
-    use quorate_api::Apis;
+    use quorate_backend::Apis;
 
     /// Notes the phases it goes through and never finishes `stuck`.
     struct Recorder {

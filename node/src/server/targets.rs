@@ -1,48 +1,121 @@
-//! Which parts of the program a filter of the log means.
+//! Expands a log filter, so that it keeps its meaning when code moves to another crate.
 
-/// The crates beside `quorate_node` that make up the server, and their names as modules of it, which filters may have.
-const PARTS: [(&str, &str); 14] = [
-    ("quorate_access", "server"),
-    ("quorate_api", "api"),
-    ("quorate_cli", "cli"),
-    ("quorate_cluster", "cluster"),
-    ("quorate_agent", "collector"),
-    ("quorate_config", "config"),
-    ("quorate_grpc", "grpc"),
-    ("quorate_http", "http"),
-    ("quorate_read", "read"),
-    ("quorate_replica", "shards"),
-    ("quorate_scrape", "scrape"),
-    ("quorate_sockets", "sockets"),
-    ("quorate_ruler", "watch"),
-    ("quorate_write", "write"),
+/// The crates that `quorate_node` stands for in a filter: all in the folders `node` and `cli`.
+const CRATES: &[&str] = &[
+    "quorate_access",
+    "quorate_admin",
+    "quorate_agent",
+    "quorate_alertmanagers",
+    "quorate_api",
+    "quorate_backend",
+    "quorate_clean",
+    "quorate_cli",
+    "quorate_cluster",
+    "quorate_config",
+    "quorate_grpc",
+    "quorate_http",
+    "quorate_kafka",
+    "quorate_metrics",
+    "quorate_notifier",
+    "quorate_pushgateway",
+    "quorate_read",
+    "quorate_replica",
+    "quorate_ruler",
+    "quorate_ruler_api",
+    "quorate_ruler_files",
+    "quorate_runtime",
+    "quorate_scrape",
+    "quorate_sockets",
+    "quorate_testbed",
+    "quorate_transport",
+    "quorate_write",
 ];
 
-/// The same filter, in which `quorate_node` means the whole server. What is said of a part by name counts more.
+/// Log targets of released versions, and where their code is now.
+const MOVED: &[(&str, &str)] = &[
+    ("quorate_node::api", "quorate_api"),
+    ("quorate_node::cli", "quorate_cli"),
+    ("quorate_node::cluster", "quorate_cluster"),
+    ("quorate_node::cluster_api", "quorate_admin"),
+    ("quorate_node::collector", "quorate_agent"),
+    ("quorate_node::config", "quorate_config"),
+    ("quorate_node::grpc", "quorate_grpc"),
+    ("quorate_node::grpc", "quorate_transport"),
+    ("quorate_node::http", "quorate_http"),
+    ("quorate_node::read", "quorate_read"),
+    ("quorate_node::scrape", "quorate_scrape"),
+    ("quorate_node::server", "quorate_access"),
+    ("quorate_node::shards", "quorate_replica"),
+    ("quorate_node::sockets", "quorate_sockets"),
+    ("quorate_node::watch", "quorate_ruler"),
+    ("quorate_node::write", "quorate_write"),
+    ("quorate_collect", "quorate_agent"),
+    ("quorate_port", "quorate_transport"),
+    ("quorate_watch", "quorate_ruler"),
+];
+
+/// Adds directives to a filter: `quorate_node` stands for the whole server, and an old target for its new one.
+///
+/// The last directive for a target wins, so the more specific ones come later, and the filter itself comes last.
 pub(super) fn of_all_crates(filter: &str) -> String {
+    let directives = || filter.split(',').map(str::trim);
     let mut all = Vec::new();
-    for one in filter.split(',') {
-        let Some(rest) = one.trim().strip_prefix("quorate_node") else {
-            continue;
-        };
-        for (part, module) in PARTS {
-            let of_module = rest.strip_prefix("::").and_then(|rest| rest.strip_prefix(module));
-            match of_module {
-                Some(rest) if rest.is_empty() || rest.starts_with(['=', ':']) => {
-                    all.push(format!("{part}{rest}"))
-                }
-                None if rest.is_empty() || rest.starts_with('=') => all.push(format!("{part}{rest}")),
-                _ => {}
-            }
+    for rest in directives().filter_map(|directive| below(directive, "quorate_node")) {
+        if !rest.starts_with("::") {
+            all.extend(CRATES.iter().map(|name| format!("{name}{rest}")));
         }
+    }
+    for directive in directives() {
+        let moved = |(old, new): &(&str, &str)| Some(format!("{new}{}", below(directive, old)?));
+        all.extend(MOVED.iter().filter_map(moved));
     }
     all.push(filter.to_owned());
     all.join(",")
 }
 
+/// The rest of a directive that names `target` or one of its modules.
+fn below<'a>(directive: &'a str, target: &str) -> Option<&'a str> {
+    let rest = directive.strip_prefix(target)?;
+    (rest.is_empty() || rest.starts_with(['=', ':', '['])).then_some(rest)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_list_has_every_crate_of_the_program() {
+        let manifest = include_str!("../../../Cargo.toml").lines();
+        let ours = manifest.filter_map(|line| line.split_once(" = { path = \""));
+        let mut crates: Vec<String> = ours
+            .filter(|(_, path)| {
+                path.starts_with("node/") || path.starts_with("cli/") || path.starts_with("cli\"")
+            })
+            .map(|(name, _)| name.replace('-', "_"))
+            .collect();
+        crates.sort();
+        assert_eq!(CRATES, crates);
+        for (old, new) in MOVED {
+            let name = new.split("::").next().unwrap();
+            assert!(CRATES.contains(&name), "{old} leads to {new}, which is no crate");
+        }
+    }
+
+    #[test]
+    fn released_names_reach_the_code_that_they_meant() {
+        for (old, new) in [
+            ("quorate_watch=debug", "quorate_ruler=debug"),
+            ("quorate_watch::leader=trace", "quorate_ruler::leader=trace"),
+            ("quorate_port", "quorate_transport"),
+            ("quorate_collect=off", "quorate_agent=off"),
+            ("quorate_node::cluster_api::audit=off", "quorate_admin::audit=off"),
+        ] {
+            assert_eq!(of_all_crates(old), format!("{new},{old}"));
+        }
+        // An old name wins over the whole server, wherever it stands.
+        let all = of_all_crates("quorate_watch=warn,quorate_node=debug");
+        assert!(all.find("quorate_ruler=debug").unwrap() < all.find("quorate_ruler=warn").unwrap());
+    }
 
     #[test]
     fn the_server_is_all_of_its_crates() {

@@ -4,7 +4,6 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use quorate_api::SystemClock;
 use quorate_cluster::groups::{
     GroupHandler, GroupHost, GroupKind, GroupServer, ReadIndexes, Replicas, found_groups, run_flushes,
 };
@@ -16,6 +15,7 @@ use quorate_cluster::{
 use quorate_proto::internal::raft_server::RaftServer;
 use quorate_raft_log::{GroupConfig, GroupId, Hooks, LogKey, LogOptions, RaftLog, RocksDevice};
 use quorate_ring::balance::Policy;
+use quorate_runtime::SystemClock;
 use quorate_transport::RaftService;
 use tempfile::TempDir;
 use tokio::net::TcpListener;

@@ -6,12 +6,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use bytes::Bytes;
-use quorate_api::{ApiError, Receipt, Refused, WriteOutcome, limit_behind, off_worker};
+use quorate_api::limits::{
+    MAX_LABEL_NAME_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_SAMPLES_PER_SECOND, MAX_SERIES,
+};
+use quorate_api::{ApiError, Receipt, Refused, WriteOutcome, limit_behind};
 use quorate_cluster::{CurrentView, Leader, Leaders, View, level};
 use quorate_fault::mutant;
 use quorate_ingest::{Batch, CacheHasher, DecodeLimits};
 use quorate_proto::ErrorCode;
 use quorate_replica::Shards;
+use quorate_runtime::off_worker;
 use quorate_storage::{PartOutcome, RejectReason, Rejection};
 
 use super::described::DescribedFamilies;
@@ -91,7 +95,7 @@ impl WritePath {
     /// The most samples a second that this node takes of a tenant; 0 is no limit.
     pub fn samples_per_second(&self, tenant: &str) -> u64 {
         let view = self.view.get();
-        view.map_or(0, |view| view.limits_of(tenant).max_samples_per_second)
+        view.map_or(0, |view| view.limit(&MAX_SAMPLES_PER_SECOND, tenant))
     }
 
     /// The limits that a tenant's requests are decoded under: those of one series come from the meta group.
@@ -99,11 +103,10 @@ impl WritePath {
         let mut limits = self.request_limits.clone();
         let size = |limit: u64| usize::try_from(limit).unwrap_or(usize::MAX);
         if let Some(view) = self.view.get() {
-            let of_tenant = view.limits_of(tenant);
-            limits.max_labels_per_series = size(of_tenant.max_labels);
-            limits.max_label_name_bytes = size(of_tenant.max_label_name_bytes);
-            limits.max_label_value_bytes = size(of_tenant.max_label_value_bytes);
-            limits.max_metric_name_bytes = size(of_tenant.max_label_name_bytes);
+            limits.max_labels_per_series = size(view.limit(&MAX_LABELS, tenant));
+            limits.max_label_name_bytes = size(view.limit(&MAX_LABEL_NAME_BYTES, tenant));
+            limits.max_label_value_bytes = size(view.limit(&MAX_LABEL_VALUE_BYTES, tenant));
+            limits.max_metric_name_bytes = limits.max_label_name_bytes;
         }
         limits
     }
@@ -427,7 +430,7 @@ fn advise_backfill(refusals: &mut [Refused], format_level: u32) {
 }
 
 fn tenant_limit_advice(view: &View, tenant: &str) -> String {
-    let limit = view.limits_of(tenant).max_series;
+    let limit = view.limit(&MAX_SERIES, tenant);
     let (counted, remedy) = match view.level {
         level::ACTIVE_SERIES.. => ("active series", "delete series, or raise it"),
         _ => ("series within the retention", "to raise it"),

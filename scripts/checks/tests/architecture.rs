@@ -7,7 +7,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::repository::{cargo_metadata, root};
+use crate::repository::{cargo_metadata, files, read, root};
 
 const PREFIX: &str = "quorate-";
 
@@ -34,20 +34,30 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("outgoing", &["http-config"]),
     ("notifier", &["series", "alerting", "outgoing"]),
     ("client", &["proto", "ring", "outgoing"]),
-    ("api", &["series", "proto", "ingest", "query", "alerting"]),
+    ("tsdb-chunks", &["proto", "series"]),
+    ("runtime", &[]),
+    ("api", &["series", "proto", "ingest", "query", "runtime"]),
+    ("ruler-api", &["alerting", "api", "proto", "series"]),
+    ("backend", &["api", "ruler-api"]),
     ("replica", &["fault", "raft-log", "storage"]),
     (
         "cluster",
         &[
-            "fault", "series", "proto", "ring", "raft-log", "storage", "api", "replica",
+            "fault", "series", "proto", "ring", "raft-log", "storage", "api", "replica", "runtime",
         ],
     ),
     ("config", &["yaml", "series", "ingest", "query", "api"]),
+    ("ruler-files", &["alerting", "config", "query", "ruler-api"]),
     ("metrics", &["api", "config"]),
-    ("sockets", &["proto", "ingest", "api", "config", "metrics"]),
+    (
+        "sockets",
+        &["proto", "ingest", "api", "config", "metrics", "runtime"],
+    ),
     (
         "access",
-        &["yaml", "fault", "proto", "outgoing", "api", "config", "metrics"],
+        &[
+            "yaml", "fault", "proto", "outgoing", "api", "config", "metrics", "runtime",
+        ],
     ),
     (
         "scrape",
@@ -58,32 +68,79 @@ const IMPORTS: &[(&str, &[&str])] = &[
     (
         "clean",
         &[
-            "yaml", "fault", "series", "proto", "ingest", "query", "relabel", "api",
+            "yaml", "fault", "series", "proto", "ingest", "query", "relabel", "api", "runtime",
         ],
     ),
     (
         "alertmanagers",
-        &["series", "relabel", "alerting", "api", "scrape"],
+        &[
+            "series",
+            "relabel",
+            "alerting",
+            "api",
+            "scrape",
+            "ruler-api",
+            "runtime",
+        ],
     ),
     ("agent", &["series", "ingest", "client", "outgoing", "scrape"]),
     (
         "cli",
         &[
-            "series", "proto", "ingest", "query", "alerting", "client", "outgoing", "api", "config",
-            "access", "scrape", "clean", "agent",
+            "series",
+            "proto",
+            "ingest",
+            "query",
+            "alerting",
+            "client",
+            "outgoing",
+            "api",
+            "config",
+            "access",
+            "scrape",
+            "clean",
+            "agent",
+            "ruler-api",
+            "ruler-files",
+            "runtime",
+            "tsdb-chunks",
         ],
     ),
     (
         "http",
         &[
-            "yaml", "fault", "series", "proto", "ingest", "query", "alerting", "api", "config", "metrics",
-            "access", "cli",
+            "yaml",
+            "fault",
+            "series",
+            "proto",
+            "ingest",
+            "query",
+            "alerting",
+            "api",
+            "config",
+            "metrics",
+            "access",
+            "backend",
+            "ruler-api",
+            "runtime",
+            "tsdb-chunks",
         ],
     ),
     (
         "grpc",
         &[
-            "series", "proto", "ingest", "query", "alerting", "api", "config", "metrics", "access",
+            "series",
+            "proto",
+            "ingest",
+            "query",
+            "alerting",
+            "api",
+            "config",
+            "metrics",
+            "access",
+            "backend",
+            "ruler-api",
+            "runtime",
         ],
     ),
     (
@@ -92,38 +149,63 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ),
     (
         "testbed",
-        &["proto", "ring", "raft-log", "api", "cluster", "transport"],
+        &[
+            "proto",
+            "ring",
+            "raft-log",
+            "api",
+            "cluster",
+            "transport",
+            "runtime",
+        ],
     ),
     (
         "ruler",
         &[
-            "fault", "series", "proto", "raft-log", "ingest", "query", "alerting", "notifier", "api",
-            "cluster", "testbed",
+            "fault",
+            "series",
+            "proto",
+            "raft-log",
+            "ingest",
+            "query",
+            "alerting",
+            "notifier",
+            "api",
+            "cluster",
+            "testbed",
+            "ruler-api",
+            "runtime",
         ],
     ),
     (
         "write",
         &[
             "fault", "series", "proto", "ring", "raft-log", "storage", "ingest", "query", "api", "replica",
-            "cluster",
+            "cluster", "runtime",
         ],
     ),
     (
         "read",
         &[
-            "series", "proto", "ring", "storage", "query", "api", "replica", "cluster",
+            "series", "proto", "ring", "storage", "query", "api", "replica", "cluster", "runtime",
         ],
     ),
     (
         "pushgateway",
         &[
-            "fault", "series", "proto", "ingest", "api", "cluster", "config", "metrics",
+            "fault", "series", "proto", "ingest", "api", "cluster", "config", "metrics", "runtime",
         ],
     ),
     (
         "kafka",
         &[
-            "fault", "proto", "ingest", "outgoing", "api", "cluster", "config", "metrics",
+            "fault", "proto", "ingest", "outgoing", "api", "cluster", "config", "metrics", "runtime",
+        ],
+    ),
+    (
+        "admin",
+        &[
+            "access", "api", "cluster", "config", "proto", "replica", "runtime", "storage", "write",
         ],
     ),
     (
@@ -156,6 +238,11 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "pushgateway",
             "kafka",
             "clean",
+            "admin",
+            "backend",
+            "ruler-api",
+            "ruler-files",
+            "runtime",
             // For the test of its example.
             "client",
         ],
@@ -201,6 +288,12 @@ const NESTED: &[(&str, &str)] = &[
     ("notifier", "node/notifier"),
     ("write", "node/write"),
     ("read", "node/read"),
+    ("runtime", "node/runtime"),
+    ("tsdb-chunks", "lib/tsdb-chunks"),
+    ("ruler-api", "node/ruler/api"),
+    ("backend", "node/backend"),
+    ("ruler-files", "node/ruler/files"),
+    ("admin", "node/admin"),
     ("sim", "jepsen-like-tests/sim"),
     ("checks", "scripts/checks"),
 ];
@@ -243,6 +336,8 @@ const ONLY: &[(&str, &[&str])] = &[
             "ruler",
             "write",
             "read",
+            "runtime",
+            "admin",
             "node",
             "jepsen-like-tests",
             "sim",
@@ -261,6 +356,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "ruler",
             "write",
             "read",
+            "admin",
             "node",
             "jepsen-like-tests",
         ],
@@ -278,6 +374,7 @@ const ONLY: &[(&str, &[&str])] = &[
             "config",
             "access",
             "cli",
+            "ruler-files",
             "node",
             "jepsen-like-tests",
             "sim",
@@ -400,6 +497,55 @@ fn crates_import_what_the_table_says() {
         above.insert(folder);
     }
     assert_eq!(above, members.keys().copied().collect());
+}
+
+/// Our crates that a crate imports, directly or through others.
+fn reached_from(name: &str) -> BTreeSet<&'static str> {
+    let (_, imports) = IMPORTS.iter().find(|(row, _)| *row == name).unwrap();
+    let below = imports.iter().flat_map(|import| reached_from(import));
+    imports.iter().copied().chain(below).collect()
+}
+
+/// The program's command line calls `cli`, and `cli` uses only those crates of `node` that run no server.
+#[test]
+fn the_server_and_the_commands_do_not_import_each_other() {
+    for (name, imports) in IMPORTS {
+        assert!(!imports.contains(&"cli") || *name == "node", "{name} imports cli");
+        assert!(
+            !imports.contains(&"agent") || *name == "cli",
+            "{name} imports the agent"
+        );
+    }
+    let reached = reached_from("cli");
+    for server in [
+        "raft-log",
+        "storage",
+        "cluster",
+        "backend",
+        "http",
+        "grpc",
+        "transport",
+        "sockets",
+    ] {
+        assert!(!reached.contains(server), "cli depends on {server}");
+    }
+    let source = folder_of("node").join("src");
+    let mut callers = files(&source, "rs");
+    callers.retain(|file| read(file).contains("quorate_cli::"));
+    assert!(!callers.is_empty());
+    callers.retain(|file| !file.starts_with(source.join("command_line")));
+    assert!(
+        callers.is_empty(),
+        "only the command line may call cli: {callers:?}"
+    );
+}
+
+/// Otherwise a change to a receiver would rebuild them.
+#[test]
+fn the_write_path_and_the_read_path_do_not_depend_on_alerting() {
+    for name in ["api", "config", "cluster", "write", "read"] {
+        assert!(!reached_from(name).contains("alerting"), "{name}");
+    }
 }
 
 #[test]

@@ -6,7 +6,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use quorate_api::{Clock as _, Scope, SystemClock};
+use quorate_api::Scope;
+use quorate_runtime::{Clock as _, SystemClock};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::TcpStream;

@@ -198,7 +198,7 @@ fn a_certificate_is_judged_as_others_will() {
     let (mut authority, folder) = (Authority::new("c").unwrap(), folders.of("node"));
     let issued = authority.node(1, &["host-1".to_owned()], 40).unwrap();
     authority.save_issued(&issued, &folder).unwrap();
-    let now_ms = quorate_api::Clock::now_ms(&quorate_api::SystemClock);
+    let now_ms = quorate_runtime::Clock::now_ms(&quorate_runtime::SystemClock);
     let said = |host, days: i64| match open(&folder, 1).check(&[host], now_ms + days * DAY_MS) {
         Ok(warnings) => warnings.join("\n"),
         Err(error) => format!("error: {error:#}"),

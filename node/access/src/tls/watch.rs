@@ -6,8 +6,8 @@ use std::time::Duration;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use quorate_api::{Clock as _, SystemClock, next_round};
 use quorate_metrics::Metrics;
+use quorate_runtime::{Clock as _, SystemClock, next_round};
 
 use super::folder::{AUTHORITIES, CERTIFICATE, Files, Loaded};
 use super::{Certificates, Tls};

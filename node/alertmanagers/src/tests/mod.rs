@@ -7,7 +7,7 @@ mod waiting;
 use std::sync::Arc;
 
 use quorate_alerting::rules::{ActiveAlert, AlertState};
-use quorate_api::RuleAlerts;
+use quorate_ruler_api::RuleAlerts;
 use quorate_series::Labels;
 
 fn labels(instance: &str) -> Labels {

@@ -6,7 +6,8 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use prometheus_client::registry::Registry;
-use quorate_api::{Clock as _, ExternalAlerting as _, SystemClock};
+use quorate_ruler_api::ExternalAlerting as _;
+use quorate_runtime::{Clock as _, SystemClock};
 use quorate_scrape::{Reading, ScrapeConfig, ScrapeOptions};
 use serde_json::{Value, json};
 

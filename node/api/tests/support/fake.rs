@@ -7,9 +7,11 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use parking_lot::Mutex;
 use quorate_api::*;
+use quorate_backend::Apis;
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
 use quorate_query::value::Value;
+use quorate_ruler_api::{RulerApi, RulerRequest, RulerResponse};
 use quorate_series::{Exemplar, Labels, Metadata, MetricType, SampleColumns, SeriesExemplars};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
@@ -78,7 +80,7 @@ impl Fake {
             access: self.clone(),
             cleaning: self.clone(),
             scrape: Arc::new(NoScraping),
-            watch: self.clone(),
+            ruler: self.clone(),
             pending: Arc::new(move || fake.pending.lock().clone()),
         }
     }

@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 
 use futures_util::TryStreamExt as _;
 use hashbrown::HashMap;
-use quorate_api::{ApiError, Caller, hold, off_worker};
+use quorate_api::{ApiError, Caller, hold};
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
+use quorate_runtime::off_worker;
 use quorate_series::Labels;
 use tokio::sync::Semaphore;
 

@@ -13,9 +13,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use parking_lot::RwLock;
-use quorate_api::{ApiError, until_multiple};
+use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_raft_log::GroupId;
+use quorate_runtime::until_multiple;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;

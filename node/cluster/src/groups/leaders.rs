@@ -279,7 +279,7 @@ fn worth_another_try(code: ErrorCode, so_far: Duration) -> bool {
 mod tests {
     use std::future::ready;
 
-    use quorate_api::SystemClock;
+    use quorate_runtime::SystemClock;
 
     use super::*;
     use crate::meta::test_cluster;

@@ -12,7 +12,7 @@ pub use access::{Access, StoredChange, StoredToken, StoredUser};
 pub use documents::{
     Document, DocumentBody, DocumentChange, DocumentKind, DocumentOutcome, Documents, DocumentsByName,
 };
-pub use limits::{LeaseRequest, QuotaReturn, TenantLimits, Tenants};
+pub use limits::{ClusterLimits, LeaseRequest, QuotaReturn, Tenants};
 pub use machine::{MetaMachine, column_family, decode_command, decode_reply, encode_command};
 pub(crate) use machine::{key as row_key, stored_replicas};
 pub use scraping::{ScrapeText, ScrapeTexts};
@@ -20,8 +20,8 @@ pub(crate) use state::UNFINISHED;
 #[cfg(test)]
 pub(crate) use state::tests::cluster as test_cluster;
 pub use state::{
-    Cluster, ClusterLimits, Command, FIRST_ALLOTTED_REPLICA, GroupInfo, META_GROUP, MetaState, NodeInfo,
-    RULES_GROUP, ReplicaInfo, Reply, SHARD_GROUPS, is_shard,
+    Cluster, Command, FIRST_ALLOTTED_REPLICA, GroupInfo, META_GROUP, MetaState, NodeInfo, RULES_GROUP,
+    ReplicaInfo, Reply, SHARD_GROUPS, is_shard,
 };
 
 pub use crate::db::META_CF;

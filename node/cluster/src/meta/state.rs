@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::access::{Access, StoredChange, StoredToken, StoredUser};
 use super::documents::{DocumentChange, DocumentOutcome, Documents};
-use super::limits::{LeaseRequest, QuotaReturn, Tenants, lease, set_limits, take_back};
+use super::limits::{self, ClusterLimits, Lease, LeaseRequest, LimitError, QuotaReturn, Tenants};
 use super::scraping::{self, ScrapeText, ScrapeTexts};
 use crate::level;
 
@@ -54,33 +54,6 @@ pub struct ReplicaInfo {
     pub replica: ReplicaId,
     /// The node that holds it.
     pub node: u64,
-}
-
-/// Limits that decide what is stored. Configuration only seeds them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterLimits {
-    /// How far behind its series' newest sample an out-of-order sample may be.
-    pub ooo_window_ms: u64,
-    /// Age at which samples expire.
-    pub retention_ms: u64,
-    /// How far ahead of the leader's clock a sample may be.
-    pub max_ahead_ms: u64,
-    /// Series a shard takes; further ones are rejected.
-    pub max_series_per_shard: u64,
-    /// Exemplars that a shard keeps of a tenant, the last ones.
-    pub max_exemplars_per_shard: u64,
-    /// Metric families of a tenant whose metadata a shard keeps, the first ones.
-    pub max_metadata_per_shard: u64,
-    /// Labels of one series, `__name__` included.
-    pub max_labels: u32,
-    /// Bytes of a label name.
-    pub max_label_name_bytes: u32,
-    /// Bytes of a label value.
-    pub max_label_value_bytes: u32,
-    /// Series of one tenant in the whole cluster; 0 is no limit.
-    pub max_series: u64,
-    /// Samples a second that one node takes of one tenant; 0 is no limit.
-    pub max_samples_per_second: u64,
 }
 
 /// A Raft group and the nodes that should hold it.
@@ -268,10 +241,10 @@ impl MetaState {
             (Command::UpsertNode(node), Some(cluster)) => cluster.upsert(node),
             (Command::Join { node, nonce }, Some(cluster)) => cluster.join(node, nonce),
             (Command::SetLimits { tenant, changes }, Some(cluster)) => {
-                set_limits(cluster, tenant.as_deref(), &changes).map_or_else(Reply::Refused, |()| Reply::Done)
+                cluster.set_limits(tenant.as_deref(), &changes)
             }
-            (Command::Lease(request), Some(cluster)) => lease(cluster, request),
-            (Command::ReturnQuota(told), Some(cluster)) => take_back(cluster, told),
+            (Command::Lease(request), Some(cluster)) => cluster.lease(request),
+            (Command::ReturnQuota(told), Some(cluster)) => cluster.take_back(told),
             (Command::RaiseLevel(level), Some(cluster)) => {
                 // Shards count other series from here on.
                 if cluster.level < level::ACTIVE_SERIES && level >= level::ACTIVE_SERIES {
@@ -325,7 +298,36 @@ impl MetaState {
     }
 }
 
+impl From<LimitError> for Reply {
+    fn from(error: LimitError) -> Reply {
+        Reply::Refused(error.to_string())
+    }
+}
+
 impl Cluster {
+    pub(super) fn set_limits(&mut self, tenant: Option<&str>, changes: &[(String, Option<u64>)]) -> Reply {
+        limits::set_limits((&mut self.limits, &mut self.tenants), self.level, tenant, changes)
+            .map_or_else(Reply::from, |()| Reply::Done)
+    }
+
+    pub(super) fn lease(&mut self, request: LeaseRequest) -> Reply {
+        let shards: Vec<GroupId> = self
+            .groups
+            .keys()
+            .copied()
+            .filter(|group| is_shard(*group))
+            .collect();
+        match limits::lease((&self.limits, &mut self.tenants), self.level, &shards, request) {
+            Ok(Lease::Granted(series)) => Reply::Leased(series),
+            Ok(Lease::Awaits(shards)) => Reply::LeaseAwaits(shards),
+            Err(error) => error.into(),
+        }
+    }
+
+    pub(super) fn take_back(&mut self, report: QuotaReturn) -> Reply {
+        limits::take_back(&self.limits, &mut self.tenants, report).map_or_else(Reply::from, |()| Reply::Done)
+    }
+
     fn change_access(&mut self, change: impl FnOnce(&mut Access) -> Result<(), String>) -> Reply {
         // The first release has no place for it.
         if self.level == level::FIRST {

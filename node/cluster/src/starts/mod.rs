@@ -18,9 +18,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use quorate_api::{Clock as _, SystemClock};
 use quorate_fault::mutant;
 use quorate_proto::internal::{HelloRequest, HelloResponse};
+use quorate_runtime::{Clock as _, SystemClock};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
 

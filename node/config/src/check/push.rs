@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use quorate_api::check_tenant;
 
-use super::{ByteSize, Checker, Config};
-use crate::SaslMechanism;
+use super::checker::Checker;
+use crate::sections::Config;
+use crate::values::{ByteSize, SaslMechanism};
 
 impl Checker<'_> {
     pub(super) fn push(&mut self, config: &Config) {

@@ -11,10 +11,7 @@ use quorate_alerting::notify::{
     NotifyConfig, Silence, SilenceMatcher, TemplateFile, file_key, mask_secrets, parse_matchers, show_matcher,
 };
 use quorate_alerting::rules::MAX_RULE_BYTES;
-use quorate_api::{
-    ApiError, Clock as _, NotifySource, RulerRequest, RulerResponse, SystemClock, ToldAlert, alert_preview,
-    off_worker,
-};
+use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::alerts_server::Alerts;
 use quorate_proto::v1::{
@@ -24,6 +21,8 @@ use quorate_proto::v1::{
     ListRulesResponse, ListSilencesRequest, ListSilencesResponse, PutSilenceRequest, PutSilenceResponse,
     TestReceiverRequest, TestReceiverResponse,
 };
+use quorate_ruler_api::{NotifySource, RulerRequest, RulerResponse, ToldAlert, alert_preview};
+use quorate_runtime::{Clock as _, SystemClock, off_worker};
 use tonic::{Request, Response, Status};
 
 use super::Frontend;
@@ -47,7 +46,7 @@ pub(super) struct AlertsService(pub(super) Frontend);
 impl AlertsService {
     async fn ask<T>(&self, request: &Request<T>, question: RulerRequest) -> Result<RulerResponse, ApiError> {
         let tenant = caller(request, TIMEOUT)?.tenant;
-        self.0.apis()?.watch.ask(tenant, question).await
+        self.0.apis()?.ruler.ask(tenant, question).await
     }
 
     /// A change is noted before it is made.

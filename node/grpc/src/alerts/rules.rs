@@ -6,12 +6,14 @@ use std::time::Duration;
 use quorate_alerting::rules::{
     AlertState, MAX_RULE_BYTES, Reading, RuleGroup, RuleKind, difference, read_rules, write_rule_group,
 };
-use quorate_api::{ApiError, LoadedGroup, RulerRequest, RulerResponse, off_worker};
+use quorate_api::ApiError;
 use quorate_proto::v1::rule_group_change::Kind;
 use quorate_proto::v1::{
     ApplyRuleFilesRequest, ApplyRuleFilesResponse, RuleGroupChange, RuleGroupStatus, RuleStatus,
     SearchRulesRequest,
 };
+use quorate_ruler_api::{LoadedGroup, RulerRequest, RulerResponse};
+use quorate_runtime::off_worker;
 use tonic::Request;
 
 use super::{AlertsService, MAX_DIAGNOSTICS, bad, count, unexpected};

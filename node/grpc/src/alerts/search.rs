@@ -1,8 +1,9 @@
 //! Finds alerts by labels, receiver and the state of their notifications.
 
 use quorate_alerting::notify::{DeliveryState, all_match, parse_matchers};
-use quorate_api::{ApiError, ToldAlert};
+use quorate_api::ApiError;
 use quorate_proto::v1::{self, AlertCounts, AlertStatus, SearchAlertsRequest};
+use quorate_ruler_api::ToldAlert;
 
 use super::bad;
 

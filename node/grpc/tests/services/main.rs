@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures_util::stream;
 use quorate_access::{AccessControl, NewSecret, Tls};
-use quorate_api::{ApiError, BytesInFlight, Receipt, Refused, SystemClock, Token, WriteOutcome, WriteReport};
+use quorate_api::{ApiError, BytesInFlight, Receipt, Refused, Token, WriteOutcome, WriteReport};
 use quorate_config::Config;
 use quorate_grpc::{Admission, Frontend, PublicGate};
 use quorate_ingest::DecodeLimits;
@@ -23,6 +23,7 @@ use quorate_proto::v1::write_client::WriteClient;
 use quorate_proto::v1::{self, instant_response};
 use quorate_proto::{ErrorCode, RETRY_AFTER_MS, RETRY_AFTER_MS_HEADER, TENANT_HEADER, code_of};
 use quorate_query::Features;
+use quorate_runtime::SystemClock;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};

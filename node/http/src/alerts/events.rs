@@ -3,7 +3,9 @@
 use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::{Event, EventKind};
-use quorate_api::{ApiError, RulerRequest, RulerResponse, off_worker};
+use quorate_api::ApiError;
+use quorate_ruler_api::{RulerRequest, RulerResponse};
+use quorate_runtime::off_worker;
 use serde::Serialize;
 
 use super::filters::{ReceiverPattern, Search};

@@ -14,10 +14,9 @@ use axum::extract::Request;
 use axum::response::Response;
 use axum::routing::{get, post};
 use bytes::Bytes;
-use quorate_api::{
-    ApiError, Grant, LoadedGroup, Need, NotifySource, Role, RulerRequest, RulerResponse, ToldAlert,
-};
+use quorate_api::{ApiError, Grant, Need, Role};
 use quorate_proto::ErrorCode;
+use quorate_ruler_api::{LoadedGroup, NotifySource, RulerRequest, RulerResponse, ToldAlert};
 
 use super::guarded::Routes;
 use super::params::Params;
@@ -52,7 +51,7 @@ impl Asked {
 
     async fn ask(&self, app: &App, request: RulerRequest) -> Result<RulerResponse, ApiError> {
         let tenant: Arc<str> = self.grant.tenant.clone();
-        app.backend.apis()?.watch.ask(tenant, request).await
+        app.backend.apis()?.ruler.ask(tenant, request).await
     }
 
     fn params(&self) -> Result<Params, ApiError> {

@@ -8,8 +8,10 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::all_match;
 use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleKind};
-use quorate_api::{ApiError, LoadedGroup, LoadedRule, off_worker};
+use quorate_api::ApiError;
 use quorate_query::{parse, parse_selectors};
+use quorate_ruler_api::{LoadedGroup, LoadedRule};
+use quorate_runtime::off_worker;
 use quorate_series::Labels;
 use serde::{Serialize, Serializer};
 

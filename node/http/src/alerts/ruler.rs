@@ -5,9 +5,10 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use quorate_alerting::rules::{Reading, read_rule_group, read_rules, write_rule_group};
-use quorate_api::{ApiError, LoadedGroup, RulerRequest, RulerResponse};
+use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_query::parse::quote;
+use quorate_ruler_api::{LoadedGroup, RulerRequest, RulerResponse};
 
 use super::{Answered, Asked, not_found, unexpected};
 use crate::{App, query};

@@ -8,7 +8,9 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::{DeliveryState, all_match};
 use quorate_alerting::rules::{ActiveAlert, AlertState, Rule};
-use quorate_api::{ApiError, LoadedGroup, ToldAlert, off_worker};
+use quorate_api::ApiError;
+use quorate_ruler_api::{LoadedGroup, ToldAlert};
+use quorate_runtime::off_worker;
 use quorate_series::Labels;
 use serde::Serialize;
 

@@ -10,10 +10,11 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http::request::Parts;
 use http::{Method, StatusCode};
-use quorate_api::{ApiError, Caller, Encoding, GroupPush, GroupingKey, PushedGroup, WriteReport, off_worker};
+use quorate_api::{ApiError, Caller, GroupPush, GroupingKey, PushedGroup, WriteReport};
 use quorate_config::duration;
 use quorate_ingest::ExpositionFormat;
 use quorate_proto::ErrorCode;
+use quorate_runtime::{Encoding, off_worker};
 use quorate_series::show_time_ms;
 use serde_json::{Value, json};
 

@@ -12,10 +12,11 @@ use axum::routing::post;
 use http::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Uri};
-use quorate_api::{ApiError, Charge, Encoding, off_worker};
+use quorate_api::{ApiError, Charge};
 use quorate_ingest::push::{Context, Decoded, Format};
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
+use quorate_runtime::{Encoding, off_worker};
 
 use self::replies::{Dialect, Reply, WrongLine};
 use super::write::{self, Decoder, LARGE_BODY_BYTES};

@@ -1,10 +1,9 @@
 //! `POST /api/v1/read`: Prometheus remote read, as samples or as a stream of chunks. Native histograms are float
 //! histograms in both, because that is what is stored.
 
-mod bits;
-mod histogram;
+#[cfg(test)]
+mod histogram_tests;
 mod messages;
-mod xor;
 
 use axum::body::Body;
 use axum::extract::{Request, State};
@@ -18,6 +17,7 @@ use quorate_api::{ApiError, RawParams, RawSeries, parsing};
 use quorate_proto::ErrorCode;
 use quorate_query::parse::MAX_REGEX_BYTES;
 use quorate_series::{MatchOp, Matcher, SampleColumns};
+use quorate_tsdb_chunks::encode::{histogram, xor};
 
 use super::query::{self, Asked};
 use super::write::refused;
@@ -267,7 +267,7 @@ mod tests {
     use quorate_series::{Histogram, Labels};
 
     use super::*;
-    use quorate_cli::import::decode_xor_chunk;
+    use quorate_tsdb_chunks::decode::xor::decode as decode_xor_chunk;
 
     fn series(name: &str, count: i64) -> RawSeries {
         let mut samples = SampleColumns::new();

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_alerting::notify::{Alert, Delivery, DeliveryState, Event, EventKind, Silence, SilenceMatcher};
 use quorate_alerting::rules::{ActiveAlert, AlertState, Rule, RuleGroup, RuleKind};
+use quorate_ruler_api::{LoadedGroup, LoadedRule, NotifySource, RulerResponse, ToldAlert};
 use quorate_series::Labels;
 use serde_json::{Value, json};
 

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use quorate_alerting::notify::{Alert, DeliveryDetails, NotifyConfig, newer_feature};
 use quorate_alerting::rules::RuleGroup;
-use quorate_api::{ApiError, NotifySource, RulerRequest, RulerResponse, off_worker};
+use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
+use quorate_ruler_api::{NotifySource, RulerRequest, RulerResponse};
+use quorate_runtime::off_worker;
 
 use super::worker::Worker;
 use crate::message::Message;

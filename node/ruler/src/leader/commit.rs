@@ -6,10 +6,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use quorate_api::{ApiError, off_worker};
+use quorate_api::ApiError;
 use quorate_cluster::table::{Change, Row, decode_reply, stage};
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
+use quorate_runtime::off_worker;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::backend::Log;

@@ -22,10 +22,11 @@ use std::time::Duration;
 
 use attempt::LEASE;
 use commit::Committer;
-use quorate_api::{ApiError, off_worker};
+use quorate_api::ApiError;
 use quorate_cluster::table::{Row, Table};
 use quorate_fault::mutant;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
+use quorate_runtime::off_worker;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinSet;
 use worker::Worker;

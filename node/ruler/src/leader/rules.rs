@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_alerting::rules::{ActiveAlert, Rule, RuleGroup, RuleKind};
-use quorate_api::RuleAlerts;
+use quorate_ruler_api::RuleAlerts;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::evaluations::Evaluated;

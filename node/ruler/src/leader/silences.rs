@@ -1,8 +1,9 @@
 //! Creates, updates and expires silences.
 
 use quorate_alerting::notify::{MAX_SILENCE_BYTES, Silence, SilenceState, Silences};
-use quorate_api::{ApiError, RulerResponse};
+use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
+use quorate_ruler_api::RulerResponse;
 
 use super::changes::{refuse, too_large};
 use super::worker::Worker;

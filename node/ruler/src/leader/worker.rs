@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use quorate_alerting::notify::{Context, Notifications};
-use quorate_api::{AlertLabeling, ApiError, RuleAlerts, RulerResponse, off_worker};
+use quorate_api::ApiError;
 use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
+use quorate_ruler_api::{AlertLabeling, RuleAlerts, RulerResponse};
+use quorate_runtime::off_worker;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinError;
 

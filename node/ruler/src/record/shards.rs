@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use quorate_api::{ApiError, Caller, WriteApi, WriteReport, off_worker};
+use quorate_api::{ApiError, Caller, WriteApi, WriteReport};
 use quorate_ingest::{BucketSpan, DecodeLimits, HistogramRef, MAX_REQUEST_BYTES, WireCount};
+use quorate_runtime::off_worker;
 use quorate_series::histogram::{Histogram, Span};
 
 use crate::backend::{Recorder, Refusal, Sample};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use quorate_alerting::notify::{Alert, Silence, parse_matchers};
-use quorate_api::{LoadedRule, RulerRequest, RulerResponse};
 use quorate_proto::ErrorCode;
+use quorate_ruler_api::{LoadedRule, RulerRequest, RulerResponse};
 use quorate_series::Labels;
 use tokio::time::sleep;
 

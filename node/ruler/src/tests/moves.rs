@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use quorate_api::{
-    ApiError, NoExternalAlerting, RuleAnswer, RuleQueries, RuleQuery, RulerApi as _, RulerRequest,
-    RulerResponse, SystemClock,
-};
+use quorate_api::{ApiError, RuleAnswer, RuleQueries, RuleQuery};
+use quorate_ruler_api::{NoExternalAlerting, RulerApi as _, RulerRequest, RulerResponse};
+use quorate_runtime::SystemClock;
 use quorate_testbed::{LIMIT, Node, Testbed, until};
 use tokio::task::JoinSet;
 

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_api::{Clock, WriteApi};
+use quorate_api::WriteApi;
 use quorate_cluster::{DocumentStore, Leaders};
 use quorate_config::Config;
 use quorate_metrics::Metrics;
+use quorate_runtime::Clock;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;

@@ -1,9 +1,10 @@
 //! From many messages to one batch. Each is decoded alone, so a wrong one never costs the others.
 
-use quorate_api::{ApiError, BytesInFlight, Encoding};
+use quorate_api::{ApiError, BytesInFlight};
 use quorate_config::MessageFormat;
 use quorate_ingest::push::Context;
 use quorate_ingest::{Batch, decode_snappy_write_request, decode_write_request};
+use quorate_runtime::Encoding;
 
 use crate::client::RecordReader;
 

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use quorate_api::{Caller, Clock, WriteApi, off_worker};
+use quorate_api::{Caller, WriteApi};
 use quorate_cluster::DocumentStore;
 use quorate_cluster::meta::{DocumentChange, DocumentKind, DocumentOutcome};
 use quorate_config::{Config, KafkaStart, KafkaTopic};
@@ -13,6 +13,7 @@ use quorate_fault::mutant;
 use quorate_ingest::Batch;
 use quorate_ingest::push::{Context, Naming};
 use quorate_metrics::Metrics;
+use quorate_runtime::{Clock, off_worker};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 

@@ -26,6 +26,22 @@ pub struct ScrapeOptions {
     pub allow_aws_credentials: bool,
 }
 
+impl ScrapeOptions {
+    /// The options of a configuration. `database_files` is how many files the database may open, negative for any number.
+    pub fn new(config: &quorate_config::Config, database_files: i32) -> ScrapeOptions {
+        ScrapeOptions {
+            node: config.node_id,
+            max_body_bytes: config.scrape.max_body_bytes.bytes(),
+            max_samples: config.scrape.max_samples as usize,
+            max_targets_per_job: config.scrape.max_targets_per_job as usize,
+            // Only half, so that the database never runs out of file descriptors.
+            max_connections: usize::try_from(database_files).unwrap_or(1 << 16) / 2,
+            dns_server: config.scrape.dns_server.parse().ok(),
+            allow_aws_credentials: config.scrape.allow_aws_credentials,
+        }
+    }
+}
+
 /// The key that decides which scraper owns a target.
 #[derive(Debug, Clone)]
 pub struct TargetKey {

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use quorate_api::{ApiError, Caller, Clock, WriteApi, WriteReport, hold, off_worker};
+use quorate_api::{ApiError, Caller, WriteApi, WriteReport, hold};
 use quorate_config::{Config, SocketProtocol};
 use quorate_ingest::Batch;
 use quorate_ingest::push::statsd::Gathered;
 use quorate_ingest::push::{Context, Decoded, Format, Naming};
 use quorate_metrics::Metrics;
+use quorate_runtime::{Clock, off_worker};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 

@@ -4,11 +4,12 @@ use std::io::{self, Read as _};
 use std::time::Instant;
 
 use flate2::bufread::ZlibDecoder;
-use quorate_api::{ApiError, Charge, hold, off_worker};
+use quorate_api::{ApiError, Charge, hold};
 use quorate_config::SocketProtocol::{self, GraphitePickle, Zabbix};
 use quorate_ingest::push::Format;
 use quorate_ingest::push::zabbix::{Request, item_id};
 use quorate_proto::ErrorCode;
+use quorate_runtime::off_worker;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;

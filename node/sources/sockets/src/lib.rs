@@ -17,9 +17,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use quorate_api::{Clock, WriteApi};
+use quorate_api::WriteApi;
 use quorate_config::{Config, SocketProtocol};
 use quorate_metrics::Metrics;
+use quorate_runtime::Clock;
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;

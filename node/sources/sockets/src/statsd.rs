@@ -1,8 +1,8 @@
 //! Stores what StatsD has gathered. Counters and timers are deltas, so the shards add up those of all nodes.
 
-use quorate_api::off_worker;
 use quorate_config::SocketProtocol;
 use quorate_ingest::push::statsd;
+use quorate_runtime::off_worker;
 
 use crate::door::Door;
 

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use quorate_api::*;
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
+use quorate_runtime::SystemClock;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 

@@ -6,7 +6,9 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::all_match;
 use quorate_alerting::notify::posted::read_alerts;
-use quorate_api::{ApiError, RulerRequest, ToldAlert, off_worker};
+use quorate_api::ApiError;
+use quorate_ruler_api::{RulerRequest, ToldAlert};
+use quorate_runtime::off_worker;
 use quorate_series::Matcher;
 use serde::Serialize;
 

@@ -7,7 +7,8 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use quorate_alerting::notify::{NotifyConfig, TemplateFile, file_key, mask_secrets};
-use quorate_api::{NotifySource, RulerRequest, RulerResponse, off_worker};
+use quorate_ruler_api::{NotifySource, RulerRequest, RulerResponse};
+use quorate_runtime::off_worker;
 use quorate_yaml::{Diagnostics, Fields};
 use serde_json::{Value, json};
 

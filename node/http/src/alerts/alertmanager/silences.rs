@@ -6,7 +6,9 @@ use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use quorate_alerting::notify::posted::{PostedSilence, read_silence};
 use quorate_alerting::notify::{Silence, SilenceMatcher, SilenceState, show_time};
-use quorate_api::{ApiError, Grant, RulerRequest, RulerResponse, off_worker};
+use quorate_api::{ApiError, Grant};
+use quorate_ruler_api::{RulerRequest, RulerResponse};
+use quorate_runtime::off_worker;
 use serde::Serialize;
 use serde_json::json;
 

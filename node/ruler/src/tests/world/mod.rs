@@ -12,10 +12,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use parking_lot::Mutex;
 use quorate_alerting::notify::{Verdict, show_time};
-use quorate_api::{
-    ApiError, Clock, NoExternalAlerting, NotifySource, RuleAnswer, RuleQueries, RuleQuery, RulerRequest,
-    RulerResponse,
-};
+use quorate_api::{ApiError, RuleAnswer, RuleQueries, RuleQuery};
 use quorate_cluster::groups::{GroupNetwork, GroupServer};
 use quorate_cluster::table::Table;
 use quorate_cluster::{Db, Peers};
@@ -24,6 +21,8 @@ use quorate_proto::ErrorCode;
 use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
 use quorate_query::value::{Value, VectorSample};
 use quorate_raft_log::{LogPosition, Payload, StateMachine as _};
+use quorate_ruler_api::{NoExternalAlerting, NotifySource, RulerRequest, RulerResponse};
+use quorate_runtime::Clock;
 use quorate_series::Labels;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};

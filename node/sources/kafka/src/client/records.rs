@@ -5,9 +5,10 @@ use std::collections::HashSet;
 use std::io;
 
 use bytes::Bytes;
-use quorate_api::{ApiError, BytesInFlight, Charge, Encoding};
+use quorate_api::{ApiError, BytesInFlight, Charge};
 use quorate_ingest::decompress_snappy;
 use quorate_proto::ErrorCode;
+use quorate_runtime::Encoding;
 
 use super::wire::{Reader, malformed};
 

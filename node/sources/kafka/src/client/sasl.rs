@@ -7,8 +7,8 @@ use std::ops::RangeInclusive;
 use aws_lc_rs::{digest, hmac, pbkdf2};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use quorate_api::off_worker;
 use quorate_config::{KafkaConfig, SaslMechanism};
+use quorate_runtime::off_worker;
 
 use super::connection::{Api, Connection};
 use super::wire::{Reader, check, put_text};

@@ -8,8 +8,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 use quorate_api::{
-    ApiError, Caller, Clock, GroupPush, GroupingKey, PushedGroup, PushgatewayApi, WriteApi, WriteReport,
-    hold, off_worker,
+    ApiError, Caller, GroupPush, GroupingKey, PushedGroup, PushgatewayApi, WriteApi, WriteReport, hold,
 };
 use quorate_cluster::DocumentStore;
 use quorate_cluster::meta::{Document, DocumentChange, DocumentKind, DocumentOutcome};
@@ -18,6 +17,7 @@ use quorate_fault::mutant;
 use quorate_ingest::Batch;
 use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
+use quorate_runtime::{Clock, off_worker};
 use tokio::sync::Mutex;
 
 use self::rounds::RoundMetrics;

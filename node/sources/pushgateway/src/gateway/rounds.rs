@@ -11,11 +11,12 @@ use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
-use quorate_api::{ApiError, Caller, off_worker};
+use quorate_api::{ApiError, Caller};
 use quorate_cluster::View;
 use quorate_cluster::meta::{Document, DocumentsByName};
 use quorate_ingest::Batch;
 use quorate_metrics::Metrics;
+use quorate_runtime::off_worker;
 
 use super::{KIND, LARGE_BYTES, Pushgateway, removal};
 use crate::group::{Change, Group};

@@ -1,0 +1,138 @@
+//! Encodes native histograms as Prometheus's chunks of float histograms, `tsdb/chunkenc/float_histogram.go`.
+
+use std::sync::Arc;
+
+use quorate_series::{CounterResetHint, Histogram, histogram::Span};
+
+use super::bits::{BitWriter, ValueWriter};
+
+/// Most samples of a chunk.
+const SAMPLES_PER_CHUNK: usize = 120;
+/// Size from which a chunk gets no more samples, in bytes before compression.
+const CHUNK_BYTES: usize = 256 << 10;
+
+/// How many of the histograms, from the first one on, go into one chunk: readers take them all to have the same
+/// buckets and no counter reset between them.
+pub fn chunk_length<'a>(mut histograms: impl Iterator<Item = &'a Arc<Histogram>>) -> usize {
+    let Some(mut last) = histograms.next() else {
+        return 0;
+    };
+    let (mut count, mut bytes) = (1, last.memory_bytes());
+    for histogram in histograms {
+        bytes += histogram.memory_bytes();
+        if count == SAMPLES_PER_CHUNK || bytes > CHUNK_BYTES || !continues(last, histogram) {
+            break;
+        }
+        (last, count) = (histogram, count + 1);
+    }
+    count
+}
+
+/// Whether a histogram has the layout of the one before and can be what that has grown to.
+fn continues(before: &Histogram, now: &Histogram) -> bool {
+    let is_gauge = |h: &Histogram| h.counter_reset_hint == CounterResetHint::Gauge;
+    let grown = |before: &[f64], now: &[f64]| before.iter().zip(now).all(|(before, now)| now >= before);
+    let same_layout = before.schema == now.schema
+        && before.zero_threshold.to_bits() == now.zero_threshold.to_bits()
+        && before.positive_spans == now.positive_spans
+        && before.negative_spans == now.negative_spans
+        && before.custom_values == now.custom_values;
+    let is_counter_growing = now.counter_reset_hint != CounterResetHint::Reset
+        && now.count >= before.count
+        && now.zero_count >= before.zero_count
+        && grown(&before.positive_buckets, &now.positive_buckets)
+        && grown(&before.negative_buckets, &now.negative_buckets);
+    same_layout
+        && !before.is_stale()
+        && !now.is_stale()
+        && is_gauge(before) == is_gauge(now)
+        && (is_gauge(now) || is_counter_growing)
+}
+
+/// The chunk of histograms that [`chunk_length`] has put together.
+pub fn encode(samples: &[(i64, &Arc<Histogram>)]) -> Vec<u8> {
+    let Some((first_ms, first)) = samples.first() else {
+        return Vec::new();
+    };
+    let count = u16::try_from(samples.len()).unwrap_or(u16::MAX);
+    let flags = match first.counter_reset_hint {
+        CounterResetHint::Unknown => 0,
+        CounterResetHint::NotReset => 0b0100_0000,
+        CounterResetHint::Reset => 0b1000_0000,
+        CounterResetHint::Gauge => 0b1100_0000,
+    };
+    let [high, low] = count.to_be_bytes();
+    let mut bits = BitWriter::after(vec![high, low, flags]);
+    layout(&mut bits, first);
+    bits.varbit_int(*first_ms);
+    let mut values: Vec<ValueWriter> = Vec::new();
+    for value in numbers(first) {
+        let mut writer = ValueWriter::default();
+        writer.first(&mut bits, value.to_bits());
+        values.push(writer);
+    }
+    let (mut last_ms, mut last_delta) = (*first_ms, 0);
+    for (time_ms, histogram) in samples.iter().take(usize::from(count)).skip(1) {
+        let delta = time_ms.wrapping_sub(last_ms);
+        bits.varbit_int(delta.wrapping_sub(last_delta));
+        (last_ms, last_delta) = (*time_ms, delta);
+        for (writer, value) in values.iter_mut().zip(numbers(histogram)) {
+            writer.write(&mut bits, value.to_bits());
+        }
+    }
+    bits.bytes
+}
+
+/// What changes from sample to sample.
+fn numbers(histogram: &Histogram) -> impl Iterator<Item = f64> {
+    let buckets = histogram
+        .positive_buckets
+        .iter()
+        .chain(&histogram.negative_buckets);
+    [histogram.count, histogram.zero_count, histogram.sum]
+        .into_iter()
+        .chain(buckets.copied())
+}
+
+fn layout(bits: &mut BitWriter, histogram: &Histogram) {
+    let threshold = histogram.zero_threshold;
+    let raw = threshold.to_bits();
+    // Powers of two from 2^-243 to 2^10 take a byte. What is negative or subnormal has another exponent here.
+    let exponent = (raw >> 52) as i64 - 1_023;
+    match raw & ((1 << 52) - 1) {
+        _ if threshold == 0.0 => bits.write(0, 8),
+        0 if (-243..=10).contains(&exponent) => bits.write((exponent + 244) as u64, 8),
+        _ => {
+            bits.write(255, 8);
+            bits.write(raw, 64);
+        }
+    }
+    bits.varbit_int(histogram.schema.into());
+    spans(bits, &histogram.positive_spans);
+    spans(bits, &histogram.negative_spans);
+    if histogram.uses_custom_buckets() {
+        bits.varbit_uint(histogram.custom_values.len() as u64);
+        for bound in &histogram.custom_values {
+            custom_bound(bits, *bound);
+        }
+    }
+}
+
+fn spans(bits: &mut BitWriter, spans: &[Span]) {
+    bits.varbit_uint(spans.len() as u64);
+    for span in spans {
+        bits.varbit_uint(span.length.into());
+        bits.varbit_int(span.offset.into());
+    }
+}
+
+/// Thousandths are written as numbers, others bit by bit.
+fn custom_bound(bits: &mut BitWriter, bound: f64) {
+    let thousandths = (bound * 1_000.0).round();
+    let is_small = (0.0..=33_554_430.0).contains(&(bound * 1_000.0));
+    if is_small && thousandths / 1_000.0 == bound {
+        return bits.varbit_uint(thousandths as u64 + 1);
+    }
+    bits.write(0, 1);
+    bits.write(bound.to_bits(), 64);
+}

@@ -1,0 +1,5 @@
+//! Encodes chunks.
+
+mod bits;
+pub mod histogram;
+pub mod xor;

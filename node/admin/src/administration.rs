@@ -1,0 +1,233 @@
+//! Implements [`ClusterApi`]: the status of the cluster, checksums, limits and leadership transfers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_api::{
+    ApiError, Cardinality, Change, ClusterApi, ClusterStatus, GroupChecksum, GroupStatus, HeadStats,
+    LimitChanges, LimitsInForce, NodeStatus, Overview, ReplicaStatus,
+};
+use quorate_cluster::groups::Replicas;
+use quorate_cluster::{CurrentView, Leaders, LevelKeeper, Peers, View, level};
+use quorate_proto::ErrorCode;
+use quorate_replica::{Group, Shards};
+use quorate_storage::{Shard, StorageError};
+use quorate_write::ShardCommands;
+
+use crate::{Audit, Reports, cardinality, limits};
+
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The cluster as this node sees it, and what changes it.
+pub struct Administration {
+    /// Records changes.
+    pub audit: Audit,
+    /// The other nodes.
+    pub peers: Arc<Peers>,
+    /// This node's view of the meta group's state.
+    pub view: Arc<CurrentView>,
+    /// The shard replicas on this node.
+    pub shards: Arc<Shards>,
+    /// The known leaders of all groups.
+    pub leaders: Arc<Leaders>,
+    /// The replicas of all groups on this node.
+    pub replicas: Arc<Replicas>,
+    /// Proposes commands to the leaders of shards.
+    pub commands: Arc<ShardCommands>,
+    /// Raises the format level.
+    pub level: Arc<LevelKeeper>,
+    /// Gathers the reports of all nodes.
+    pub reports: Arc<Reports>,
+    /// How long shards may take to apply new limits.
+    pub timeout: Duration,
+}
+
+impl Administration {
+    /// This node's replica of a group.
+    fn local_group(&self, group: u32) -> Option<Group> {
+        self.replicas.get(group).map(|replica| replica.group().clone())
+    }
+
+    fn group_status(&self, view: &View, id: u32) -> GroupStatus {
+        let mut answer = GroupStatus {
+            group: id,
+            ..GroupStatus::default()
+        };
+        if let Some(info) = view.groups.get(&id) {
+            let replicas = info.replicas.iter().map(|r| ReplicaStatus {
+                replica: r.replica,
+                node: r.node,
+                voter: true,
+            });
+            answer.replicas = replicas.collect();
+        }
+        answer.leader_node = self.leaders.node(id);
+        if let Some(group) = self.local_group(id) {
+            let status = group.status();
+            answer.term = status.term;
+            answer.leader_node = status.leader.and_then(|leader| view.node_of(id, leader));
+            answer.last_log_index = status.last_log.unwrap_or(0);
+            answer.committed_index = status.committed.map_or(0, |p| p.index);
+            answer.applied_index = status.applied.map_or(0, |p| p.index);
+            answer.flushed_index = status.snapshot.map_or(0, |p| p.index);
+            answer.state = format!("{:?}", status.role).to_lowercase();
+            // While members change there are two sets of voters, and a replica in only one doesn't count yet.
+            let sets = status.voters;
+            for replica in &mut answer.replicas {
+                replica.voter = !sets.is_empty() && sets.iter().all(|set| set.contains(&replica.replica));
+            }
+        }
+        if let Some(replica) = self.shards.get(id) {
+            answer.series = replica.storage().stats().series;
+            answer.flushed_index = replica.storage().durable().position.map_or(0, |p| p.index);
+        }
+        answer
+    }
+
+    async fn checksums(&self, wanted: Vec<u32>) -> Result<Vec<GroupChecksum>, ApiError> {
+        let mut groups = Vec::new();
+        for replica in self.shards.all() {
+            if !wanted.is_empty() && !wanted.contains(&replica.id()) {
+                continue;
+            }
+            let shard = replica.storage().clone();
+            let sum = reading(move || shard.checksum()).await?;
+            groups.push(GroupChecksum {
+                group: replica.id(),
+                applied_index: sum.position.map_or(0, |p| p.index),
+                checksum: sum.checksum,
+                series: sum.series,
+                samples: sum.samples,
+            });
+        }
+        Ok(groups)
+    }
+
+    async fn transfer_leader(&self, group: u32, to_node: u64) -> Result<(), ApiError> {
+        let view = self.view.known()?;
+        let to = view.groups.get(&group).and_then(|g| g.on(to_node));
+        let to = to.ok_or_else(|| {
+            let what = format!("node {to_node} holds no replica of group {group}");
+            ApiError::new(ErrorCode::NotFound, what)
+        })?;
+        let not_leader = |what: String| ApiError::new(ErrorCode::NotLeader, what);
+        let local = self
+            .local_group(group)
+            .ok_or_else(|| not_leader(format!("this node holds no replica of group {group}")))?;
+        let transferred = local.transfer_leader(to, TRANSFER_TIMEOUT).await;
+        transferred.map_err(|e| not_leader(e.to_string()))
+    }
+
+    /// What is stored in the replicas here.
+    fn storages(&self) -> Vec<Arc<Shard>> {
+        let replicas = self.shards.all();
+        replicas.iter().map(|r| r.storage().clone()).collect()
+    }
+}
+
+impl ClusterApi for Administration {
+    fn node(&self) -> u64 {
+        self.peers.own()
+    }
+
+    fn status(&self) -> Result<ClusterStatus, ApiError> {
+        let view = self.view.known()?;
+        let nodes = self.peers.nodes().into_iter().map(|info| NodeStatus {
+            reachable: self.peers.reachable(info.id),
+            version: self.peers.release(info.id).map(|r| r.version).unwrap_or_default(),
+            id: info.id,
+            http: info.http,
+            grpc: info.grpc,
+            zone: info.zone,
+            weight: info.weight,
+        });
+        let groups = view
+            .groups
+            .keys()
+            .filter(|group| self.replicas.is_in_status(**group));
+        let groups = groups.map(|group| self.group_status(&view, *group));
+        Ok(ClusterStatus {
+            cluster_id: view.cluster_id.clone(),
+            ring_epoch: view.ring.epoch(),
+            nodes: nodes.collect(),
+            groups: groups.collect(),
+            format_level: view.level,
+            highest_format_level: level::HIGHEST,
+        })
+    }
+
+    fn overview(&self) -> BoxFuture<'_, Result<Arc<Overview>, ApiError>> {
+        async {
+            let reports = self.reports.all().await;
+            // The status is read after the reports, so that peers that answered count as reachable.
+            let mut status = self.status()?;
+            for group in status.groups.iter_mut().filter(|group| group.state.is_empty()) {
+                let replicas = reports.values().flatten().flat_map(|report| &report.replicas);
+                let working = replicas.filter(|replica| replica.group == group.group && replica.has_quorum);
+                if let Some(newest) = working.max_by_key(|replica| replica.term) {
+                    group.leader_node = newest.leader_node;
+                }
+            }
+            Ok(Arc::new(Overview {
+                status,
+                slots: self.view.known()?.ring.owned(),
+                reports,
+            }))
+        }
+        .boxed()
+    }
+
+    fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>> {
+        self.checksums(groups).boxed()
+    }
+
+    fn head_stats(&self, tenant: Arc<str>, limit: usize) -> BoxFuture<'_, Result<HeadStats, ApiError>> {
+        let shards = self.storages();
+        reading(move || Ok(cardinality::head_stats(&shards, &tenant, limit))).boxed()
+    }
+
+    fn cardinality(&self, tenant: Arc<str>, limit: usize) -> BoxFuture<'_, Result<Cardinality, ApiError>> {
+        let shards = self.storages();
+        reading(move || cardinality::cardinality(&shards, &tenant, limit)).boxed()
+    }
+
+    fn transfer_leader(&self, group: u32, to_node: u64) -> BoxFuture<'_, Result<(), ApiError>> {
+        self.transfer_leader(group, to_node).boxed()
+    }
+
+    fn limits(&self, tenant: Option<&str>) -> Result<LimitsInForce, ApiError> {
+        Ok(limits::in_force(&*self.view.known()?, tenant))
+    }
+
+    fn set_limits(
+        &self,
+        changes: LimitChanges,
+        record: Change,
+    ) -> BoxFuture<'_, Result<LimitsInForce, ApiError>> {
+        limits::set(
+            &self.view,
+            &self.audit,
+            &self.commands,
+            self.timeout,
+            changes,
+            record,
+        )
+        .boxed()
+    }
+
+    fn finalize(&self) -> BoxFuture<'_, Result<u32, ApiError>> {
+        self.level.finalize().boxed()
+    }
+}
+
+/// Reads storage on a blocking thread.
+async fn reading<T: Send + 'static>(
+    read: impl FnOnce() -> Result<T, StorageError> + Send + 'static,
+) -> Result<T, ApiError> {
+    tokio::task::spawn_blocking(read)
+        .await
+        .map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
+        .map_err(|e| ApiError::new(ErrorCode::Internal, e.to_string()))
+}

@@ -1,0 +1,302 @@
+//! Manages the tokens and users that the meta group stores, and keeps access control up to date.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_access::{AccessControl, NewSecret, Refusals, Tokens, Users, hash_password};
+use quorate_api::{AccessApi, ApiError, Change, Grant, NewToken, NewUser, RefusedBy, Scope, Token, User};
+use quorate_cluster::meta::{Access, Command, MetaState, Reply, StoredChange, StoredToken, StoredUser};
+use quorate_cluster::{CurrentView, MetaReplica, Peers, View, flush_meta};
+use quorate_proto::ErrorCode;
+use quorate_runtime::{Clock as _, SystemClock};
+use tokio::sync::watch;
+
+use super::Audit;
+
+/// How long this node may take to hear of a change that it made.
+const LEARNED_WITHIN: Duration = Duration::from_secs(2);
+const MAX_NAME_BYTES: usize = 128;
+const MAX_SCOPES: usize = 64;
+const MIN_PASSWORD_BYTES: usize = 8;
+const MAX_PASSWORD_BYTES: usize = 1_024;
+
+/// The credentials of the cluster.
+pub struct Credentials {
+    /// The other nodes.
+    pub peers: Arc<Peers>,
+    /// This node's view of the meta group's state.
+    pub view: Arc<CurrentView>,
+    /// This node's replica of the meta group.
+    pub meta: MetaReplica,
+    /// Records changes.
+    pub audit: Audit,
+    /// The requests that this node has refused.
+    pub refusals: Arc<Refusals>,
+    /// Whether an administrator has a certificate, and so needs no token.
+    pub has_certificates: bool,
+}
+
+impl Credentials {
+    fn check(&self, new: &NewToken, view: &View) -> Result<(), ApiError> {
+        let refuse = |what: String| Err(ApiError::new(ErrorCode::BadData, what));
+        if new.name.is_empty() || new.name.len() > MAX_NAME_BYTES || new.name.contains(char::is_control) {
+            return refuse(format!(
+                "a token needs a name of 1 to {MAX_NAME_BYTES} bytes that says what it is for"
+            ));
+        }
+        if new.scopes.is_empty() || new.scopes.len() > MAX_SCOPES {
+            return refuse(format!(
+                "a token needs 1 to {MAX_SCOPES} roles, such as write@team-a"
+            ));
+        }
+        if new.lifetime_ms == 0 {
+            return refuse("a token needs a lifetime".into());
+        }
+        let locks_out =
+            !self.has_certificates && view.access.tokens().is_empty() && !new.scopes.contains(&Scope::ADMIN);
+        if locks_out {
+            return refuse(
+                "from the first token on everybody needs one, so the first has to be able to make others: give it the role \
+                 admin@*"
+                    .into(),
+            );
+        }
+        Ok(())
+    }
+
+    fn check_user(&self, new: &NewUser, view: &View) -> Result<(), ApiError> {
+        let refuse = |what: String| Err(ApiError::new(ErrorCode::BadData, what));
+        let is_name = |name: &str| !name.is_empty() && !name.contains(|c: char| c == ':' || c.is_control());
+        if !is_name(&new.name) || new.name.len() > MAX_NAME_BYTES {
+            return refuse(format!(
+                "a user needs a name of 1 to {MAX_NAME_BYTES} bytes without a colon"
+            ));
+        }
+        if new.scopes.is_empty() || new.scopes.len() > MAX_SCOPES {
+            return refuse(format!(
+                "a user needs 1 to {MAX_SCOPES} roles, such as read@team-a"
+            ));
+        }
+        if !(MIN_PASSWORD_BYTES..=MAX_PASSWORD_BYTES).contains(&new.password.len()) {
+            return refuse(format!(
+                "a password has {MIN_PASSWORD_BYTES} to {MAX_PASSWORD_BYTES} bytes"
+            ));
+        }
+        if !self.has_certificates && view.access.tokens().is_empty() {
+            return refuse(
+                "from the first user on everybody has to log in, and commands take no passwords: make a token with the role \
+                 admin@* first"
+                    .into(),
+            );
+        }
+        Ok(())
+    }
+
+    async fn command(
+        &self,
+        command: Command,
+        record: Change,
+        is_known: impl Fn(&View) -> bool,
+    ) -> Result<(), ApiError> {
+        let command = self.audit.recorded(record, command).await?;
+        if let Reply::Refused(why) = self.meta.command(&self.peers, &command).await? {
+            return Err(ApiError::new(ErrorCode::BadData, why));
+        }
+        self.view.learn(LEARNED_WITHIN, is_known).await;
+        Ok(())
+    }
+}
+
+impl AccessApi for Credentials {
+    fn create_token(
+        &self,
+        new: NewToken,
+        record: Change,
+    ) -> BoxFuture<'_, Result<(Token, String), ApiError>> {
+        async move {
+            self.check(&new, &*self.view.known()?)?;
+            let (secret, created_ms) = (NewSecret::random(), SystemClock.now_ms());
+            let token = Token {
+                id: secret.id,
+                name: new.name,
+                scopes: new.scopes,
+                created_ms,
+                expires_ms: created_ms.saturating_add_unsigned(new.lifetime_ms),
+            };
+            let stored = StoredToken {
+                name: token.name.clone(),
+                hash: secret.hash,
+                scopes: token.scopes.iter().map(ToString::to_string).collect(),
+                created_ms,
+                expires_ms: token.expires_ms,
+            };
+            let id = token.id.clone();
+            let command = Command::AddToken { id, token: stored };
+            self.command(command, record, |view| {
+                view.access.tokens().contains_key(&token.id)
+            })
+            .await?;
+            Ok((token, secret.text))
+        }
+        .boxed()
+    }
+
+    fn tokens(&self) -> Result<Vec<Token>, ApiError> {
+        let view = self.view.known()?;
+        let mut tokens: Vec<Token> = known(&view.access)
+            .into_values()
+            .map(|(token, _)| token)
+            .collect();
+        tokens.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+        Ok(tokens)
+    }
+
+    fn add_user(&self, new: NewUser, record: Change) -> BoxFuture<'_, Result<(), ApiError>> {
+        async move {
+            self.check_user(&new, &*self.view.known()?)?;
+            let NewUser {
+                name,
+                scopes,
+                password,
+            } = new;
+            let hashed = tokio::task::spawn_blocking(move || hash_password(&password)).await;
+            let user = StoredUser {
+                hash: hashed.map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))?,
+                scopes: scopes.iter().map(ToString::to_string).collect(),
+                created_ms: SystemClock.now_ms(),
+            };
+            let command = Command::AddUser {
+                name: name.clone(),
+                user: user.clone(),
+            };
+            self.command(command, record, |view| {
+                view.access.users().get(&name) == Some(&user)
+            })
+            .await
+        }
+        .boxed()
+    }
+
+    fn users(&self) -> Result<Vec<User>, ApiError> {
+        let view = self.view.known()?;
+        let mut users: Vec<User> = known_users(&view.access)
+            .into_values()
+            .map(|(user, _)| user)
+            .collect();
+        users.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(users)
+    }
+
+    fn remove_user(&self, name: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>> {
+        async move {
+            if !self.view.known()?.access.users().contains_key(&name) {
+                return Err(ApiError::new(
+                    ErrorCode::NotFound,
+                    format!("there is no user {name}"),
+                ));
+            }
+            let command = Command::RemoveUser(name.clone());
+            self.command(command, record, |view| !view.access.users().contains_key(&name))
+                .await
+        }
+        .boxed()
+    }
+
+    fn record(&self, by: &Grant, what: String) -> BoxFuture<'_, Result<(), ApiError>> {
+        self.audit.record(by.asks(what)).boxed()
+    }
+
+    fn changes(&self) -> Result<Vec<Change>, ApiError> {
+        let view = self.view.known()?;
+        let change = |stored: &StoredChange| Change {
+            time_ms: stored.time_ms,
+            who: stored.who.clone(),
+            from: stored.from.clone(),
+            what: stored.what.clone(),
+        };
+        Ok(view.access.changes().iter().map(change).collect())
+    }
+
+    fn refusals(&self) -> BoxFuture<'_, Vec<RefusedBy>> {
+        super::refusals::of_all(&self.peers, &self.refusals).boxed()
+    }
+
+    fn revoke_token(&self, id: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>> {
+        async move {
+            if !self.view.known()?.access.tokens().contains_key(&id) {
+                return Err(ApiError::new(
+                    ErrorCode::NotFound,
+                    "there is no token with this id; `quorate access token list` shows the ids",
+                ));
+            }
+            let command = Command::RevokeToken(id.clone());
+            self.command(command, record, |view| !view.access.tokens().contains_key(&id))
+                .await
+        }
+        .boxed()
+    }
+}
+
+/// Passes every change of tokens and users on to access control.
+pub async fn follow_tokens(
+    mut states: watch::Receiver<Arc<MetaState>>,
+    access: Arc<AccessControl>,
+    meta: MetaReplica,
+) {
+    let mut last = None;
+    loop {
+        let current = states
+            .borrow_and_update()
+            .cluster
+            .as_ref()
+            .map(|cluster| cluster.access.clone());
+        // Most commands change something else.
+        if let Some(current) = current
+            && last.as_ref().is_none_or(|last| !Arc::ptr_eq(last, &current))
+        {
+            access.set_users(known_users(&current));
+            access.set_tokens(known(&current));
+            let before: Arc<Access> = last.replace(current.clone()).unwrap_or_default();
+            // After a crash, the stored state counts until there is a leader. A revoked token must not be in it.
+            if (before.tokens(), before.users()) != (current.tokens(), current.users()) {
+                flush_meta(&meta).await;
+            }
+        }
+        if states.changed().await.is_err() {
+            return std::future::pending().await;
+        }
+    }
+}
+
+fn known(access: &Access) -> Tokens {
+    let tokens = access.tokens().iter().map(|(id, stored)| {
+        let token = Token {
+            id: id.clone(),
+            name: stored.name.clone(),
+            scopes: scopes(&stored.scopes),
+            created_ms: stored.created_ms,
+            expires_ms: stored.expires_ms,
+        };
+        (id.clone(), (token, stored.hash))
+    });
+    tokens.collect()
+}
+
+fn known_users(access: &Access) -> Users {
+    let users = access.users().iter().map(|(name, stored)| {
+        let user = User {
+            name: name.clone(),
+            scopes: scopes(&stored.scopes),
+            created_ms: stored.created_ms,
+        };
+        (name.clone(), (user, stored.hash.clone()))
+    });
+    users.collect()
+}
+
+/// Skips scopes that only a newer version knows: they grant nothing on this node.
+fn scopes(stored: &[String]) -> Vec<Scope> {
+    stored.iter().filter_map(|scope| scope.parse().ok()).collect()
+}

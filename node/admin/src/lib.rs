@@ -1,0 +1,17 @@
+//! Administration of a cluster: its status, limits, credentials and audit log. Frontends call it through
+//! [`quorate_api::ClusterApi`] and [`quorate_api::AccessApi`].
+
+mod administration;
+mod audit;
+mod cardinality;
+mod credentials;
+mod limits;
+mod refusals;
+mod reports;
+
+pub use administration::Administration;
+pub use audit::Audit;
+pub use credentials::{Credentials, follow_tokens};
+pub use limits::warn_of_unused_limits;
+pub use refusals::own_refusals;
+pub use reports::{Reports, report_to_proto};

@@ -1,0 +1,142 @@
+//! Limits are changed in the meta group, and count once every shard's log has them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use quorate_api::{
+    ApiError, Change, LIMITS, Limit, LimitChanges, LimitValue, LimitsInForce, RETENTION, Readiness,
+    check_tenant,
+};
+use quorate_cluster::meta::{Command, Reply};
+use quorate_cluster::{CurrentView, View};
+use quorate_config::{LimitsConfig, Origin, duration, show_limit};
+use quorate_proto::ErrorCode;
+use quorate_runtime::next_round;
+use quorate_write::ShardCommands;
+
+use crate::Audit;
+
+/// How long a node may take to hear of a change of the meta group that it passed on.
+const LEARNED_WITHIN: Duration = Duration::from_secs(2);
+
+/// The limits that count for all tenants, or for one.
+pub(super) fn in_force(view: &View, tenant: Option<&str>) -> LimitsInForce {
+    let mut own = tenant.map(|tenant| view.tenants.own(tenant)).unwrap_or_default();
+    own.retain(|name, value| name != RETENTION.name || *value <= view.limits.retention_ms);
+    let value = |limit: &'static Limit| LimitValue {
+        limit,
+        value: own
+            .get(limit.name)
+            .copied()
+            .unwrap_or_else(|| view.tenants.limit(limit, None, &view.limits)),
+        own: own.contains_key(limit.name),
+    };
+    LimitsInForce {
+        limits: LIMITS.iter().map(value).collect(),
+        tenants: view.tenants.with_limits().map(str::to_owned).collect(),
+    }
+}
+
+/// Changes limits, and has every shard apply them.
+pub(super) async fn set(
+    view: &CurrentView,
+    audit: &Audit,
+    commands: &ShardCommands,
+    timeout: Duration,
+    wanted: LimitChanges,
+    record: Change,
+) -> Result<LimitsInForce, ApiError> {
+    if let Some(tenant) = &wanted.tenant {
+        check_tenant(tenant)?;
+    }
+    let before_ms = retention_ms(&*view.known()?, wanted.tenant.as_deref());
+    let command = Command::SetLimits {
+        tenant: wanted.tenant.clone(),
+        changes: wanted.changes.clone(),
+    };
+    let command = audit.recorded(record, command).await?;
+    if let Reply::Refused(why) = commands.set_limits(&command).await? {
+        return Err(ApiError::new(ErrorCode::BadData, why));
+    }
+    view.learn(LEARNED_WITHIN, |view| has(view, &wanted)).await;
+    let tenant = wanted.tenant.as_deref();
+    warn_of_retention(&*view.known()?, &wanted, before_ms);
+    let shards: Vec<u32> = view.get().map(|v| v.shards().collect()).unwrap_or_default();
+    let deadline = Instant::now() + timeout;
+    let spread = commands.spread_limits(shards.into_iter(), tenant, deadline);
+    // They are set; a shard without a leader gets them when it has one.
+    spread.await.map_err(|e| {
+        let what = format!("the limits are set, but not in force everywhere yet: {e}");
+        ApiError::new(e.code, what)
+    })?;
+    Ok(in_force(&*view.known()?, tenant))
+}
+
+fn retention_ms(view: &View, tenant: Option<&str>) -> u64 {
+    let own = tenant.and_then(|tenant| view.retentions.get(tenant));
+    own.copied().unwrap_or(view.limits.retention_ms)
+}
+
+/// Logs what the command line says of a changed retention, for callers that use gRPC.
+fn warn_of_retention(view: &View, wanted: &LimitChanges, before_ms: u64) {
+    let Some((_, Some(wanted_ms))) = wanted.changes.iter().rfind(|(name, _)| name == RETENTION.name) else {
+        return;
+    };
+    let tenant = wanted.tenant.as_deref();
+    let in_force_ms = retention_ms(view, tenant);
+    let [before, in_force] = [before_ms, in_force_ms].map(duration::format_ms);
+    if in_force_ms < before_ms {
+        tracing::warn!(
+            tenant,
+            "the retention was shortened from {before} to {in_force}; older samples go"
+        );
+    } else if in_force_ms < *wanted_ms {
+        tracing::warn!(
+            tenant,
+            "a tenant's retention is longer than that of all, so it keeps samples for {in_force}"
+        );
+    }
+}
+
+/// Warns once of every limit that the configuration gives and the cluster doesn't have.
+pub async fn warn_of_unused_limits(
+    view: Arc<CurrentView>,
+    readiness: Arc<Readiness>,
+    configured: LimitsConfig,
+    origins: BTreeMap<String, Origin>,
+) {
+    // Until then this node may have missed a change.
+    while !readiness.pending().is_empty() {
+        next_round(Duration::from_millis(200)).await;
+    }
+    let view = view.until(|_| true).await;
+    for limit in LIMITS {
+        let name = limit.name;
+        let (given, in_force) = (
+            configured.get(limit),
+            view.tenants.limit(limit, None, &view.limits),
+        );
+        if let Some(origin) = origins.get(&format!("limits.{name}"))
+            && given != in_force
+        {
+            let (given, in_force) = (show_limit(limit, given), show_limit(limit, in_force));
+            tracing::warn!(
+                "{origin}: limits.{name} is {given}, but the cluster has {in_force}: the configuration gives limits only to \
+                 a new cluster. Remove the key, or change the limit: quorate cluster limits set {name}={given}"
+            );
+        }
+    }
+}
+
+/// Whether the view shows the changes. It never will if another client has changed the same limits since.
+fn has(view: &View, wanted: &LimitChanges) -> bool {
+    let own = wanted.tenant.as_deref().map(|tenant| view.tenants.own(tenant));
+    wanted.changes.iter().all(|(name, value)| match &own {
+        Some(own) => own.get(name) == value.as_ref(),
+        None => {
+            let limit = LIMITS.iter().find(|limit| limit.name == name);
+            limit.map(|limit| view.tenants.limit(limit, None, &view.limits)) == *value
+        }
+    })
+}

@@ -1,0 +1,228 @@
+//! Gathers each node's report of its own state, for the overview of the cluster.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use quorate_api::{NodeReport, ReplicaReport};
+use quorate_cluster::groups::Replicas;
+use quorate_cluster::memory::MemoryBudget;
+use quorate_cluster::{CurrentView, Gate, Peers, Purpose};
+use quorate_proto::internal::{self, ReportRequest, ReportResponse};
+use quorate_replica::{Group, Shards};
+use rustix::time::{ClockId, clock_gettime};
+use tokio::sync::Mutex;
+use tonic::{Code, Status};
+
+/// How long the others may take to answer.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the gathered reports are cached, because many clients may ask at once.
+const FRESH: Duration = Duration::from_secs(1);
+
+/// By node; an error says why there is none.
+type ByNode = BTreeMap<u64, Result<NodeReport, String>>;
+
+/// Builds this node's report, and asks the peers for theirs.
+pub struct Reports {
+    /// The other nodes.
+    pub peers: Arc<Peers>,
+    /// This node's view of the meta group's state.
+    pub view: Arc<CurrentView>,
+    /// The shard replicas on this node.
+    pub shards: Arc<Shards>,
+    /// The replicas of all groups on this node.
+    pub replicas: Arc<Replicas>,
+    /// The source of the clock skew.
+    pub gate: Arc<Gate>,
+    /// The memory budget, and how much of it is used.
+    pub memory: Arc<MemoryBudget>,
+    /// The directory whose disk is reported.
+    pub data_dir: PathBuf,
+    /// Free space below which writes are refused.
+    pub disk_reserve_bytes: u64,
+    /// What this node waits for before it is ready.
+    pub pending: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
+    /// The cached reports, and when they arrived.
+    pub last: Mutex<Option<(Instant, ByNode)>>,
+}
+
+impl Reports {
+    /// The report of this node.
+    pub fn own(&self) -> NodeReport {
+        let (free_disk_bytes, disk_bytes) = match rustix::fs::statvfs(&self.data_dir) {
+            Ok(stat) => (
+                stat.f_bavail.saturating_mul(stat.f_frsize),
+                stat.f_blocks.saturating_mul(stat.f_frsize),
+            ),
+            // The disk monitor logs why.
+            Err(_) => (0, 0),
+        };
+        let cpu = clock_gettime(ClockId::ProcessCPUTime);
+        let replicas = self.replicas.with_successors();
+        let replicas = replicas.iter().filter(|replica| replica.spec().is_in_status);
+        NodeReport {
+            waits_for: (self.pending)(),
+            cpu_seconds: cpu.tv_sec as f64 + cpu.tv_nsec as f64 / 1e9,
+            resident_bytes: self.memory.resident(),
+            memory_budget_bytes: self.memory.bytes(),
+            free_disk_bytes,
+            disk_bytes,
+            disk_reserve_bytes: self.disk_reserve_bytes,
+            clock_skew_ms: self.gate.skew_ms(),
+            replicas: replicas.map(|replica| self.replica(replica.group())).collect(),
+        }
+    }
+
+    fn replica(&self, group: &Group) -> ReplicaReport {
+        let (id, status) = (group.group(), group.status());
+        let node_of = |replica| self.view.get()?.node_of(id, replica);
+        let mut report = ReplicaReport {
+            group: id,
+            state: format!("{:?}", status.role).to_lowercase(),
+            has_quorum: status.leader.is_some() && group.quorum_lost().is_none(),
+            term: status.term,
+            leader_node: status.leader.and_then(node_of),
+            last_log_index: status.last_log.unwrap_or(0),
+            committed_index: status.committed.map_or(0, |p| p.index),
+            applied_index: status.applied.map_or(0, |p| p.index),
+            flushed_index: status.snapshot.map_or(0, |p| p.index),
+            series: 0,
+        };
+        if let Some(replica) = self.shards.get(id) {
+            report.series = replica.storage().stats().series;
+            report.flushed_index = replica.storage().durable().position.map_or(0, |p| p.index);
+        }
+        report
+    }
+
+    /// The reports of all nodes, at most [`FRESH`] old.
+    pub(crate) async fn all(&self) -> ByNode {
+        // Callers that arrive while the peers are asked wait for the same responses.
+        let mut last = self.last.lock().await;
+        if let Some((_, known)) = last.as_ref().filter(|(at, _)| at.elapsed() < FRESH) {
+            return known.clone();
+        }
+        let asked = self
+            .peers
+            .others()
+            .into_iter()
+            .map(async |node| (node, self.ask(node).await));
+        let mut reports: ByNode = join_all(asked).await.into_iter().collect();
+        reports.insert(self.peers.own(), Ok(self.own()));
+        *last = Some((Instant::now(), reports.clone()));
+        reports
+    }
+
+    async fn ask(&self, node: u64) -> Result<NodeReport, String> {
+        let answer = self.peers.call(
+            node,
+            Purpose::Read,
+            ReportRequest {},
+            REPORT_TIMEOUT,
+            |mut peer, request| async move { peer.report(request).await },
+        );
+        answer
+            .await
+            .map(report_from_proto)
+            .map_err(|status| describe_failure(&status))
+    }
+}
+
+fn describe_failure(status: &Status) -> String {
+    match status.code() {
+        Code::Unimplemented => "it runs an older version, which doesn't tell how it stands".into(),
+        Code::DeadlineExceeded | Code::Cancelled => format!("no answer within {REPORT_TIMEOUT:?}"),
+        // Only a failed connection has a source error.
+        _ => match std::error::Error::source(status) {
+            Some(_) => "it can't be reached".into(),
+            None => status.message().to_owned(),
+        },
+    }
+}
+
+/// The message for a report.
+pub fn report_to_proto(report: NodeReport) -> ReportResponse {
+    let replicas = report.replicas.into_iter().map(|r| internal::ReplicaReport {
+        group: r.group,
+        state: r.state,
+        has_quorum: r.has_quorum,
+        term: r.term,
+        leader_node: r.leader_node,
+        last_log_index: r.last_log_index,
+        committed_index: r.committed_index,
+        applied_index: r.applied_index,
+        flushed_index: r.flushed_index,
+        series: r.series,
+    });
+    ReportResponse {
+        waits_for: report.waits_for,
+        cpu_seconds: report.cpu_seconds,
+        resident_bytes: report.resident_bytes,
+        memory_budget_bytes: report.memory_budget_bytes,
+        free_disk_bytes: report.free_disk_bytes,
+        disk_bytes: report.disk_bytes,
+        disk_reserve_bytes: report.disk_reserve_bytes,
+        clock_skew_ms: report.clock_skew_ms,
+        replicas: replicas.collect(),
+    }
+}
+
+fn report_from_proto(report: ReportResponse) -> NodeReport {
+    let replicas = report.replicas.into_iter().map(|r| ReplicaReport {
+        group: r.group,
+        state: r.state,
+        has_quorum: r.has_quorum,
+        term: r.term,
+        leader_node: r.leader_node,
+        last_log_index: r.last_log_index,
+        committed_index: r.committed_index,
+        applied_index: r.applied_index,
+        flushed_index: r.flushed_index,
+        series: r.series,
+    });
+    NodeReport {
+        waits_for: report.waits_for,
+        cpu_seconds: report.cpu_seconds,
+        resident_bytes: report.resident_bytes,
+        memory_budget_bytes: report.memory_budget_bytes,
+        free_disk_bytes: report.free_disk_bytes,
+        disk_bytes: report.disk_bytes,
+        disk_reserve_bytes: report.disk_reserve_bytes,
+        clock_skew_ms: report.clock_skew_ms,
+        replicas: replicas.collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_arrives_as_it_was_sent() {
+        let report = NodeReport {
+            waits_for: vec!["cluster: node 2".into()],
+            cpu_seconds: 1.5,
+            resident_bytes: 1,
+            memory_budget_bytes: 2,
+            free_disk_bytes: 3,
+            disk_bytes: 4,
+            disk_reserve_bytes: 5,
+            clock_skew_ms: -6,
+            replicas: vec![ReplicaReport {
+                group: 7,
+                state: "leader".into(),
+                has_quorum: true,
+                term: 8,
+                leader_node: Some(9),
+                last_log_index: 10,
+                committed_index: 11,
+                applied_index: 12,
+                flushed_index: 13,
+                series: 14,
+            }],
+        };
+        assert_eq!(report_from_proto(report_to_proto(report.clone())), report);
+    }
+}

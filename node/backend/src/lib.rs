@@ -1,0 +1,36 @@
+//! All APIs of a running node in one value, which frontends call.
+//!
+//! Only frontends and the server import this crate. A feature with large dependencies declares its trait in a crate of
+//! its own, as the ruler does, so that a change to it doesn't rebuild everything that imports `quorate_api`.
+
+use std::sync::Arc;
+
+use quorate_api::{
+    AccessApi, AdminApi, CleaningApi, ClusterApi, PushgatewayApi, QueryApi, ScrapeApi, WriteApi,
+};
+use quorate_ruler_api::RulerApi;
+
+/// What the node offers to frontends.
+#[derive(Clone)]
+pub struct Apis {
+    /// Stores samples.
+    pub write: Arc<dyn WriteApi>,
+    /// Configures how pushed samples are cleaned.
+    pub cleaning: Arc<dyn CleaningApi>,
+    /// Keeps the groups of the Pushgateway's API.
+    pub pushgateway: Arc<dyn PushgatewayApi>,
+    /// Answers queries.
+    pub query: Arc<dyn QueryApi>,
+    /// Administration of what is stored.
+    pub admin: Arc<dyn AdminApi>,
+    /// Administration of the cluster.
+    pub cluster: Arc<dyn ClusterApi>,
+    /// Administration of credentials.
+    pub access: Arc<dyn AccessApi>,
+    /// Rules, alerts and notifications.
+    pub ruler: Arc<dyn RulerApi>,
+    /// Scrape jobs and their targets.
+    pub scrape: Arc<dyn ScrapeApi>,
+    /// Returns the reasons why the node is not ready; none if it is ready.
+    pub pending: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
+}

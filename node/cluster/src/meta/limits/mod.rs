@@ -1,0 +1,471 @@
+//! Limits that change while the cluster runs, and the quotas that divide a tenant's series among shards.
+//!
+//! A tenant's limit of series counts for the whole cluster, but series are registered by shards that do
+//! not ask each other. So each shard has a quota, and the meta group ensures that the quotas of a
+//! tenant never exceed its limit. A shard that needs more asks for it, in steps that are small against
+//! the limit, so that little of it lies unused on shards when it is used up. After every change of such a
+//! limit a new epoch begins: old quotas are void, and nothing is given out before every shard has said
+//! how many series it has already.
+//!
+//! From [`level::ACTIVE_SERIES`] on, shards return what they don't use. Grants and returns are totals that only grow. The
+//! meta group knows of a grant before the shard, and of a return after it, so it never counts less than a shard holds.
+
+use std::collections::BTreeMap;
+
+use quorate_api::limits::MAX_SERIES;
+use quorate_api::{INPUTS_SUFFIX, LIMITS, Limit};
+use quorate_fault::mutant;
+use quorate_raft_log::GroupId;
+use quorate_series::show_duration_ms;
+use quorate_storage::TenantRetentions;
+use serde::{Deserialize, Serialize};
+
+use crate::level;
+
+/// Of a tenant's limit, all shards together may hold 1/40 unused: 2.5 %.
+const UNUSED_SHARE: u64 = 40;
+/// Tenants that may have limits or quotas.
+const MAX_TENANTS: usize = 100_000;
+/// The key in `Tenants::limits` of the cluster's values of limits that [`ClusterLimits`] has no field for. A tenant's name
+/// can't contain a slash.
+const CLUSTER_KEY: &str = "/cluster";
+
+/// The cluster's values of the first eleven limits. The fields are stored by position, so the struct can't grow:
+/// [`Tenants`] stores the values of later limits by name.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterLimits {
+    /// How far behind its series' newest sample an out-of-order sample may be.
+    pub ooo_window_ms: u64,
+    /// Age at which samples expire.
+    pub retention_ms: u64,
+    /// How far ahead of the leader's clock a sample may be.
+    pub max_ahead_ms: u64,
+    /// Series a shard takes; further ones are rejected.
+    pub max_series_per_shard: u64,
+    /// Exemplars that a shard keeps of a tenant, the last ones.
+    pub max_exemplars_per_shard: u64,
+    /// Metric families of a tenant whose metadata a shard keeps, the first ones.
+    pub max_metadata_per_shard: u64,
+    /// Labels of one series, `__name__` included.
+    pub max_labels: u32,
+    /// Bytes of a label name.
+    pub max_label_name_bytes: u32,
+    /// Bytes of a label value.
+    pub max_label_value_bytes: u32,
+    /// Series of one tenant in the whole cluster; 0 is no limit.
+    pub max_series: u64,
+    /// Samples a second that one node takes of one tenant; 0 is no limit.
+    pub max_samples_per_second: u64,
+}
+
+/// Why a change of limits, or a request for quota, is refused.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(super) enum LimitError {
+    #[error("there is no limit {0}, expected one of {names}", names = limit_names())]
+    Unknown(String),
+    #[error("{0} is the same for all tenants")]
+    NotByTenant(&'static str),
+    #[error("{0} of all tenants has no default to go back to")]
+    NoDefault(&'static str),
+    #[error("expected {name} from {least} to {most}, found {found}")]
+    OutOfRange {
+        name: &'static str,
+        least: String,
+        most: String,
+        found: String,
+    },
+    #[error("{0} can't be set before the upgrade is finished; run `quorate cluster finalize` first")]
+    NeedsLevel(&'static str),
+    #[error("{MAX_TENANTS} tenants have limits of their own already")]
+    TooManyOverrides,
+    #[error("{MAX_TENANTS} tenants have series already")]
+    TooManyQuotas,
+    #[error("the limits have changed (epoch {current}, not {asked}); retry")]
+    OtherEpoch { current: u64, asked: u64 },
+    #[error("there is no shard {0}")]
+    NoShard(GroupId),
+}
+
+fn limit_names() -> String {
+    let names: Vec<&str> = LIMITS.iter().map(|limit| limit.name).collect();
+    names.join(", ")
+}
+
+/// The answer to a [`LeaseRequest`].
+pub(super) enum Lease {
+    /// All that the shard was granted in this epoch; `u64::MAX` if the tenant has no limit.
+    Granted(u64),
+    /// These shards must report their series first.
+    Awaits(Vec<GroupId>),
+}
+
+/// The limits that tenants override, and the quotas of their series.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tenants {
+    /// Overrides by tenant and name of the limit, and the values under [`CLUSTER_KEY`].
+    limits: BTreeMap<String, BTreeMap<String, u64>>,
+    /// What was granted to each shard that has reported its series.
+    leases: Totals,
+    /// How often a limit of series changed.
+    changes: u64,
+    /// What shards have returned of `leases`. Stored behind the rest, as earlier releases lack it.
+    #[serde(skip)]
+    pub(super) returned: Totals,
+}
+
+/// Numbers of series since the epoch began, by tenant and shard.
+type Totals = BTreeMap<String, BTreeMap<GroupId, u64>>;
+
+fn total(totals: &Totals, tenant: &str, shard: GroupId) -> u64 {
+    let of_shard = totals.get(tenant).and_then(|of_tenant| of_tenant.get(&shard));
+    of_shard.copied().unwrap_or(0)
+}
+
+/// A shard asks for a larger share of a tenant's series.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeaseRequest {
+    /// The tenant.
+    pub tenant: String,
+    /// The shard.
+    pub shard: GroupId,
+    /// The epoch that the shard is in.
+    pub epoch: u64,
+    /// All that it was granted in the epoch, by its own log.
+    pub held: u64,
+    /// How many more series it has to take; 0 only reports `held`.
+    pub wanted: u64,
+}
+
+/// A shard reports how much of a tenant's quota it has returned.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuotaReturn {
+    /// The tenant.
+    pub tenant: String,
+    /// The shard.
+    pub shard: GroupId,
+    /// The epoch that the shard is in.
+    pub epoch: u64,
+    /// All that it has returned in the epoch, by its own log.
+    pub returned: u64,
+}
+
+impl Tenants {
+    /// The state of a new cluster, with the `value` of each limit that [`ClusterLimits`] has no field for.
+    pub fn new(all: &ClusterLimits, value: impl Fn(&Limit) -> u64) -> Tenants {
+        let mut tenants = Tenants::default();
+        for limit in LIMITS.iter().filter(|limit| all.value(limit).is_none()) {
+            tenants.set_for_cluster(limit, value(limit));
+        }
+        tenants
+    }
+
+    /// The value of a limit for a tenant, or without one for all tenants that don't override it.
+    pub fn limit(&self, limit: &Limit, tenant: Option<&str>, all: &ClusterLimits) -> u64 {
+        let stored = |key: &str| self.limits.get(key)?.get(limit.name).copied();
+        tenant
+            .and_then(|tenant| stored(tenant.strip_suffix(INPUTS_SUFFIX).unwrap_or(tenant)))
+            .or_else(|| all.value(limit))
+            .or_else(|| stored(CLUSTER_KEY))
+            .unwrap_or(limit.default)
+    }
+
+    fn set_for_cluster(&mut self, limit: &Limit, value: u64) {
+        let values = self.limits.entry(CLUSTER_KEY.to_owned()).or_default();
+        values.insert(limit.name.to_owned(), value);
+    }
+
+    /// The limits that a tenant has of its own, by name.
+    pub fn own(&self, tenant: &str) -> BTreeMap<String, u64> {
+        self.limits.get(tenant).cloned().unwrap_or_default()
+    }
+
+    /// The tenants that have limits of their own.
+    pub fn with_limits(&self) -> impl Iterator<Item = &str> {
+        self.limits
+            .keys()
+            .map(String::as_str)
+            .filter(|tenant| !tenant.ends_with(INPUTS_SUFFIX) && *tenant != CLUSTER_KEY)
+    }
+
+    /// The epoch of quotas that shards have to be in; 0 while no tenant's series are limited.
+    pub fn quota_epoch(&self, all: &ClusterLimits) -> u64 {
+        let own = |limits: &BTreeMap<String, u64>| limits.get("max_series").is_some_and(|most| *most > 0);
+        if all.max_series > 0 || self.limits.values().any(own) {
+            self.changes + 1
+        } else {
+            0
+        }
+    }
+
+    /// The retentions of tenants that keep samples for a shorter time than all, which is the upper bound.
+    pub fn retentions(&self, all: &ClusterLimits) -> TenantRetentions {
+        let own = self.limits.iter();
+        let own = own.filter_map(|(tenant, own)| Some((tenant.clone(), *own.get("retention")?)));
+        own.filter(|(_, ms)| *ms < all.retention_ms).collect()
+    }
+
+    /// Whether `epoch` began after this state. A node that knows that epoch has newer limits.
+    pub fn is_before(&self, epoch: u64) -> bool {
+        self.changes + 1 < epoch
+    }
+
+    /// The sum of a tenant's quotas.
+    pub fn leased(&self, tenant: &str) -> u64 {
+        let leases = self.leases.get(tenant).into_iter().flatten();
+        leases.fold(0, |sum, (shard, granted)| {
+            sum.saturating_add(granted.saturating_sub(self.returned(tenant, *shard)))
+        })
+    }
+
+    /// All that was granted to a shard in this epoch.
+    pub fn granted(&self, tenant: &str, shard: GroupId) -> u64 {
+        total(&self.leases, tenant, shard)
+    }
+
+    /// All that a shard is known to have returned in this epoch.
+    pub fn returned(&self, tenant: &str, shard: GroupId) -> u64 {
+        total(&self.returned, tenant, shard)
+    }
+
+    /// The tenants of which some shard has a quota in this epoch.
+    pub fn with_quotas(&self) -> impl Iterator<Item = &str> {
+        self.leases.keys().map(String::as_str)
+    }
+
+    /// Makes all quotas void.
+    pub(super) fn begin_epoch(&mut self) {
+        self.changes += 1;
+        self.leases.clear();
+        self.returned.clear();
+    }
+}
+
+impl ClusterLimits {
+    /// Takes the `value` of each limit.
+    pub fn new(value: impl Fn(&Limit) -> u64) -> ClusterLimits {
+        let mut all = ClusterLimits::default();
+        for limit in LIMITS {
+            all.set(limit, value(limit));
+        }
+        all
+    }
+
+    /// The value of a limit, if there is a field for it.
+    fn value(&self, limit: &Limit) -> Option<u64> {
+        Some(match limit.name {
+            "ooo_window" => self.ooo_window_ms,
+            "retention" => self.retention_ms,
+            "max_ahead" => self.max_ahead_ms,
+            "max_series_per_shard" => self.max_series_per_shard,
+            "max_exemplars_per_shard" => self.max_exemplars_per_shard,
+            "max_metadata_per_shard" => self.max_metadata_per_shard,
+            "max_series" => self.max_series,
+            "max_samples_per_second" => self.max_samples_per_second,
+            "max_labels" => self.max_labels.into(),
+            "max_label_name_bytes" => self.max_label_name_bytes.into(),
+            "max_label_value_bytes" => self.max_label_value_bytes.into(),
+            _ => return None,
+        })
+    }
+
+    /// Sets a limit to a value that was checked. Returns whether there is a field for it.
+    fn set(&mut self, limit: &Limit, value: u64) -> bool {
+        let small = u32::try_from(value).unwrap_or(u32::MAX);
+        match limit.name {
+            "ooo_window" => self.ooo_window_ms = value,
+            "retention" => self.retention_ms = value,
+            "max_ahead" => self.max_ahead_ms = value,
+            "max_series_per_shard" => self.max_series_per_shard = value,
+            "max_exemplars_per_shard" => self.max_exemplars_per_shard = value,
+            "max_metadata_per_shard" => self.max_metadata_per_shard = value,
+            "max_series" => self.max_series = value,
+            "max_samples_per_second" => self.max_samples_per_second = value,
+            "max_labels" => self.max_labels = small,
+            "max_label_name_bytes" => self.max_label_name_bytes = small,
+            "max_label_value_bytes" => self.max_label_value_bytes = small,
+            _ => return false,
+        }
+        true
+    }
+}
+
+/// Changes limits of a cluster at format `level`: all of them, or none.
+pub(super) fn set_limits(
+    (all, tenants): (&mut ClusterLimits, &mut Tenants),
+    level: u32,
+    tenant: Option<&str>,
+    changes: &[(String, Option<u64>)],
+) -> Result<(), LimitError> {
+    let mut checked = Vec::new();
+    for (name, value) in changes {
+        let limit = LIMITS.iter().find(|limit| limit.name == name);
+        let limit = limit.ok_or_else(|| LimitError::Unknown(name.clone()))?;
+        check(limit, level, tenant, *value)?;
+        checked.push((limit, *value));
+    }
+    let before = (all.max_series, own_series(tenants));
+    store((all, tenants), tenant, &checked)?;
+    if before != (all.max_series, own_series(tenants)) {
+        tenants.begin_epoch();
+    }
+    Ok(())
+}
+
+fn store(
+    (all, tenants): (&mut ClusterLimits, &mut Tenants),
+    tenant: Option<&str>,
+    changes: &[(&Limit, Option<u64>)],
+) -> Result<(), LimitError> {
+    let Some(tenant) = tenant else {
+        for (limit, value) in changes {
+            if let Some(value) = *value
+                && !all.set(limit, value)
+            {
+                tenants.set_for_cluster(limit, value);
+            }
+        }
+        return Ok(());
+    };
+    let limits = &mut tenants.limits;
+    if limits.len() >= MAX_TENANTS && !limits.contains_key(tenant) {
+        return Err(LimitError::TooManyOverrides);
+    }
+    let own = limits.entry(tenant.to_owned()).or_default();
+    for (limit, value) in changes {
+        match value {
+            Some(value) => own.insert(limit.name.to_owned(), *value),
+            None => own.remove(limit.name),
+        };
+    }
+    if own.is_empty() {
+        limits.remove(tenant);
+    }
+    Ok(())
+}
+
+fn own_series(tenants: &Tenants) -> BTreeMap<String, u64> {
+    let limits = &tenants.limits;
+    let own =
+        |(tenant, own): (&String, &BTreeMap<String, u64>)| Some((tenant.clone(), *own.get("max_series")?));
+    limits.iter().filter_map(own).collect()
+}
+
+fn check(limit: &Limit, level: u32, tenant: Option<&str>, value: Option<u64>) -> Result<(), LimitError> {
+    let name = limit.name;
+    // Nodes of an earlier release refuse the name, and all replicas must come to the same state.
+    if level < limit.level {
+        return Err(LimitError::NeedsLevel(name));
+    }
+    if tenant.is_some() && !limit.by_tenant {
+        return Err(LimitError::NotByTenant(name));
+    }
+    match value {
+        None if tenant.is_none() => Err(LimitError::NoDefault(name)),
+        Some(value) if !(limit.least..=limit.most).contains(&value) => {
+            let show = |value: u64| {
+                if limit.is_time {
+                    show_duration_ms(value)
+                } else {
+                    value.to_string()
+                }
+            };
+            let [least, most, found] = [limit.least, limit.most, value].map(show);
+            Err(LimitError::OutOfRange {
+                name,
+                least,
+                most,
+                found,
+            })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Refuses a request that belongs to another epoch.
+fn check_epoch(all: &ClusterLimits, tenants: &Tenants, asked: u64) -> Result<(), LimitError> {
+    let current = tenants.quota_epoch(all);
+    if asked != current {
+        return Err(LimitError::OtherEpoch { current, asked });
+    }
+    Ok(())
+}
+
+/// Records the quota that a shard has returned, so that other shards can get it.
+pub(super) fn take_back(
+    all: &ClusterLimits,
+    tenants: &mut Tenants,
+    report: QuotaReturn,
+) -> Result<(), LimitError> {
+    check_epoch(all, tenants, report.epoch)?;
+    let returned = report.returned.min(tenants.granted(&report.tenant, report.shard));
+    if returned > tenants.returned(&report.tenant, report.shard) {
+        tenants
+            .returned
+            .entry(report.tenant)
+            .or_default()
+            .insert(report.shard, returned);
+    }
+    Ok(())
+}
+
+/// Records the quota that one of the `shards` holds, and grants it more while the tenant's limit allows.
+pub(super) fn lease(
+    (all, tenants): (&ClusterLimits, &mut Tenants),
+    level: u32,
+    shards: &[GroupId],
+    request: LeaseRequest,
+) -> Result<Lease, LimitError> {
+    let LeaseRequest {
+        tenant,
+        shard,
+        epoch,
+        held,
+        wanted,
+    } = request;
+    check_epoch(all, tenants, epoch)?;
+    let limit = tenants.limit(&MAX_SERIES, Some(&tenant), all);
+    if limit == 0 {
+        return Ok(Lease::Granted(u64::MAX));
+    }
+    if !shards.contains(&shard) {
+        return Err(LimitError::NoShard(shard));
+    }
+    let leases = &mut tenants.leases;
+    if leases.len() >= MAX_TENANTS && !leases.contains_key(&tenant) {
+        return Err(LimitError::TooManyQuotas);
+    }
+    let of_tenant = leases.entry(tenant.clone()).or_default();
+    let lease = of_tenant.entry(shard).or_insert(held);
+    *lease = held.max(*lease);
+    let mut series = *lease;
+    if wanted == 0 || series > held {
+        return Ok(Lease::Granted(series));
+    }
+    let missing: Vec<GroupId> = shards
+        .iter()
+        .copied()
+        .filter(|s| !of_tenant.contains_key(s))
+        .collect();
+    if !missing.is_empty() {
+        return Ok(Lease::Awaits(missing));
+    }
+    let left = limit.saturating_sub(tenants.leased(&tenant));
+    let mut step = limit / (UNUSED_SHARE * shards.len() as u64);
+    if level >= level::ACTIVE_SERIES {
+        // Otherwise shards would take the last step from each other for every new series.
+        step = step.min(left / (2 * shards.len() as u64));
+    }
+    series = series.saturating_add(wanted.max(step).min(left));
+    if let Some(lease) = tenants
+        .leases
+        .get_mut(&tenant)
+        .and_then(|of| of.get_mut(&shard))
+        .filter(|_| !mutant!("quota_given_twice"))
+    {
+        *lease = series;
+    }
+    Ok(Lease::Granted(series))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,104 @@
+//! Collects the errors and warnings of checks, each with the place where its key was given.
+
+use std::collections::BTreeMap;
+
+use crate::diagnostic::{Diagnostic, Origin};
+use crate::slot::Slot;
+
+/// What the checks found.
+#[derive(Debug, Default)]
+pub(crate) struct Findings {
+    pub(crate) errors: Vec<Diagnostic>,
+    pub(crate) warnings: Vec<Diagnostic>,
+}
+
+pub(super) struct Checker<'a> {
+    pub(super) origins: &'a BTreeMap<String, Origin>,
+    pub(super) bad: &'a [String],
+    pub(super) findings: Findings,
+}
+
+impl Checker<'_> {
+    /// Reports `message` unless `holds`. It is about the first of `keys` that was given somewhere.
+    pub(super) fn require(&mut self, keys: &[&str], holds: bool, message: impl FnOnce() -> String) {
+        if let Some(error) = self.judge(keys, holds, message) {
+            self.findings.errors.push(error);
+        }
+    }
+
+    /// Like [`Checker::require`], but reports a warning.
+    pub(super) fn advise(&mut self, keys: &[&str], holds: bool, message: impl FnOnce() -> String) {
+        if let Some(error) = self.judge(keys, holds, message) {
+            self.findings.warnings.push(error);
+        }
+    }
+
+    pub(super) fn judge(
+        &self,
+        keys: &[&str],
+        holds: bool,
+        message: impl FnOnce() -> String,
+    ) -> Option<Diagnostic> {
+        if holds || keys.iter().any(|key| self.bad.iter().any(|bad| bad == key)) {
+            return None;
+        }
+        let given = keys.iter().find_map(|key| self.origins.get_key_value(*key));
+        let (key, origin) = match given {
+            Some((key, origin)) => (key.clone(), origin.clone()),
+            None => (
+                keys.first().copied().unwrap_or_default().to_string(),
+                Origin::Default,
+            ),
+        };
+        Some(Diagnostic {
+            origin,
+            key,
+            message: message(),
+        })
+    }
+
+    /// Where a key was given, as an aside in a message.
+    pub(super) fn place(&self, key: &str) -> String {
+        match self.origins.get(key) {
+            Some(origin) => format!(" ({origin})"),
+            None => " (default)".to_string(),
+        }
+    }
+
+    /// `small` must not be above `large`, or, if `strict`, must be below it.
+    pub(super) fn ordered<T: PartialOrd + Slot>(
+        &mut self,
+        small: (&str, &T),
+        large: (&str, &T),
+        strict: bool,
+    ) {
+        let holds = if strict {
+            small.1 < large.1
+        } else {
+            small.1 <= large.1
+        };
+        let relation = if strict { "less than" } else { "at most" };
+        let (place_small, place_large) = (self.place(small.0), self.place(large.0));
+        self.require(&[small.0, large.0], holds, || {
+            format!(
+                "expected {} to be {relation} {}, found {}{place_small} and {}{place_large}",
+                small.0,
+                large.0,
+                small.1.show(),
+                large.1.show(),
+            )
+        });
+    }
+
+    pub(super) fn at_least<T: PartialOrd + Slot>(&mut self, key: &str, value: &T, least: T) {
+        self.require(&[key], *value >= least, || {
+            format!("expected at least {}, found {}", least.show(), value.show())
+        });
+    }
+
+    pub(super) fn at_most<T: PartialOrd + Slot>(&mut self, key: &str, value: &T, most: T) {
+        self.require(&[key], *value <= most, || {
+            format!("expected at most {}, found {}", most.show(), value.show())
+        });
+    }
+}

@@ -1,0 +1,463 @@
+//! Checks the bounds of values, and that values don't contradict each other.
+
+mod checker;
+mod push;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_api::limits::{
+    LIMITS, MAX_AHEAD, MAX_EXEMPLARS_PER_SHARD, MAX_METADATA_PER_SHARD, MAX_SERIES_PER_SHARD, OOO_WINDOW,
+    RETENTION,
+};
+
+use self::checker::Checker;
+pub(crate) use self::checker::Findings;
+use super::diagnostic::Origin;
+use super::limits::{LimitsConfig, show_limit};
+use super::slot::Slot;
+use super::values::{ByteSize, HostPort};
+use crate::sections::Config;
+
+/// Checks values and their relations. Checks that involve a key in `bad` are skipped.
+pub(super) fn check(config: &Config, origins: &BTreeMap<String, Origin>, bad: &[String]) -> Findings {
+    let mut checker = Checker {
+        origins,
+        bad,
+        findings: Findings::default(),
+    };
+    checker.identity(config);
+    checker.addresses(config);
+    checker.proxy(config);
+    checker.oidc(config);
+    checker.placement(config);
+    checker.raft(config);
+    checker.write(config);
+    checker.push(config);
+    checker.read(config);
+    checker.scrape(config);
+    checker.limits(&config.limits);
+    checker.storage(config);
+    checker.findings
+}
+
+impl Checker<'_> {
+    fn identity(&mut self, config: &Config) {
+        self.require(&["node_id"], config.node_id != 0, || {
+            match given(self.origins, "node_id") {
+                true => "expected a whole number from 1, found 0".into(),
+                false => "missing, expected this node's number, from 1".into(),
+            }
+        });
+        let positive = config.weight.is_finite() && config.weight > 0.0;
+        self.require(&["weight"], positive, || {
+            format!("expected a number above 0, found {}", config.weight)
+        });
+        let Some(own) = config.own_peer() else {
+            let listed: Vec<String> = config.peers.0.iter().map(|peer| peer.id.to_string()).collect();
+            let holds = config.peers.0.is_empty() || config.node_id == 0;
+            let message = || {
+                format!(
+                    "expected this node, node_id {}, among the peers, found {}",
+                    config.node_id,
+                    listed.join(", ")
+                )
+            };
+            return self.require(&["peers", "node_id"], holds, message);
+        };
+        let agrees = |given: &Option<HostPort>, peer: Option<&HostPort>| match (given, peer) {
+            (Some(given), Some(peer)) => given == peer,
+            _ => true,
+        };
+        let other = |peer: Option<&HostPort>| peer.map(ToString::to_string).unwrap_or_default();
+        let grpc_agrees = agrees(&config.grpc_advertise, Some(&own.grpc));
+        self.require(&["grpc_advertise", "peers"], grpc_agrees, || {
+            format!("expected {}, as peers says for this node, or nothing", own.grpc)
+        });
+        let http_agrees = agrees(&config.http_advertise, own.http.as_ref());
+        self.require(&["http_advertise", "peers"], http_agrees, || {
+            format!(
+                "expected {}, as peers says for this node, or nothing",
+                other(own.http.as_ref())
+            )
+        });
+        let zone = own.zone.clone().unwrap_or_default();
+        let zone_agrees = config.zone.is_empty() || zone.is_empty() || config.zone == zone;
+        self.require(&["zone", "peers"], zone_agrees, || {
+            format!(
+                "expected `{zone}`, as peers says for this node, or nothing, found `{}`",
+                config.zone
+            )
+        });
+        let share = own.weight.unwrap_or(config.weight);
+        let weight_agrees = !given(self.origins, "weight") || share == config.weight;
+        self.require(&["weight", "peers"], weight_agrees, || {
+            format!(
+                "expected {share}, as peers says for this node, or nothing, found {}",
+                config.weight
+            )
+        });
+    }
+
+    fn addresses(&mut self, config: &Config) {
+        let own = config.own_peer();
+        let told = [
+            (
+                "http_listen",
+                "http_advertise",
+                config.http_listen,
+                own.and_then(|peer| peer.http.clone()).is_some() || config.http_advertise.is_some(),
+            ),
+            (
+                "grpc_listen",
+                "grpc_advertise",
+                config.grpc_listen,
+                own.is_some() || config.grpc_advertise.is_some(),
+            ),
+        ];
+        for (listen, advertise, address, told) in told {
+            self.require(&[listen, advertise, "peers"], told || !address.ip().is_unspecified(), || {
+                format!("expected {advertise}, or this node in peers, to say where others reach it, since {address} is every address")
+            });
+        }
+        let first = [
+            ("http_listen", &config.http_listen),
+            ("grpc_listen", &config.grpc_listen),
+        ];
+        let http = config
+            .http_also_listen
+            .0
+            .iter()
+            .map(|address| ("http_also_listen", address));
+        let grpc = config
+            .grpc_also_listen
+            .0
+            .iter()
+            .map(|address| ("grpc_also_listen", address));
+        for (listen, address) in first.into_iter().chain(http).chain(grpc) {
+            let by_file = listen.starts_with("http") && config.web_config_file.is_some();
+            let secured = config.certificates_dir.is_some() || by_file;
+            self.require(&[listen, "insecure"], secured || config.insecure || address.ip().is_loopback(), || {
+                format!(
+                    "expected certificates_dir, or a loopback address, or insecure: true in a network that you trust, since \
+                     others can read along and write; found {address}"
+                )
+            });
+        }
+        let (http, grpc) = (config.http_listen, config.grpc_listen);
+        let overlap = http.ip() == grpc.ip() || http.ip().is_unspecified() || grpc.ip().is_unspecified();
+        let clash = http.port() != 0 && http.port() == grpc.port() && overlap;
+        self.require(&["grpc_listen", "http_listen"], !clash, || {
+            format!("expected another port than that of http_listen, {http}, found {grpc}")
+        });
+        let others = config.peers.0.iter().any(|peer| peer.id != config.node_id);
+        let reachable = !others || own.is_none() || !grpc.ip().is_loopback() || {
+            config.peers.0.iter().all(|peer| is_loopback(&peer.grpc.host))
+        };
+        self.require(&["grpc_listen", "peers"], reachable, || {
+            format!("expected an address that the other peers can reach, found {grpc}")
+        });
+        self.at_least("http_max_connections", &config.http_max_connections, 1);
+        self.at_least("grpc_max_connections", &config.grpc_max_connections, 1);
+        self.at_least(
+            "http_header_timeout",
+            &config.http_header_timeout,
+            Duration::from_secs(1),
+        );
+        let interval = config.own_metrics_interval;
+        let is_apart = interval.is_zero() || interval >= Duration::from_secs(1);
+        self.require(&["own_metrics_interval"], is_apart, || {
+            format!("expected 0 or at least 1s, found {}", interval.show())
+        });
+        self.at_least(
+            "http_max_header_bytes",
+            &config.http_max_header_bytes,
+            ByteSize(8 << 10),
+        );
+        self.at_most(
+            "http_max_header_bytes",
+            &config.http_max_header_bytes,
+            ByteSize::mib(64),
+        );
+        self.at_least(
+            "shutdown_timeout",
+            &config.shutdown_timeout,
+            Duration::from_secs(1),
+        );
+    }
+
+    fn proxy(&mut self, config: &Config) {
+        let prefix = &config.http_route_prefix;
+        let is_path = !prefix
+            .contains(|sign: char| sign.is_whitespace() || sign.is_control() || "?#".contains(sign))
+            && !prefix.contains("://")
+            && prefix.split('/').all(|segment| segment != "." && segment != "..");
+        self.require(&["http_route_prefix"], is_path, || {
+            "expected a path such as /quorate, without blanks, `?`, `#` or `..`; a whole URL belongs into alerting.external_url".into()
+        });
+        let url = config.alerting.external_url.to_ascii_lowercase();
+        let is_url =
+            (url.starts_with("http://") || url.starts_with("https://")) && !url.contains(['?', '#', ' ']);
+        self.advise(&["alerting.external_url"], url.is_empty() || is_url, || {
+            "links won't work: expected a URL such as https://example.org/quorate, without blanks, `?` or `#`"
+                .into()
+        });
+    }
+
+    fn oidc(&mut self, config: &Config) {
+        let oidc = &config.oidc;
+        let host = |rest: &str| rest.split(['/', ':']).next().unwrap_or_default().to_owned();
+        let is_safe = oidc.issuer.starts_with("https://")
+            || oidc
+                .issuer
+                .strip_prefix("http://")
+                .is_some_and(|rest| is_loopback(&host(rest)));
+        self.require(&["oidc.issuer"], oidc.issuer.is_empty() || is_safe, || {
+            format!(
+                "expected a URL with https://, or with http:// on this machine, found `{}`",
+                oidc.issuer
+            )
+        });
+        self.require(
+            &["oidc.audience", "oidc.issuer"],
+            oidc.issuer.is_empty() || !oidc.audience.is_empty(),
+            || "expected the audience of the tokens, since others of the provider's tokens are for other services".into(),
+        );
+        self.at_least("oidc.refresh_pause", &oidc.refresh_pause, Duration::from_secs(1));
+    }
+
+    fn placement(&mut self, config: &Config) {
+        for (key, value, most) in [
+            ("shards", config.shards, 1_024),
+            ("spread", config.spread, 1_024),
+            ("replication_factor", config.replication_factor, 7),
+        ] {
+            self.require(&[key], (1..=most).contains(&value), || {
+                format!("expected a whole number from 1 to {most}, found {value}")
+            });
+        }
+        let nodes = config.peers.0.len().max(1);
+        let factor = config.replication_factor;
+        self.require(&["replication_factor", "peers"], factor as usize <= nodes || !(1..=7).contains(&factor), || {
+            format!("expected at most the number of nodes, {nodes}, found {factor}: each copy needs a node of its own")
+        });
+        self.advise(&["replication_factor"], factor % 2 == 1, || {
+            format!(
+                "{factor} copies survive the loss of no more nodes than {} do",
+                factor.saturating_sub(1)
+            )
+        });
+        self.advise(&["replication_factor"], factor != 1, || {
+            "one copy survives the loss of no node".into()
+        });
+    }
+
+    fn raft(&mut self, config: &Config) {
+        let raft = &config.raft;
+        self.at_least(
+            "raft.heartbeat_interval",
+            &raft.heartbeat_interval,
+            Duration::from_millis(10),
+        );
+        let twice = raft.heartbeat_interval.saturating_mul(2);
+        let keys = ["raft.election_timeout_min", "raft.heartbeat_interval"];
+        let place = self.place("raft.heartbeat_interval");
+        self.require(&keys, raft.election_timeout_min >= twice, || {
+            format!(
+                "expected at least twice raft.heartbeat_interval, {}{place}, so that one lost heartbeat starts no election; found {}",
+                raft.heartbeat_interval.show(),
+                raft.election_timeout_min.show(),
+            )
+        });
+        self.ordered(
+            ("raft.election_timeout_min", &raft.election_timeout_min),
+            ("raft.election_timeout_max", &raft.election_timeout_max),
+            true,
+        );
+        self.at_most(
+            "raft.election_timeout_max",
+            &raft.election_timeout_max,
+            Duration::from_secs(60),
+        );
+        self.at_most("raft.spare_lag", &raft.spare_lag, Duration::from_millis(500));
+        // A leader may serve until its lease is over.
+        self.ordered(
+            ("raft.election_timeout_max", &raft.election_timeout_max),
+            ("raft.quorum_timeout", &raft.quorum_timeout),
+            false,
+        );
+        self.at_least(
+            "raft.disk_stall_timeout",
+            &raft.disk_stall_timeout,
+            Duration::from_millis(100),
+        );
+        self.ordered(
+            ("raft.disk_stall_timeout", &raft.disk_stall_timeout),
+            ("raft.disk_stall_abort", &raft.disk_stall_abort),
+            true,
+        );
+    }
+
+    fn write(&mut self, config: &Config) {
+        let write = &config.write;
+        self.ordered(
+            ("write.linger", &write.linger),
+            ("write.request_timeout", &write.request_timeout),
+            true,
+        );
+        self.ordered(
+            ("raft.election_timeout_max", &config.raft.election_timeout_max),
+            ("write.request_timeout", &write.request_timeout),
+            true,
+        );
+        self.at_least(
+            "write.read_body_timeout",
+            &write.read_body_timeout,
+            Duration::from_millis(100),
+        );
+        self.ordered(
+            ("write.max_request_bytes", &write.max_request_bytes),
+            ("write.max_decompressed_bytes", &write.max_decompressed_bytes),
+            false,
+        );
+        // Snappy's block format counts in 32 bits.
+        self.at_most(
+            "write.max_decompressed_bytes",
+            &write.max_decompressed_bytes,
+            ByteSize::mib(2_048),
+        );
+        let request = ByteSize(
+            write
+                .max_request_bytes
+                .0
+                .saturating_add(write.max_decompressed_bytes.0),
+        );
+        let keys = [
+            "write.max_bytes_in_flight",
+            "write.max_decompressed_bytes",
+            "write.max_request_bytes",
+        ];
+        self.require(&keys, request <= write.max_bytes_in_flight, || {
+            format!(
+                "expected room for one largest request, compressed and decompressed, {request}, found {}",
+                write.max_bytes_in_flight,
+            )
+        });
+        self.at_least(
+            "write.max_request_bytes",
+            &write.max_request_bytes,
+            ByteSize(64 << 10),
+        );
+        self.at_least("write.batch_bytes", &write.batch_bytes, ByteSize(4 << 10));
+        self.at_most("write.batch_bytes", &write.batch_bytes, ByteSize::mib(16));
+    }
+
+    fn scrape(&mut self, config: &Config) {
+        let scrape = &config.scrape;
+        let are_absolute = scrape.folders().iter().all(|folder| folder.is_absolute());
+        self.require(&["scrape.folders"], are_absolute, || {
+            "expected paths that begin with /".into()
+        });
+        let is_server =
+            scrape.dns_server.is_empty() || scrape.dns_server.parse::<std::net::SocketAddr>().is_ok();
+        self.require(&["scrape.dns_server"], is_server, || {
+            "expected an IP address and port like 10.0.0.2:53".into()
+        });
+        self.at_least("scrape.max_body_bytes", &scrape.max_body_bytes, ByteSize(1 << 10));
+        self.at_least("scrape.max_samples", &scrape.max_samples, 1);
+        self.at_least("scrape.max_targets_per_job", &scrape.max_targets_per_job, 1);
+    }
+
+    fn read(&mut self, config: &Config) {
+        let read = &config.read;
+        self.at_least(
+            "read.max_staleness",
+            &read.max_staleness,
+            Duration::from_millis(500),
+        );
+        self.at_least("read.timeout", &read.timeout, Duration::from_millis(100));
+        self.at_least(
+            "read.max_request_bytes",
+            &read.max_request_bytes,
+            ByteSize(1 << 10),
+        );
+        self.ordered(
+            ("read.max_request_bytes", &read.max_request_bytes),
+            ("read.max_bytes_in_flight", &read.max_bytes_in_flight),
+            false,
+        );
+        self.at_least("read.max_samples", &read.max_samples, 1);
+        let memory = read.max_memory_bytes_per_query;
+        self.require(
+            &["read.max_memory_bytes_per_query"],
+            memory.0 == 0 || memory >= ByteSize::mib(1),
+            || format!("expected at least 1MiB, or 0 for a third of memory.budget_bytes, found {memory}"),
+        );
+        self.at_least("read.max_concurrent", &read.max_concurrent, 1);
+        self.at_least("read.max_threads_per_query", &read.max_threads_per_query, 1);
+        self.at_least("read.lookback", &read.lookback, Duration::from_millis(1));
+    }
+
+    fn limits(&mut self, limits: &LimitsConfig) {
+        // Released versions accept any large value for these, and a file that worked must keep working.
+        let unbounded = [
+            OOO_WINDOW,
+            RETENTION,
+            MAX_AHEAD,
+            MAX_SERIES_PER_SHARD,
+            MAX_EXEMPLARS_PER_SHARD,
+            MAX_METADATA_PER_SHARD,
+        ];
+        for limit in LIMITS {
+            let (key, value) = (format!("limits.{}", limit.name), limits.get(limit));
+            let show = |value| show_limit(limit, value);
+            self.require(&[&key], value >= limit.least, || {
+                format!("expected at least {}, found {}", show(limit.least), show(value))
+            });
+            self.require(&[&key], value <= limit.most || unbounded.contains(limit), || {
+                format!("expected at most {}, found {}", show(limit.most), show(value))
+            });
+        }
+    }
+
+    fn storage(&mut self, config: &Config) {
+        let flush = &config.flush;
+        let [ooo_window, retention] =
+            [OOO_WINDOW, RETENTION].map(|limit| Duration::from_millis(config.limits.get(&limit)));
+        self.ordered(
+            ("limits.ooo_window", &ooo_window),
+            ("limits.retention", &retention),
+            true,
+        );
+        self.at_least("flush.interval", &flush.interval, Duration::from_secs(1));
+        self.at_least(
+            "flush.compaction_rate",
+            &flush.compaction_rate,
+            ByteSize(64 << 10),
+        );
+        self.ordered(
+            ("flush.interval", &flush.interval),
+            ("limits.retention", &retention),
+            true,
+        );
+        let memory = config.memory.budget_bytes;
+        self.require(
+            &["memory.budget_bytes"],
+            memory.0 == 0 || memory >= ByteSize::mib(16),
+            || format!("expected at least 16MiB, or 0 for half of what there is, found {memory}"),
+        );
+        self.ordered(
+            ("write.batch_bytes", &config.write.batch_bytes),
+            ("flush.log_bytes", &flush.log_bytes),
+            false,
+        );
+    }
+}
+
+fn given(origins: &BTreeMap<String, Origin>, key: &str) -> bool {
+    origins.contains_key(key)
+}
+
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
+}

@@ -1,0 +1,56 @@
+//! The section `limits`, which has a key for each of [`LIMITS`].
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_api::{LIMITS, Limit};
+
+use crate::duration;
+use crate::slot::{Item, Visit};
+
+/// The limits that a new cluster starts with.
+#[derive(Debug, Clone, PartialEq)]
+pub struct LimitsConfig(BTreeMap<&'static str, u64>);
+
+impl Default for LimitsConfig {
+    fn default() -> Self {
+        LimitsConfig(LIMITS.iter().map(|limit| (limit.name, limit.default)).collect())
+    }
+}
+
+impl LimitsConfig {
+    /// The configured value of a limit. Durations are in milliseconds.
+    pub fn get(&self, limit: &Limit) -> u64 {
+        self.0.get(limit.name).copied().unwrap_or(limit.default)
+    }
+}
+
+impl Visit for LimitsConfig {
+    fn visit(&mut self, path: &str, doc: &[&'static str], visitor: &mut dyn FnMut(Item<'_>)) {
+        visitor(Item {
+            path,
+            doc,
+            slot: None,
+        });
+        for limit in LIMITS {
+            let key = format!("{path}.{}", limit.name);
+            let value = self.0.entry(limit.name).or_insert(limit.default);
+            if limit.is_time {
+                let mut duration = Duration::from_millis(*value);
+                duration.visit(&key, limit.help, visitor);
+                *value = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+            } else {
+                value.visit(&key, limit.help, visitor);
+            }
+        }
+    }
+}
+
+/// The value of a limit as it is written in the configuration.
+pub fn show_limit(limit: &Limit, value: u64) -> String {
+    if limit.is_time {
+        duration::format_ms(value)
+    } else {
+        value.to_string()
+    }
+}

@@ -1,0 +1,12 @@
+//! The interface of the ruler: requests and responses about rules, alerts and notifications.
+//!
+//! It is separate from `quorate_api` so that the write path and the read path don't depend on `quorate_alerting`.
+
+pub mod alert_preview;
+mod external_alerting;
+mod requests;
+
+pub use external_alerting::{AlertLabeling, ExternalAlerting, NoExternalAlerting, RuleAlerts};
+pub use requests::{
+    LoadedGroup, LoadedRule, NotifySource, RulerApi, RulerRequest, RulerResponse, Tested, ToldAlert,
+};

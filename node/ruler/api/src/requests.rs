@@ -1,0 +1,153 @@
+//! What can be asked about rules, alerts and notifications.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use quorate_alerting::notify::{Alert, Delivery, Event, Silence, TemplateFile};
+use quorate_alerting::rules::{ActiveAlert, RuleGroup};
+use quorate_api::ApiError;
+use serde::{Deserialize, Serialize};
+
+/// A question or a change, of one tenant.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum RulerRequest {
+    /// All rule groups and how they are.
+    Rules,
+    /// Puts a rule group into a namespace, or replaces it.
+    PutRules {
+        /// As in the ruler's API: the file that it came from.
+        namespace: String,
+        /// The group.
+        group: RuleGroup,
+    },
+    /// Gives a namespace these groups and no others.
+    ReplaceRules {
+        /// The namespace.
+        namespace: String,
+        /// Its groups.
+        groups: Vec<RuleGroup>,
+    },
+    /// All alerts that somebody may be told of.
+    Alerts,
+    /// Takes alerts from elsewhere, such as a Prometheus.
+    PutAlerts(Vec<Alert>),
+    /// All silences.
+    Silences,
+    /// Makes a silence, or changes it.
+    PutSilence {
+        /// The one to change.
+        id: Option<String>,
+        /// What it is to be.
+        silence: Silence,
+    },
+    /// Ends a silence.
+    ExpireSilence(String),
+    /// Who is told of what.
+    Config,
+    /// Changes who is told of what.
+    PutConfig(NotifySource),
+    /// The last events, the oldest first.
+    Events,
+    /// Sends a harmless notification to a receiver.
+    Test {
+        /// Its name.
+        receiver: String,
+    },
+    /// Gives each of these namespaces its groups and no others: all of them, or none.
+    ApplyRules {
+        /// The groups of each namespace. A namespace without groups is deleted.
+        namespaces: BTreeMap<String, Vec<RuleGroup>>,
+        /// Whether all other namespaces are deleted.
+        prune: bool,
+    },
+    /// As `Rules`, but the rules need not have their alerts, which can be many.
+    RuleGroups,
+}
+
+/// Alertmanager's configuration with its templates.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NotifySource {
+    /// The file.
+    pub text: String,
+    /// The template files that it names.
+    pub templates: Vec<TemplateFile>,
+}
+
+/// The answer to a [`RulerRequest`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum RulerResponse {
+    /// The change is made.
+    Done,
+    /// To `Rules`.
+    Rules(Vec<LoadedGroup>),
+    /// To `Alerts`.
+    Alerts(Vec<ToldAlert>),
+    /// To `Silences`, by id.
+    Silences(BTreeMap<String, Silence>),
+    /// To `PutSilence`: the id.
+    Silence(String),
+    /// To `Config`. `None`: nobody is told of anything.
+    Config(Option<NotifySource>),
+    /// To `Events`.
+    Events(Vec<Event>),
+    /// To `Test`: what came of each integration.
+    Tested(Vec<Tested>),
+}
+
+/// A rule group and how it is.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct LoadedGroup {
+    /// Its namespace.
+    pub namespace: String,
+    /// The group.
+    pub group: RuleGroup,
+    /// How often it is evaluated, milliseconds.
+    pub interval_ms: i64,
+    /// When it was evaluated last, Unix milliseconds; 0: not yet.
+    pub last_tick_ms: i64,
+    /// How its rules are, in order.
+    pub rules: Vec<LoadedRule>,
+}
+
+/// How a rule is.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct LoadedRule {
+    /// Why the last evaluation failed; empty if it didn't.
+    pub last_error: String,
+    /// How long it took, microseconds.
+    pub evaluation_us: u64,
+    /// Alerts that are pending or fire.
+    pub alerts: Vec<ActiveAlert>,
+}
+
+/// An alert, and who is told of it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ToldAlert {
+    /// The alert.
+    pub alert: Alert,
+    /// The receivers that its routes name, each with the labels of the group that it is in there.
+    pub receivers: Vec<(String, BTreeMap<String, String>)>,
+    /// Ids of silences that keep it quiet.
+    pub silenced_by: Vec<String>,
+    /// The alert that keeps it quiet.
+    pub inhibited_by: Option<u64>,
+    /// How far the notification of each integration is. Earlier releases know no such field, so it travels apart.
+    #[serde(skip)]
+    pub deliveries: Vec<Delivery>,
+}
+
+/// What came of a test.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tested {
+    /// The kind of the integration, such as `slack`.
+    pub integration: String,
+    /// Why it failed; `None`: it arrived.
+    pub error: Option<String>,
+}
+
+/// Watches over series: rules, alerts and notifications.
+pub trait RulerApi: Send + Sync {
+    /// Answers a question or makes a change, wherever in the cluster that happens.
+    fn ask(&self, tenant: Arc<str>, request: RulerRequest) -> BoxFuture<'_, Result<RulerResponse, ApiError>>;
+}

@@ -1,0 +1,394 @@
+//! Finds the rule files that paths stand for, reads them, and gives each its namespace.
+//!
+//! A namespace depends on the file and on the one path by which it was found, never on the other paths of a command.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, bail, ensure};
+use quorate_alerting::rules::{MAX_RULE_BYTES, Reading, RuleGroup, read_rule_file};
+use quorate_config::file_errors;
+use quorate_config::patterns::{MAX_FILES, fixed_part, is_pattern, matching, names_in};
+use quorate_config::text_input::read_text;
+
+use crate::notify_file::name_of;
+
+/// How the names of rule files in a folder end.
+const EXTENSIONS: [&str; 3] = ["yml", "yaml", "rules"];
+
+/// What a command says about namespaces.
+#[derive(Debug, Default)]
+pub struct Naming {
+    /// All rules go into this namespace.
+    pub namespace: Option<String>,
+    /// Files are named by their path below this folder.
+    pub root: Option<PathBuf>,
+}
+
+/// The rules of one namespace.
+#[derive(Debug)]
+pub struct Namespace {
+    /// The file that defines it.
+    pub file: PathBuf,
+    /// Its rule groups.
+    pub groups: Vec<RuleGroup>,
+    /// The file's own text, if a node reads it alike. Its errors then have the right lines.
+    pub text: Option<String>,
+}
+
+/// All that some paths hold.
+#[derive(Debug, Default)]
+pub struct RuleSet {
+    /// Each file without errors, with its groups, in the order of the paths.
+    pub files: Vec<(PathBuf, Vec<RuleGroup>)>,
+    /// The namespaces, by name.
+    pub namespaces: BTreeMap<String, Namespace>,
+    /// What is skipped or has no effect.
+    pub warnings: Vec<String>,
+    /// What is wrong in the files.
+    pub diagnostics: Vec<String>,
+    /// Rules that would replace each other.
+    pub conflicts: Vec<String>,
+    /// Folders and patterns without a rule file.
+    pub empty: Vec<String>,
+    /// The files that are read, with the names that they were read under.
+    seen: BTreeSet<(PathBuf, String)>,
+}
+
+/// A file to be read.
+struct Found {
+    path: PathBuf,
+    /// Its namespace, unless it names one.
+    name: String,
+    /// In a folder, it may be something else than a rule file.
+    is_in_folder: bool,
+}
+
+impl RuleSet {
+    /// Reads files, folders and patterns, and goes on after an error.
+    pub fn read(paths: &[PathBuf], naming: &Naming, reading: Reading) -> RuleSet {
+        let mut set = RuleSet::default();
+        for path in paths {
+            let mut search = Search::default();
+            if let Err(error) = search.add_path(path) {
+                set.diagnostics.push(format!("{error:#}"));
+                continue;
+            }
+            set.warnings.extend(search.warning());
+            let mut has_rules = false;
+            for found in search.files {
+                match set.add(found, naming, reading) {
+                    Ok(is_rule_file) => has_rules |= is_rule_file,
+                    Err(error) => {
+                        has_rules = true;
+                        set.diagnostics.push(format!("{error:#}"));
+                    }
+                }
+            }
+            if !has_rules {
+                set.empty.push(format!("{} names no rule file", path.display()));
+            }
+        }
+        set
+    }
+
+    /// Fails if a file has an error, or if rules would replace each other.
+    pub fn checked(self) -> anyhow::Result<RuleSet> {
+        let mut lines = [self.diagnostics.as_slice(), &self.conflicts].concat();
+        if !self.conflicts.is_empty() {
+            lines.push(
+                "name the folder above these files, or give it as --root: a file's namespace is then its path in there"
+                    .to_owned(),
+            );
+        }
+        ensure!(lines.is_empty(), lines.join("\n"));
+        Ok(self)
+    }
+
+    /// All groups, for commands to which namespaces mean nothing. Fails for an error or a path without rules.
+    pub fn into_groups(self) -> anyhow::Result<Vec<RuleGroup>> {
+        let lines = [self.diagnostics, self.empty].concat();
+        ensure!(lines.is_empty(), lines.join("\n"));
+        Ok(self.files.into_iter().flat_map(|(_, groups)| groups).collect())
+    }
+
+    /// Answers whether it is a rule file.
+    fn add(&mut self, found: Found, naming: &Naming, reading: Reading) -> anyhow::Result<bool> {
+        let path = &found.path;
+        let text = read(path)?;
+        let name = match &naming.root {
+            Some(root) => below(root, path)?,
+            None => found.name,
+        };
+        if !self.seen.insert((std::path::absolute(path)?, name.clone())) {
+            return Ok(true);
+        }
+        let file = read_rule_file(&text, reading).map_err(|diagnostics| file_errors(path, &diagnostics))?;
+        if file.documents.is_empty() && !file.skipped.is_empty() && !found.is_in_folder {
+            return Err(file_errors(path, &file.skipped));
+        }
+        let shown = path.display();
+        let skipped = file.skipped.iter().map(|what| format!("{shown}:{what}; skipped"));
+        let unused = file.warnings.iter().map(|what| format!("{shown}:{what}"));
+        self.warnings.extend(skipped.chain(unused));
+        if file.documents.is_empty() {
+            return Ok(false);
+        }
+        let mut own: BTreeMap<String, Vec<RuleGroup>> = BTreeMap::new();
+        let mut all = Vec::new();
+        for document in file.documents {
+            let namespace = naming.namespace.clone().or(document.namespace);
+            all.extend(document.groups.iter().cloned());
+            own.entry(namespace.unwrap_or_else(|| name.clone()))
+                .or_default()
+                .extend(document.groups);
+        }
+        let mut text = file.is_plain.then_some(text);
+        for (name, groups) in own {
+            let (file, text) = (path.clone(), text.take());
+            self.add_namespace(name, Namespace { file, groups, text });
+        }
+        self.files.push((found.path, all));
+        Ok(true)
+    }
+
+    fn add_namespace(&mut self, name: String, namespace: Namespace) {
+        let file = namespace.file.display();
+        let mut names = BTreeSet::new();
+        for group in namespace.groups.iter().filter(|group| !names.insert(&group.name)) {
+            self.diagnostics.push(format!(
+                "{file}: namespace {name} has two groups named {:?}",
+                group.name
+            ));
+        }
+        if let Some(first) = self.namespaces.get(&name) {
+            let first = first.file.display();
+            self.conflicts
+                .push(format!("{first} and {file} would both be the namespace {name}"));
+        } else {
+            self.namespaces.insert(name, namespace);
+        }
+    }
+}
+
+fn read(path: &Path) -> anyhow::Result<String> {
+    let text = File::open(path).and_then(|file| read_text(file, MAX_RULE_BYTES as u64));
+    text.with_context(|| format!("can't read the rule file {}", path.display()))
+}
+
+/// The path of a file in a folder. Links are followed only if the paths don't agree as they are written.
+fn below(root: &Path, file: &Path) -> anyhow::Result<String> {
+    let strip = |root: PathBuf, file: PathBuf| Some(file.strip_prefix(root).ok()?.to_owned());
+    let as_written = strip(std::path::absolute(root)?, std::path::absolute(file)?);
+    let as_written = as_written.filter(|path| path.iter().all(|part| part != ".."));
+    let resolved = || strip(root.canonicalize().ok()?, file.canonicalize().ok()?);
+    match as_written.or_else(resolved) {
+        Some(path) if !path.as_os_str().is_empty() => Ok(path.display().to_string()),
+        _ => bail!(
+            "{} is not in the folder {} (--root)",
+            file.display(),
+            root.display()
+        ),
+    }
+}
+
+/// Finds the files of one path.
+#[derive(Default)]
+struct Search {
+    files: Vec<Found>,
+    /// Files in folders whose names end otherwise.
+    others: Vec<PathBuf>,
+    /// Links may lead in circles.
+    folders: BTreeSet<PathBuf>,
+}
+
+impl Search {
+    fn add_path(&mut self, path: &Path) -> anyhow::Result<()> {
+        let here = Path::new("");
+        let base = if is_pattern(here, path) {
+            fixed_part(path)
+        } else if path.is_dir() {
+            path.to_owned()
+        } else {
+            path.parent().unwrap_or(here).to_owned()
+        };
+        for path in matching(here, path)? {
+            if path.is_dir() {
+                self.add_folder(&base, &path)?;
+            } else {
+                self.add_file(&base, path, false);
+            }
+        }
+        Ok(())
+    }
+
+    fn add_folder(&mut self, base: &Path, folder: &Path) -> anyhow::Result<()> {
+        let real = folder.canonicalize();
+        if !self
+            .folders
+            .insert(real.with_context(|| format!("can't list {}", folder.display()))?)
+        {
+            return Ok(());
+        }
+        for name in names_in(folder)? {
+            // These are `.git`, files of editors, and `..data`, where Kubernetes keeps the files a second time.
+            if name.to_string_lossy().starts_with('.') {
+                continue;
+            }
+            let path = folder.join(&name);
+            let extension = name.extension().unwrap_or_default();
+            if path.is_dir() {
+                self.add_folder(base, &path)?;
+            } else if EXTENSIONS
+                .iter()
+                .any(|known| extension.eq_ignore_ascii_case(known))
+            {
+                self.add_file(base, path, true);
+            } else {
+                self.others.push(path);
+            }
+            let seen = self.files.len() + self.others.len() + self.folders.len();
+            ensure!(
+                seen <= MAX_FILES,
+                "{} holds more than {MAX_FILES} files",
+                base.display()
+            );
+        }
+        Ok(())
+    }
+
+    fn add_file(&mut self, base: &Path, path: PathBuf, is_in_folder: bool) {
+        let name = path
+            .strip_prefix(base)
+            .map_or_else(|_| name_of(&path), |name| name.display().to_string());
+        self.files.push(Found {
+            path,
+            name,
+            is_in_folder,
+        });
+    }
+
+    fn warning(&self) -> Option<String> {
+        let first = self.others.first()?.display();
+        let more = match self.others.len() - 1 {
+            0 => String::new(),
+            more => format!(" and {more} more"),
+        };
+        Some(format!(
+            "skipped {first}{more}: rule files in a folder end in .yml, .yaml or .rules"
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use quorate_query::Features;
+
+    use super::*;
+
+    const READING: Reading = Reading {
+        features: Features::ALL,
+        ignores_unknown_keys: false,
+    };
+    const RULES: &str = "groups: [{name: g, rules: [{alert: A, expr: up == 0}]}]";
+
+    fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
+        let tmp = tempfile::tempdir().unwrap();
+        for (name, text) in files {
+            let path = tmp.path().join(name);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, text).unwrap();
+        }
+        tmp
+    }
+
+    fn namespaces(folder: &Path, paths: &[&str], naming: &Naming) -> Result<String, String> {
+        let paths: Vec<PathBuf> = paths.iter().map(|path| folder.join(path)).collect();
+        let set = RuleSet::read(&paths, naming, READING).checked();
+        let names: Vec<String> = set
+            .map_err(|error| error.to_string())?
+            .namespaces
+            .into_keys()
+            .collect();
+        Ok(names.join(" "))
+    }
+
+    #[test]
+    fn a_namespace_follows_from_the_path_that_found_the_file() {
+        let tmp = folder(&[
+            ("db/alerts.yml", RULES),
+            ("web/alerts.yml", RULES),
+            ("top.rules", RULES),
+        ]);
+        let plain = |paths: &[&str]| namespaces(tmp.path(), paths, &Naming::default());
+        assert_eq!(
+            plain(&["db/alerts.yml", "top.rules"]).unwrap(),
+            "alerts.yml top.rules"
+        );
+        assert_eq!(plain(&["db/alerts.yml", "db/alerts.yml"]).unwrap(), "alerts.yml");
+        assert_eq!(plain(&["."]).unwrap(), "db/alerts.yml top.rules web/alerts.yml");
+        assert_eq!(plain(&["*/alerts.yml"]).unwrap(), "db/alerts.yml web/alerts.yml");
+        assert_eq!(plain(&["db/*.yml"]).unwrap(), "alerts.yml");
+        for paths in [["db/alerts.yml", "web/alerts.yml"], ["db", "web"]] {
+            assert!(
+                plain(&paths)
+                    .unwrap_err()
+                    .contains("would both be the namespace alerts.yml")
+            );
+        }
+        let naming = Naming {
+            root: Some(tmp.path().to_owned()),
+            ..Naming::default()
+        };
+        let rooted = namespaces(tmp.path(), &["db/alerts.yml", "db/../web"], &naming);
+        assert_eq!(rooted.unwrap(), "db/alerts.yml web/alerts.yml");
+    }
+
+    #[test]
+    fn a_mounted_config_map_is_read_once_and_circles_end() {
+        let tmp = folder(&[("..2026_01_01/a.yml", RULES), ("..2026_01_01/team/b.yml", RULES)]);
+        for (target, link) in [
+            ("..2026_01_01", "..data"),
+            ("..data/a.yml", "a.yml"),
+            ("..data/team", "team"),
+            (".", "self"),
+        ] {
+            symlink(target, tmp.path().join(link)).unwrap();
+        }
+        assert_eq!(
+            namespaces(tmp.path(), &[""], &Naming::default()).unwrap(),
+            "a.yml team/b.yml"
+        );
+    }
+
+    #[test]
+    fn what_else_lies_in_a_folder_is_named() {
+        let tmp = folder(&[
+            ("a.yml", RULES),
+            ("a_test.yml", "tests: []"),
+            ("app.yaml", "kind: Pod"),
+            ("README.md", ""),
+        ]);
+        let set = RuleSet::read(&[tmp.path().to_owned()], &Naming::default(), READING);
+        assert_eq!((set.namespaces.len(), set.warnings.len()), (1, 3), "{set:?}");
+        let named = namespaces(tmp.path(), &["app.yaml"], &Naming::default());
+        assert!(named.unwrap_err().contains("a Pod is no PrometheusRule"));
+    }
+
+    #[test]
+    fn a_file_that_is_not_read_says_why() {
+        let tmp = folder(&[("large.yml", &" ".repeat(MAX_RULE_BYTES + 1))]);
+        std::fs::write(tmp.path().join("latin.yml"), b"# caf\xe9\n").unwrap();
+        for (name, cause) in [
+            ("large.yml", "more than 16777216 bytes"),
+            ("latin.yml", "UTF-8"),
+            ("none.yml", "No such file"),
+        ] {
+            let error = namespaces(tmp.path(), &[name], &Naming::default()).unwrap_err();
+            assert!(error.contains(cause) && error.contains(name), "{error}");
+        }
+    }
+}

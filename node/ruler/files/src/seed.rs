@@ -1,0 +1,73 @@
+//! The rules and receivers that a new cluster begins with.
+
+use quorate_alerting::rules::Reading;
+use quorate_config::Config;
+use quorate_ruler_api::RulerRequest;
+
+use crate::notify_file::read_notify_file;
+use crate::rule_files::{Naming, RuleSet};
+
+/// Rules and receivers that a new cluster begins with. Warnings go to the log.
+pub fn seed(config: &Config) -> anyhow::Result<Vec<RulerRequest>> {
+    let (seed, warnings) = read_seed(config)?;
+    for warning in warnings {
+        tracing::warn!(
+            warning,
+            "a part of the rules or receivers to begin with has no effect"
+        );
+    }
+    Ok(seed)
+}
+
+/// What [`seed`] gives, and the warnings.
+pub fn read_seed(config: &Config) -> anyhow::Result<(Vec<RulerRequest>, Vec<String>)> {
+    let (mut seed, mut warnings) = (Vec::new(), Vec::new());
+    if let Some(file) = &config.alerting.notify_file {
+        let file = read_notify_file(file)?;
+        seed.push(RulerRequest::PutConfig(file.source));
+        warnings.extend(file.warnings);
+    }
+    if let Some(path) = &config.alerting.rule_files {
+        let reading = Reading {
+            features: config.query_features(),
+            ignores_unknown_keys: false,
+        };
+        let rules = RuleSet::read(std::slice::from_ref(path), &Naming::default(), reading).checked()?;
+        if !rules.namespaces.is_empty() {
+            let namespaces = rules.namespaces.into_iter();
+            seed.push(RulerRequest::ApplyRules {
+                namespaces: namespaces
+                    .map(|(name, namespace)| (name, namespace.groups))
+                    .collect(),
+                prune: false,
+            });
+        }
+        warnings.extend(rules.warnings.into_iter().chain(rules.empty));
+    }
+    Ok((seed, warnings))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_cluster_begins_with_all_files_of_one_name() {
+        let tmp = tempfile::tempdir().unwrap();
+        for name in ["db/alerts.yml", "web/alerts.yml"] {
+            let path = tmp.path().join(name);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, "groups: [{name: g}]").unwrap();
+        }
+        let mut config = Config::default();
+        config.alerting.rule_files = Some(tmp.path().join("*/alerts.yml"));
+        let seed = seed(&config).unwrap();
+        let [RulerRequest::ApplyRules { namespaces, .. }] = seed.as_slice() else {
+            panic!("{seed:?}")
+        };
+        assert_eq!(
+            namespaces.keys().collect::<Vec<_>>(),
+            ["db/alerts.yml", "web/alerts.yml"]
+        );
+    }
+}

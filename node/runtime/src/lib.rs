@@ -1,0 +1,12 @@
+//! What the tasks of a node need from the process: the clock, timers, and ways to do long work, such as
+//! decompression, without blocking other tasks.
+
+mod clock;
+mod rounds;
+mod unpack;
+mod worker;
+
+pub use clock::{Clock, SystemClock};
+pub use rounds::{next_round, until_multiple};
+pub use unpack::{Encoding, MemoryAccount, UnpackError};
+pub use worker::off_worker;

@@ -1,0 +1,43 @@
+//! Timers for periodic work.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use tokio::time::{Instant, Sleep};
+
+/// Waits for the next multiple of `period` on a grid that the whole process shares, at most `period`. Periodic tasks
+/// then wake together, which matters because a wake-up costs an idle node more than their work.
+pub fn next_round(period: Duration) -> Sleep {
+    static START: OnceLock<Instant> = OnceLock::new();
+    let now = Instant::now();
+    let since = now.saturating_duration_since(*START.get_or_init(|| now));
+    tokio::time::sleep_until(now + until_multiple(since, period))
+}
+
+/// How long it is from `since` to the next multiple of `period`.
+pub fn until_multiple(since: Duration, period: Duration) -> Duration {
+    let into_ns = since.as_nanos().checked_rem(period.as_nanos()).unwrap_or(0);
+    period - Duration::from_nanos(u64::try_from(into_ns).unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn rounds_that_begin_apart_end_together() {
+        let period = Duration::from_secs(3_600);
+        let first = next_round(period).deadline();
+        tokio::task::yield_now().await;
+        assert_eq!(next_round(period).deadline(), first);
+        assert_eq!(next_round(2 * period).deadline(), first + period);
+    }
+
+    #[test]
+    fn a_round_is_never_due_twice() {
+        let ms = Duration::from_millis;
+        let waits = [0, 1, 9, 10, 25].map(|since| until_multiple(ms(since), ms(10)));
+        assert_eq!(waits, [10, 9, 1, 10, 5].map(ms));
+        assert_eq!(until_multiple(ms(7), Duration::ZERO), Duration::ZERO);
+    }
+}

@@ -1,0 +1,117 @@
+//! Decompression of request bodies. Memory is charged as the output grows.
+
+use std::io::{self, Read};
+
+use flate2::bufread::{MultiGzDecoder, ZlibDecoder};
+use zstd_safe::{DCtx, InBuffer, OutBuffer};
+
+use crate::off_worker;
+
+/// Beyond this size, decompression continues off the async worker.
+const LARGE_BODY_BYTES: usize = 256 << 10;
+/// How much is unpacked at a time.
+const STEP_BYTES: u64 = 64 << 10;
+
+/// How a body is compressed.
+#[derive(Debug, Clone, Copy)]
+pub enum Encoding {
+    /// One or more members of gzip.
+    Gzip,
+    /// zlib, as HTTP names it.
+    Deflate,
+    /// Frames of Zstandard.
+    Zstd,
+    /// A frame of LZ4.
+    Lz4,
+    /// Snappy's format for streams, not the block of remote write.
+    SnappyFrames,
+}
+
+/// Why a body can't be decompressed.
+#[derive(Debug, thiserror::Error)]
+pub enum UnpackError {
+    /// The body is damaged, or has another encoding.
+    #[error("the body is not valid {0:?}: {1}")]
+    Invalid(Encoding, io::Error),
+    /// The output exceeds this many bytes.
+    #[error("the body unpacks to more than {0} bytes (write.max_decompressed_bytes)")]
+    TooLarge(usize),
+}
+
+/// The account to which decompressed bytes are charged.
+pub trait MemoryAccount {
+    /// The error of a refused charge, and of decompression as a whole.
+    type Error: From<UnpackError>;
+
+    /// Charges `bytes` more, or fails if there is no room for them.
+    fn charge(&mut self, bytes: u64) -> Result<(), Self::Error>;
+}
+
+impl Encoding {
+    /// Decompresses `body` to at most `max_bytes`, and charges the output to `account`.
+    pub fn unpack<A: MemoryAccount>(
+        self,
+        body: &[u8],
+        max_bytes: usize,
+        account: &mut A,
+    ) -> Result<Vec<u8>, A::Error> {
+        let mut reader = self.reader(body);
+        let mut plain = Vec::new();
+        // Returns whether the body has ended.
+        let mut read_beyond = |bytes: usize| -> Result<bool, A::Error> {
+            while plain.len() <= bytes.min(max_bytes) {
+                let read = reader.by_ref().take(STEP_BYTES).read_to_end(&mut plain);
+                match read.map_err(|error| UnpackError::Invalid(self, error))? {
+                    0 => return Ok(true),
+                    more => account.charge(more as u64)?,
+                }
+            }
+            Ok(false)
+        };
+        // The compressed size says little about the work, so the output decides when to leave the worker.
+        if read_beyond(LARGE_BODY_BYTES)? || off_worker(true, || read_beyond(max_bytes))? {
+            return Ok(plain);
+        }
+        Err(UnpackError::TooLarge(max_bytes).into())
+    }
+
+    fn reader(self, body: &[u8]) -> Box<dyn Read + '_> {
+        match self {
+            Encoding::Gzip => Box::new(MultiGzDecoder::new(body)),
+            Encoding::Deflate => Box::new(ZlibDecoder::new(body)),
+            Encoding::Lz4 => Box::new(lz4_flex::frame::FrameDecoder::new(body)),
+            Encoding::SnappyFrames => Box::new(snap::read::FrameDecoder::new(body)),
+            Encoding::Zstd => Box::new(Zstd {
+                context: DCtx::create(),
+                rest: body,
+                in_frame: false,
+            }),
+        }
+    }
+}
+
+struct Zstd<'a> {
+    context: DCtx<'static>,
+    rest: &'a [u8],
+    in_frame: bool,
+}
+
+impl Read for Zstd<'_> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let mut out = OutBuffer::around(into);
+        while out.pos() == 0 && (self.in_frame || !self.rest.is_empty()) {
+            // The library also reads formats from before 2016, with code that is not made for untrusted input.
+            if !self.in_frame && !self.rest.starts_with(&zstd_safe::MAGICNUMBER.to_le_bytes()) {
+                return Err(io::Error::other("expected a frame"));
+            }
+            let mut input = InBuffer::around(self.rest);
+            let left = self.context.decompress_stream(&mut out, &mut input);
+            self.in_frame = left.map_err(|code| io::Error::other(zstd_safe::get_error_name(code)))? > 0;
+            self.rest = &self.rest[input.pos()..];
+            if self.in_frame && input.pos() + out.pos() == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+        Ok(out.pos())
+    }
+}

@@ -1,0 +1,131 @@
+//! The command line of the program. It is the only part of `node` that imports `quorate_cli`.
+
+mod offline;
+
+use std::process::ExitCode;
+
+use clap::{CommandFactory as _, Parser, Subcommand};
+use quorate_cli::print;
+use quorate_cluster::{Identity, IdentityError};
+use quorate_config::{Config, ServerArgs};
+
+use crate::{node, server};
+
+/// A metrics database that keeps every acknowledged sample on a majority of its nodes.
+#[derive(Debug, Parser)]
+#[command(name = "quorate", version, max_term_width = 100)]
+struct Cli {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Run a node.
+    Server(ServerArgs),
+    #[command(flatten)]
+    Client(Box<quorate_cli::Command>),
+    /// Print a completion script for a shell.
+    Completions {
+        /// The shell.
+        shell: clap_complete::Shell,
+    },
+    /// Inspect stored samples. The node must not run; nothing is changed.
+    Storage(offline::storage::StorageArgs),
+    /// Run Prometheus's PromQL test scripts.
+    Promqltest(offline::promqltest::PromqltestArgs),
+    /// Inspect Raft logs. The node must not run; nothing is changed.
+    RaftLog(offline::raft_log::RaftLogArgs),
+    /// Let a restored data directory take part again, if too few other nodes are left.
+    ///
+    /// A node stops if its data directory is older than what its peers have seen of it. While the others have a
+    /// majority, don't use this command: move the directory away, and the node is filled again.
+    ///
+    /// Without a majority, accept the newest of the old directories, and only as many as a majority needs. Start these
+    /// nodes while all nodes with newer data run. Then move the other old directories away, one by one. Writes that no
+    /// running node has are lost.
+    ///
+    /// A directory that "may hold the only copy" can't work with the nodes that went on without it. To read it, accept
+    /// it, start it where it reaches no peer, and export with --read local. To let its data win, stop all nodes, accept
+    /// it and start it first. Then restore the images of the others again, and go on as above.
+    AcceptRollback(offline::rollback::RollbackArgs),
+}
+
+/// Half of the cores. A write is many small tasks that wake each other, which is costly across threads. Long
+/// work and the log writer have threads of their own.
+fn workers() -> usize {
+    std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2))
+}
+
+/// For `config check`: fails if a node would refuse the data directory as another node's or another cluster's.
+fn check_data(config: &Config, certified: Option<&str>) -> anyhow::Result<()> {
+    let dir = &config.data_dir;
+    let identity = match Identity::read(dir, config.node_id) {
+        // If the folder is another user's, nothing can be said.
+        Err(IdentityError::Io { .. }) => None,
+        identity => identity?,
+    };
+    if let (Some(identity), Some(certified)) = (identity, certified) {
+        let (dir, own) = (dir.display(), identity.cluster_id);
+        anyhow::ensure!(
+            own == certified,
+            "the certificates are for cluster {certified}, and data_dir {dir} belongs to {own}; make others with \
+             --cluster-id {own}"
+        );
+    }
+    Ok(())
+}
+
+/// The command line as it is parsed: commands, flags and their help.
+pub fn command() -> clap::Command {
+    Cli::command()
+}
+
+/// Reads the command line, does what it says, and gives the process's exit code.
+pub fn run() -> ExitCode {
+    let command = Cli::parse().command;
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
+        builder.worker_threads(workers());
+    }
+    let runtime = match builder.enable_all().build() {
+        Ok(runtime) => runtime,
+        Err(error) => {
+            print::note(format_args!("error: can't start: {error}"));
+            return ExitCode::FAILURE;
+        }
+    };
+    let is_server = matches!(command, Command::Server(_));
+    let outcome = runtime.block_on(async {
+        match command {
+            Command::Server(args) => server::run(args.load()?, node::start).await,
+            Command::Client(command) => {
+                if matches!(*command, quorate_cli::Command::Agent(_)) {
+                    tracing_subscriber::fmt()
+                        .with_ansi(false)
+                        .with_writer(std::io::stderr)
+                        .init();
+                }
+                command.run(check_data).await
+            }
+            Command::Completions { shell } => {
+                let mut script = Vec::new();
+                clap_complete::generate(shell, &mut self::command(), "quorate", &mut script);
+                print::text(String::from_utf8_lossy(&script))
+            }
+            Command::Storage(args) => offline::storage::run(args).await,
+            Command::Promqltest(args) => offline::promqltest::run(args).await,
+            Command::RaftLog(args) => offline::raft_log::run(args).await,
+            Command::AcceptRollback(args) => offline::rollback::run(args),
+        }
+    });
+    if let Err(error) = &outcome {
+        print::note(format_args!("error: {error:#}"));
+    }
+    let code = u8::from(outcome.is_err());
+    if is_server {
+        drop(runtime);
+        server::exit(code.into());
+    }
+    ExitCode::from(code)
+}
