@@ -1,4 +1,4 @@
-//! Reading what Prometheus's chunks hold bit by bit.
+//! A bit reader for Prometheus's chunks.
 
 use crate::ChunkError;
 

@@ -13,7 +13,7 @@ pub const ENCODING_INTEGER: u8 = 2;
 pub const ENCODING_FLOAT: u8 = 3;
 /// Number of samples and flags.
 const HEADER_BYTES: usize = 3;
-/// Most spans, buckets or custom bounds of a histogram: far more than there can be.
+/// The limit on a histogram's spans, buckets or custom bounds, far above any real one.
 const MAX_CELLS: u64 = 1 << 16;
 const CUSTOM_SCHEMA: i32 = -53;
 const STALE_BITS: u64 = 0x7ff0_0000_0000_0002;
@@ -43,8 +43,8 @@ pub fn decode(encoding: u8, data: &[u8], out: &mut Vec<Histogram>) -> Result<(),
     }
     let mut bits = BitReader::new(body);
     let layout = Layout::read(&mut bits)?;
-    // Within a chunk no counter is reset. What its header says of the first one is as sure only for a reset: a chunk
-    // that continues may have been deleted before it.
+    // No counter is reset within a chunk. For the first histogram, only a reset in the header can be trusted, because
+    // the preceding chunk may have been deleted.
     let hints = match header[2] >> 6 {
         0b11 => (GAUGE, GAUGE),
         0b10 => (RESET, NOT_RESET),
@@ -76,7 +76,7 @@ impl Layout {
             for _ in 0..count {
                 custom_values.push(match bits.varbit_uint()? {
                     0 => f64::from_bits(bits.read(64)?),
-                    // Thousandths, one more.
+                    // Stored as thousandths, plus one.
                     thousandths => (thousandths - 1) as f64 / 1_000.0,
                 });
             }
@@ -141,7 +141,7 @@ fn buckets(spans: &[BucketSpan]) -> usize {
     spans.iter().map(|span| span.length as usize).sum()
 }
 
-/// A whole number with how fast it changes.
+/// An integer in delta-of-delta encoding.
 #[derive(Clone, Copy, Default)]
 struct Accelerated {
     value: i64,
@@ -149,7 +149,7 @@ struct Accelerated {
 }
 
 impl Accelerated {
-    /// Reads the second value by its distance, those that follow by how much the distance changes.
+    /// Reads the change of the delta, and advances the value.
     fn next(&mut self, bits: &mut BitReader<'_>) -> Result<(), ChunkError> {
         self.delta = self.delta.wrapping_add(bits.varbit_int()?);
         self.value = self.value.wrapping_add(self.delta);

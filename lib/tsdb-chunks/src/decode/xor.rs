@@ -42,7 +42,7 @@ fn delta_of_delta(bits: &mut BitReader<'_>) -> Result<i64, ChunkError> {
     bits.signed(size)
 }
 
-/// A float, of which what changed since the one before is written.
+/// A float in XOR encoding: only the bits that differ from the previous value are stored.
 pub(super) struct Value {
     pub(super) bits: u64,
     leading: u32,

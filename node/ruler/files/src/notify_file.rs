@@ -1,4 +1,4 @@
-//! Reads Alertmanager's configuration with its templates.
+//! Reads Alertmanager's configuration with its templates, and formats the diagnostics of files.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -14,7 +14,7 @@ pub struct NotifyFile {
     pub source: NotifySource,
     /// The parsed configuration.
     pub config: NotifyConfig,
-    /// What has no effect in it.
+    /// Warnings about settings that have no effect.
     pub warnings: Vec<String>,
 }
 
@@ -34,7 +34,7 @@ pub fn read_notify_file(file: &Path) -> anyhow::Result<NotifyFile> {
         }
         paths.extend(found);
     }
-    // In Go, the name of a file stands for the last one that has it.
+    // In Go, a template file name refers to the last file with that name.
     let mut names = BTreeSet::new();
     let mut templates = Vec::new();
     for path in paths.iter().rev() {

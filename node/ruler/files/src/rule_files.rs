@@ -1,4 +1,4 @@
-//! Finds the rule files that paths stand for, reads them, and gives each its namespace.
+//! Finds and reads rule files, and gives each its namespace.
 //!
 //! A namespace depends on the file and on the one path by which it was found, never on the other paths of a command.
 
@@ -14,10 +14,10 @@ use quorate_config::text_input::read_text;
 
 use crate::notify_file::name_of;
 
-/// How the names of rule files in a folder end.
+/// The extensions of rule files in a directory.
 const EXTENSIONS: [&str; 3] = ["yml", "yaml", "rules"];
 
-/// What a command says about namespaces.
+/// The flags that determine namespaces.
 #[derive(Debug, Default)]
 pub struct Naming {
     /// All rules go into this namespace.
@@ -33,26 +33,26 @@ pub struct Namespace {
     pub file: PathBuf,
     /// Its rule groups.
     pub groups: Vec<RuleGroup>,
-    /// The file's own text, if a node reads it alike. Its errors then have the right lines.
+    /// The file's own text, if a node parses it the same way. The node's errors then have the right line numbers.
     pub text: Option<String>,
 }
 
-/// All that some paths hold.
+/// The rules that a list of paths contains.
 #[derive(Debug, Default)]
 pub struct RuleSet {
     /// Each file without errors, with its groups, in the order of the paths.
     pub files: Vec<(PathBuf, Vec<RuleGroup>)>,
     /// The namespaces, by name.
     pub namespaces: BTreeMap<String, Namespace>,
-    /// What is skipped or has no effect.
+    /// Warnings about what was skipped or has no effect.
     pub warnings: Vec<String>,
-    /// What is wrong in the files.
+    /// The errors in the files.
     pub diagnostics: Vec<String>,
     /// Rules that would replace each other.
     pub conflicts: Vec<String>,
     /// Folders and patterns without a rule file.
     pub empty: Vec<String>,
-    /// The files that are read, with the names that they were read under.
+    /// The files that have been read, each with the name that it was read under.
     seen: BTreeSet<(PathBuf, String)>,
 }
 
@@ -61,12 +61,12 @@ struct Found {
     path: PathBuf,
     /// Its namespace, unless it names one.
     name: String,
-    /// In a folder, it may be something else than a rule file.
+    /// A file that was found in a directory need not be a rule file.
     is_in_folder: bool,
 }
 
 impl RuleSet {
-    /// Reads files, folders and patterns, and goes on after an error.
+    /// Reads files, directories and patterns, and continues after errors.
     pub fn read(paths: &[PathBuf], naming: &Naming, reading: Reading) -> RuleSet {
         let mut set = RuleSet::default();
         for path in paths {
@@ -106,14 +106,14 @@ impl RuleSet {
         Ok(self)
     }
 
-    /// All groups, for commands to which namespaces mean nothing. Fails for an error or a path without rules.
+    /// All groups, for commands that ignore namespaces. Fails on an error or a path without rules.
     pub fn into_groups(self) -> anyhow::Result<Vec<RuleGroup>> {
         let lines = [self.diagnostics, self.empty].concat();
         ensure!(lines.is_empty(), lines.join("\n"));
         Ok(self.files.into_iter().flat_map(|(_, groups)| groups).collect())
     }
 
-    /// Answers whether it is a rule file.
+    /// Reads a file. Returns whether it is a rule file.
     fn add(&mut self, found: Found, naming: &Naming, reading: Reading) -> anyhow::Result<bool> {
         let path = &found.path;
         let text = read(path)?;
@@ -177,7 +177,7 @@ fn read(path: &Path) -> anyhow::Result<String> {
     text.with_context(|| format!("can't read the rule file {}", path.display()))
 }
 
-/// The path of a file in a folder. Links are followed only if the paths don't agree as they are written.
+/// The path of `file` relative to `root`. Symlinks are resolved only if the paths don't match as written.
 fn below(root: &Path, file: &Path) -> anyhow::Result<String> {
     let strip = |root: PathBuf, file: PathBuf| Some(file.strip_prefix(root).ok()?.to_owned());
     let as_written = strip(std::path::absolute(root)?, std::path::absolute(file)?);
@@ -197,9 +197,9 @@ fn below(root: &Path, file: &Path) -> anyhow::Result<String> {
 #[derive(Default)]
 struct Search {
     files: Vec<Found>,
-    /// Files in folders whose names end otherwise.
+    /// Files with other extensions that were found in directories.
     others: Vec<PathBuf>,
-    /// Links may lead in circles.
+    /// The directories that have been visited, because symlinks can form cycles.
     folders: BTreeSet<PathBuf>,
 }
 
