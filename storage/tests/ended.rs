@@ -280,3 +280,21 @@ fn series_and_cuts_of_an_earlier_level_are_taken_over() {
     assert_eq!(lengths, [1; 6], "what had expired stays away");
     assert_eq!(replica.node.shard.stats().indexed_series, 5);
 }
+
+/// The values of a few series are read from their rows, and those of many from the postings.
+#[test]
+fn label_values_of_few_and_of_many_ended_series() {
+    let mut replica = replica(10_000);
+    write(&mut replica, BASE_MS, 0..10_000, BASE_MS);
+    wait_until(&mut replica, BASE_MS + DAY);
+    delete(&mut replica, BASE_MS + DAY, "v4711");
+    assert_eq!(replica.node.shard.stats().series, 0);
+    for (pattern, series) in [("v7", 7..8), ("v471.", 4_710..4_720), ("v4...", 4_000..5_000)] {
+        let shard = &replica.node.shard;
+        let values = shard.label_values(TENANT, "s", &[matcher(pattern)], 0, i64::MAX);
+        let expected = series
+            .filter(|series| *series != 4_711)
+            .map(|series| format!("v{series}"));
+        assert_eq!(values.unwrap(), Vec::from_iter(expected), "{pattern}");
+    }
+}

@@ -14,7 +14,7 @@ use quorate_query::part::PartAnswer;
 use quorate_query::source::SeriesCursor;
 use quorate_replica::{ShardReplica, Shards};
 use quorate_ring::balance::{BackoffOptions, Balancer, Policy};
-use quorate_series::Labels;
+use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::{Changed, SelectLimits};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -466,7 +466,10 @@ impl Reader {
                 return Ok(texts.into_iter().map(str::to_owned).collect());
             }
             let (replica, level) = self.own_replica(session, query.shard).await?;
-            let (tenant, sets) = (&session.tenant, [query.matchers.to_vec()]);
+            // Every stored series has a name. To prove it, the index would join the postings of all names.
+            let mut matchers = query.matchers.to_vec();
+            matchers.retain(|matcher| !selects_any_name(matcher));
+            let (tenant, sets) = (&session.tenant, [matchers]);
             let (texts, read) =
                 local::reported(&replica, &self.freshness, level, node, |shard| match name {
                     Some(name) => shard.label_values(tenant, name, &sets, query.start_ms, query.end_ms),
@@ -481,4 +484,9 @@ impl Reader {
     fn now_ms(&self) -> u64 {
         u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
+}
+
+/// Whether this is `__name__!=""`, which stands for all series in a request without selectors.
+fn selects_any_name(matcher: &Matcher) -> bool {
+    matcher.op() == MatchOp::Ne && matcher.name() == "__name__" && matcher.value().is_empty()
 }

@@ -1,5 +1,6 @@
 //! Writing rows as SST files and handing them to RocksDB, past its log and memtables.
 
+use std::ffi::{c_uchar, c_void};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
@@ -111,12 +112,10 @@ impl SstFile {
         let Some(file) = files.first().filter(|_| !finished.is_empty()) else {
             return Ok(());
         };
-        let mut options = IngestExternalFileOptions::default();
-        options.set_move_files(true);
         let handle = cf(&file.db, file.shard, file.cf)?;
         let paths: Vec<&PathBuf> = finished.iter().map(|current| &current.path).collect();
         file.db
-            .ingest_external_file_cf_opts(&handle, &options, paths)
+            .ingest_external_file_cf_opts(&handle, &ingest_options(), paths)
             .map_err(StorageError::rocks(file.shard, "ingesting an SST file"))
     }
 }
@@ -132,4 +131,54 @@ impl Drop for Current {
 fn options() -> &'static Options {
     static OPTIONS: OnceLock<Options> = OnceLock::new();
     OPTIONS.get_or_init(|| table_options(None))
+}
+
+/// RocksDB reads the first and the last block of each file that it ingests. By default they stay in the block cache,
+/// which then grows with every flush, by 37 MiB in the year of `make bench-year`.
+#[expect(unsafe_code, reason = "the rocksdb crate has no method for this option")]
+fn ingest_options() -> IngestExternalFileOptions {
+    unsafe extern "C" {
+        fn rocksdb_ingestexternalfileoptions_set_fill_cache(options: *mut c_void, fill: c_uchar);
+    }
+    const { assert!(size_of::<IngestExternalFileOptions>() == size_of::<*mut c_void>()) };
+    let mut options = IngestExternalFileOptions::default();
+    options.set_move_files(true);
+    // SAFETY: The only field of the struct is the pointer to the C API's options, which live as long as `options` does.
+    // The function has this signature in `rocksdb/c.h`, and sets one flag.
+    unsafe {
+        let inner: *mut c_void = std::mem::transmute_copy(&options);
+        rocksdb_ingestexternalfileoptions_set_fill_cache(inner, 0);
+    }
+    options
+}
+
+#[cfg(test)]
+mod tests {
+    use rocksdb::Cache;
+
+    use super::*;
+    use crate::disk::rows::{CF_CHUNKS, column_families};
+
+    #[test]
+    fn an_ingestion_leaves_no_block_in_the_cache() {
+        let dir = tempfile::tempdir().unwrap();
+        let cache = Cache::new_lru_cache(16 << 20);
+        let mut options = Options::default();
+        options.create_if_missing(true);
+        options.create_missing_column_families(true);
+        let db = Db::open_cf_descriptors(&options, dir.path().join("db"), column_families(Some(&cache)));
+        let to = Destination {
+            db: &Arc::new(db.unwrap()),
+            key: ReplicaKey { shard: 1, replica: 1 },
+            scratch_dir: dir.path(),
+        };
+        let row = [7; 10_000];
+        let mut file = SstFile::new(to, CF_CHUNKS, "test");
+        file.put(b"key", &row).unwrap();
+        file.ingest().unwrap();
+        assert!(cache.get_usage() < row.len(), "{} bytes", cache.get_usage());
+        let found = to.db.get_cf(&cf(to.db, 1, CF_CHUNKS).unwrap(), b"key").unwrap();
+        assert_eq!(found.as_deref(), Some(&row[..]));
+        assert!(cache.get_usage() >= row.len());
+    }
 }

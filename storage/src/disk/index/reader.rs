@@ -22,6 +22,9 @@ use crate::error::StorageError;
 pub(crate) const ALL_TIME: (i64, i64) = (i64::MIN, i64::MAX);
 /// A matcher that lists more values is tested against all values of its label: each look-up reads a row.
 const LOOKUPS_MAX: usize = 16;
+/// Reading the labels of a series, or a row of series, costs as much as scanning the postings of this many series.
+const POSTINGS_PER_SERIES: u64 = 64;
+const POSTINGS_PER_ROW: u64 = 1_024;
 
 /// The index blocks that a meta row lists. Whoever has it keeps their rows from being deleted.
 #[derive(Clone, Copy)]
@@ -175,7 +178,7 @@ impl<'a> BlockReader<'a> {
         Ok(())
     }
 
-    /// Adds the values that a label has on the series of a selection.
+    /// Adds the values that a label has on the series of a selection. A value may be added more than once.
     pub(crate) fn add_values(
         &self,
         selection: Selection<'_>,
@@ -183,8 +186,19 @@ impl<'a> BlockReader<'a> {
         values: &mut Vec<String>,
     ) -> Result<(), StorageError> {
         let positions = self.selected(selection)?;
-        if positions.is_empty() {
-            return Ok(());
+        let rows = 0..self.block.series.div_ceil(ROW_SERIES);
+        let rows = Vec::from_iter(rows.filter(|number| positions.intersects(self.row_range(*number))));
+        // The postings of a label such as `pod` name every series of the block, however few are selected.
+        let cost = u64::from(positions.len()) * POSTINGS_PER_SERIES + rows.len() as u64 * POSTINGS_PER_ROW;
+        if cost <= self.block.series.into() {
+            return rows.into_iter().try_for_each(|number| {
+                self.each_of_row(number, |mut found| {
+                    if positions.contains(found.position) {
+                        values.extend(found.labels()?.get(name).map(str::to_owned));
+                    }
+                    Ok(())
+                })
+            });
         }
         self.values(name, "", |value, postings| {
             if self.any_run(postings, |run| positions.intersects(run))? {

@@ -183,7 +183,7 @@ proptest! {
                 let mut values = Vec::new();
                 reader.add_values(selection, wanted, &mut values).unwrap();
                 let of_name: BTreeSet<&str> = pairs().filter(|(name, _)| *name == wanted).map(|(_, value)| value).collect();
-                prop_assert_eq!(values, Vec::from_iter(of_name));
+                prop_assert_eq!(BTreeSet::from_iter(values.iter().map(String::as_str)), of_name);
             }
         }
     }
