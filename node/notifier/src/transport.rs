@@ -67,10 +67,8 @@ impl<'a> NodeTransport<'a> {
         }
         // Certificates are read from disk, where an operator can repair them.
         let (own, folder) = (config.clone(), self.notifier.folder.clone());
-        let client = spawn_blocking(move || {
-            Client::new(&own, &folder).map_err(|error| format!("http_config: {error}"))
-        })
-        .await?;
+        let client =
+            spawn_blocking(move || Client::new(&own, &folder).map_err(LoadError::HttpConfig)).await?;
         let mut clients = self.notifier.clients.lock();
         if clients.len() >= MAX_CLIENTS {
             clients.clear();
@@ -123,7 +121,7 @@ impl Transport for NodeTransport<'_> {
     fn read_file<'a>(&'a self, path: &'a str) -> Pending<'a, Result<String, Verdict>> {
         let path = self.notifier.folder.join(path);
         self.waiting(spawn_blocking(move || {
-            read_text(&path).map_err(|error| format!("can't read {}: {error}", path.display()))
+            read_text(&path).map_err(|source| LoadError::File { path, source })
         }))
     }
 
@@ -194,9 +192,22 @@ pub(crate) fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
 
 /// Runs file I/O on a blocking thread. An operator can repair a file, so a failure is retried.
 async fn spawn_blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, String> + Send + 'static,
+    work: impl FnOnce() -> Result<T, LoadError> + Send + 'static,
 ) -> Result<T, Verdict> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or_else(|error| Err(error.to_string()))
-        .map_err(Verdict::Later)
+    match tokio::task::spawn_blocking(work).await {
+        Ok(done) => done.map_err(|error| Verdict::Later(error.to_string())),
+        Err(error) => Err(Verdict::Later(error.to_string())),
+    }
+}
+
+/// Why something that the configuration names can't be loaded from disk.
+#[derive(Debug, thiserror::Error)]
+enum LoadError {
+    #[error("http_config: {0}")]
+    HttpConfig(quorate_outgoing::Error),
+    #[error("can't read {}: {source}", path.display())]
+    File {
+        path: std::path::PathBuf,
+        source: std::io::Error,
+    },
 }
