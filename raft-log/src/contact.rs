@@ -6,6 +6,7 @@ use std::time::Duration;
 use openraft::{AsyncRuntime, Instant};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tokio::sync::futures::Notified;
 
 /// The newest sign of a quorum: on a leader, an acknowledgement by a majority; on a follower, a
 /// heartbeat of its leader.
@@ -16,6 +17,8 @@ pub(crate) struct Contact<R: AsyncRuntime> {
     leads: AtomicBool,
     /// Told when this replica begins to lead, or ceases to.
     role: Notify,
+    /// Notified after every update that may have lowered [`Contact::age`].
+    renewed: Notify,
     /// Whether a leader was ever heard of.
     heard: AtomicBool,
 }
@@ -28,6 +31,7 @@ impl<R: AsyncRuntime> Contact<R> {
             alone: AtomicBool::new(false),
             leads: AtomicBool::new(false),
             role: Notify::new(),
+            renewed: Notify::new(),
             heard: AtomicBool::new(false),
         }
     }
@@ -36,6 +40,12 @@ impl<R: AsyncRuntime> Contact<R> {
     pub(crate) fn heard_now(&self) {
         *self.last.lock() = R::Instant::now();
         self.heard.store(true, Relaxed);
+        self.renewed.notify_waiters();
+    }
+
+    /// Completes at the first update after this call, even if it is polled later.
+    pub(crate) fn renewed(&self) -> Notified<'_> {
+        self.renewed.notified()
     }
 
     /// For how much longer the last message of a leader will be younger than `limit`; `None` if it is not.
@@ -64,16 +74,14 @@ impl<R: AsyncRuntime> Contact<R> {
             }
             self.role.notify_one();
         }
-        if !leads {
-            return;
-        }
-        if let Some(age) = acked_ago {
+        if let Some(age) = acked_ago.filter(|_| leads) {
             let now = R::Instant::now();
             let mut last = self.last.lock();
             if now.saturating_duration_since(*last) > age {
                 *last = now - age;
             }
         }
+        self.renewed.notify_waiters();
     }
 
     pub(crate) fn age(&self) -> Duration {

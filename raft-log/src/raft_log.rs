@@ -54,6 +54,7 @@ pub struct RaftLog<R: AsyncRuntime = TokioRuntime> {
     options: LogOptions,
     hooks: Hooks,
     groups: RwLock<Groups<R>>,
+    groups_changed: watch::Sender<()>,
     started: R::Instant,
 }
 
@@ -102,6 +103,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             options,
             hooks,
             groups,
+            groups_changed: watch::Sender::default(),
             started: <R::Instant as openraft::Instant>::now(),
         })
     }
@@ -145,6 +147,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             groups.open.insert(log, Some(opened.clone()));
             groups.shut_down
         };
+        self.groups_changed.send_replace(());
         if shut_down {
             opened.shutdown().await;
             return Err(OpenError::ShutDown);
@@ -159,6 +162,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
         if let Some(open) = open {
             open.shutdown().await;
             self.groups.write().open.remove(&log);
+            self.groups_changed.send_replace(());
         }
     }
 
@@ -242,6 +246,11 @@ impl<R: AsyncRuntime> RaftLog<R> {
     /// All open replicas.
     pub fn groups(&self) -> Vec<Group<R>> {
         self.groups.read().open.values().flatten().cloned().collect()
+    }
+
+    /// Changes whenever a replica is added to [`groups`](Self::groups) or removed from it.
+    pub fn watch_groups(&self) -> watch::Receiver<()> {
+        self.groups_changed.subscribe()
     }
 
     /// Writes rows of other parts of the node with the next synced batch. They are durable when this
@@ -330,6 +339,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             groups.shut_down = true;
             groups.open.drain().filter_map(|(_, group)| group).collect()
         };
+        self.groups_changed.send_replace(());
         for group in open {
             group.shutdown().await;
         }

@@ -86,4 +86,16 @@ impl<R: AsyncRuntime> Group<R> {
     pub async fn until_quorum_lost(&self) -> Duration {
         self.inner.until_quorum_lost().await
     }
+
+    /// Waits until [`quorum_lost`](Self::quorum_lost) is `None`. A leader whose followers come back stays in its term, so
+    /// [`Group::watch`] doesn't report this.
+    pub async fn until_quorum_regained(&self) {
+        loop {
+            let renewed = self.inner.contact.renewed();
+            if self.quorum_lost().is_none() {
+                return;
+            }
+            renewed.await;
+        }
+    }
 }
