@@ -1,13 +1,11 @@
 //! The quorate node: the assembly of log, storage, queries and frontends into one process.
 
 mod bootstrap;
-mod cleaning;
 #[deny(clippy::print_stdout, clippy::print_stderr)]
 pub mod command_line;
 mod database;
 pub mod grpc;
 pub mod node;
 mod own_metrics;
-mod scraping;
 pub mod server;
 mod settings;

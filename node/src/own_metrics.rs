@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use prometheus_client::metrics::counter::Counter;
 use quorate_api::{ApiError, Caller, WriteApi as _};
+use quorate_context::Context;
 use quorate_ingest::{Batch, DecodeError, DecodeLimits, MetadataRef, Says, TextEntries, TextEntry};
 use quorate_metrics::Metrics;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
@@ -23,19 +24,35 @@ const ELECTIONS: Duration = Duration::from_secs(2);
 /// Longest that a round may take: the next one has newer values.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Starts to store the metrics, unless `own_metrics_interval` is 0.
+pub(crate) fn start(context: &Context, write: Arc<WriteFrontend>) {
+    let own_metrics = OwnMetrics {
+        metrics: context.metrics.clone(),
+        write,
+        clock: context.clock.clone(),
+        instance: context.config.advertised_http().to_string(),
+        every: context.config.own_metrics_interval,
+    };
+    if !own_metrics.every.is_zero() {
+        context
+            .tasks
+            .essential("own metrics", Box::pin(own_metrics.run()));
+    }
+}
+
 /// What is stored, where, and how often.
-pub(crate) struct OwnMetrics {
-    pub metrics: Arc<Metrics>,
-    pub write: Arc<WriteFrontend>,
-    pub clock: Arc<dyn Clock>,
+struct OwnMetrics {
+    metrics: Arc<Metrics>,
+    write: Arc<WriteFrontend>,
+    clock: Arc<dyn Clock>,
     /// Where this node serves HTTP: the label `instance`, as if it were scraped there.
-    pub instance: String,
-    pub every: Duration,
+    instance: String,
+    every: Duration,
 }
 
 impl OwnMetrics {
     /// Stores the metrics periodically. Samples that the cluster doesn't accept are counted and dropped.
-    pub(crate) async fn run(self) {
+    async fn run(self) {
         let lost = Counter::<u64>::default();
         self.metrics.register(|registry| {
             let help = "Samples of this node's own metrics that the cluster didn't take, mostly for want of a majority";

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_clean::CleaningOptions;
 use quorate_cluster::NodeInfo;
 use quorate_cluster::memory::MemoryBudget;
 use quorate_config::{Balance, Config, ReadBalance, WriteConfig};
@@ -149,16 +148,6 @@ pub(crate) fn query_limits(config: &Config, memory_budget_bytes: u64) -> QueryLi
         lookback_ms: signed_millis(config.lookback),
         features,
         cache_bytes: config.cache_bytes.0,
-    }
-}
-
-/// The bounds of cleaning.
-pub(crate) fn cleaning_options(config: &Config) -> CleaningOptions {
-    CleaningOptions {
-        cache_bytes: config.write.cleaning_cache_bytes.bytes(),
-        max_window_bytes: config.write.max_aggregation_bytes.bytes(),
-        // The requests that they wait for need room too.
-        max_held_bytes: config.write.max_bytes_in_flight.0 / 4,
     }
 }
 

@@ -288,17 +288,17 @@ pub const TESTED: &[Tested] = &[
     ),
     (
         "pair_overlap_unchecked",
-        "node/clean/src/tests/pairs.rs",
+        "node/clean/src/tests/deduplication.rs",
         "a_takeover_leaves_no_gap_and_no_reset",
     ),
     (
         "pair_standby_not_held",
-        "node/clean/src/tests/pairs.rs",
+        "node/clean/src/tests/deduplication.rs",
         "a_takeover_leaves_no_gap_and_no_reset",
     ),
     (
         "pair_takeover_unfenced",
-        "node/clean/src/tests/pairs.rs",
+        "node/clean/src/tests/deduplication.rs",
         "a_node_that_missed_a_takeover_stores_nothing_new_of_the_old_server",
     ),
     (

@@ -10,13 +10,13 @@ use quorate_api::{
     LimitChanges, LimitsInForce, NodeStatus, Overview, ReplicaStatus,
 };
 use quorate_cluster::groups::Replicas;
-use quorate_cluster::{CurrentView, Leaders, LevelKeeper, Peers, View, level};
+use quorate_cluster::{Audit, CurrentView, Leaders, LevelKeeper, Peers, View, level};
 use quorate_proto::ErrorCode;
 use quorate_replica::{Group, Shards};
 use quorate_storage::{Shard, StorageError};
 use quorate_write::ShardCommands;
 
-use crate::{Audit, Reports, cardinality, limits};
+use crate::{Reports, cardinality, limits};
 
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 

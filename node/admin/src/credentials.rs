@@ -8,12 +8,10 @@ use futures_util::future::BoxFuture;
 use quorate_access::{AccessControl, NewSecret, Refusals, Tokens, Users, hash_password};
 use quorate_api::{AccessApi, ApiError, Change, Grant, NewToken, NewUser, RefusedBy, Scope, Token, User};
 use quorate_cluster::meta::{Access, Command, MetaState, Reply, StoredChange, StoredToken, StoredUser};
-use quorate_cluster::{CurrentView, MetaReplica, Peers, View, flush_meta};
+use quorate_cluster::{Audit, CurrentView, MetaReplica, Peers, View, flush_meta};
 use quorate_proto::ErrorCode;
 use quorate_runtime::{Clock as _, SystemClock};
 use tokio::sync::watch;
-
-use super::Audit;
 
 /// How long this node may take to hear of a change that it made.
 const LEARNED_WITHIN: Duration = Duration::from_secs(2);

@@ -2,7 +2,6 @@
 //! [`quorate_api::ClusterApi`] and [`quorate_api::AccessApi`].
 
 mod administration;
-mod audit;
 mod cardinality;
 mod credentials;
 mod limits;
@@ -10,7 +9,6 @@ mod refusals;
 mod reports;
 
 pub use administration::Administration;
-pub use audit::Audit;
 pub use credentials::{Credentials, follow_tokens};
 pub use limits::warn_of_unused_limits;
 pub use refusals::own_refusals;

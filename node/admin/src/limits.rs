@@ -9,13 +9,11 @@ use quorate_api::{
     check_tenant,
 };
 use quorate_cluster::meta::{Command, Reply};
-use quorate_cluster::{CurrentView, View};
+use quorate_cluster::{Audit, CurrentView, View};
 use quorate_config::{LimitsConfig, Origin, duration, show_limit};
 use quorate_proto::ErrorCode;
 use quorate_runtime::next_round;
 use quorate_write::ShardCommands;
-
-use crate::Audit;
 
 /// How long a node may take to hear of a change of the meta group that it passed on.
 const LEARNED_WITHIN: Duration = Duration::from_secs(2);

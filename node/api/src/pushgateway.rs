@@ -14,7 +14,7 @@ pub type GroupingKey = BTreeMap<String, String>;
 #[derive(Debug, Clone, Copy)]
 pub struct GroupPush<'a> {
     /// The metrics in an exposition format.
-    pub page: &'a [u8],
+    pub body: &'a [u8],
     /// Their format.
     pub format: ExpositionFormat,
     /// Whether the group keeps its metrics of other names.

@@ -1,4 +1,4 @@
-//! Remembers what becomes of each series, so that rules run once for it.
+//! Caches the action for each series, so that the rules run only once for it.
 
 use std::sync::Arc;
 
@@ -8,41 +8,41 @@ use quorate_ingest::{Batch, CacheHasher, DecodeLimits, canonicalize};
 use quorate_runtime::off_worker;
 use quorate_series::Labels;
 
+use crate::backend::Node;
+use crate::deduplication::HaReplica;
 use crate::file::Cleaning;
-use crate::ground::Node;
-use crate::pairs::Server;
 
-/// Of a place in the table and of a [`Fate`], without texts.
+/// The memory of a table entry and its [`Action`], without texts.
 const ENTRY_BYTES: usize = 128;
-/// Running the rules for so many series takes milliseconds.
+/// Running the rules for this many series takes milliseconds.
 const MANY_SERIES: usize = 500;
-/// A full cache forgets one of so many parts. Series come in rounds, so the oldest would be the next that is needed.
+/// A full cache evicts one of this many parts. Series arrive in cycles, so LRU would evict the entry that is needed next.
 const PARTS: u128 = 16;
 
-/// What becomes of a series. By default it is stored as it is.
+/// What cleaning does with a series. By default it is stored as it is.
 #[derive(Debug, Default)]
-pub(crate) struct Fate {
+pub(crate) struct Action {
     pub is_dropped: bool,
     pub is_input: bool,
-    pub server: Option<Arc<Server>>,
-    /// If they are others than were sent.
+    pub server: Option<Arc<HaReplica>>,
+    /// The new labels, if they differ from those that were sent.
     pub raw_labels: Option<Box<[u8]>>,
 }
 
-impl Fate {
-    /// `servers` lets series share the names of theirs.
-    fn of(raw_labels: &[u8], cleaning: &Cleaning, servers: &mut HashSet<Arc<Server>>) -> Fate {
-        // The write path refuses them, and says why.
+impl Action {
+    /// `servers` lets the series of one replica share its name.
+    fn of(raw_labels: &[u8], cleaning: &Cleaning, servers: &mut HashSet<Arc<HaReplica>>) -> Action {
+        // The write path refuses invalid labels, and says why.
         let Some(sent) = labels_of(raw_labels) else {
-            return Fate::default();
+            return Action::default();
         };
         let Some(kept) = cleaning.apply(&sent) else {
-            return Fate {
+            return Action {
                 is_dropped: true,
-                ..Fate::default()
+                ..Action::default()
             };
         };
-        Fate {
+        Action {
             is_dropped: false,
             is_input: kept.is_input,
             server: kept
@@ -66,7 +66,7 @@ impl Fate {
     }
 }
 
-/// Also beyond the tenant's limits: rules may be there to bring labels within them.
+/// Parses labels even if they exceed the tenant's limits, because a rule may be meant to bring them within these.
 pub(crate) fn labels_of(raw_labels: &[u8]) -> Option<Labels> {
     const WIDE: DecodeLimits = DecodeLimits {
         max_labels_per_series: 4_096,
@@ -78,7 +78,7 @@ pub(crate) fn labels_of(raw_labels: &[u8]) -> Option<Labels> {
     Labels::from_canonical(canonicalize(raw_labels, &WIDE, &mut Vec::new()).ok()?.as_bytes()).ok()
 }
 
-/// For all tenants.
+/// One cache for all tenants.
 pub(crate) struct Cache {
     hasher: CacheHasher,
     table: RwLock<Table>,
@@ -86,9 +86,9 @@ pub(crate) struct Cache {
 
 #[derive(Default)]
 struct Table {
-    fates: HashMap<u128, Arc<Fate>>,
+    actions: HashMap<u128, Arc<Action>>,
     bytes: usize,
-    forgotten_part: u128,
+    evicted_part: u128,
 }
 
 impl Cache {
@@ -104,50 +104,50 @@ impl Cache {
         node.metrics.cache_bytes.set(0);
     }
 
-    /// The fate of each series. The `revision` tells a file from all others, of any tenant.
-    pub(crate) fn fates(
+    /// The action of each series. The `revision` identifies the file among those of all tenants.
+    pub(crate) fn actions(
         &self,
         node: &Node,
         revision: u64,
         cleaning: &Cleaning,
         batch: &Batch,
-    ) -> Vec<Arc<Fate>> {
+    ) -> Vec<Arc<Action>> {
         let keys: Vec<u128> = batch
             .iter()
             .map(|series| self.hasher.hash(series.raw_labels()) ^ u128::from(revision))
             .collect();
-        let mut fates: Vec<Option<Arc<Fate>>> = {
+        let mut actions: Vec<Option<Arc<Action>>> = {
             let table = self.table.read();
-            keys.iter().map(|key| table.fates.get(key).cloned()).collect()
+            keys.iter().map(|key| table.actions.get(key).cloned()).collect()
         };
-        let misses = fates.iter().filter(|fate| fate.is_none()).count();
+        let misses = actions.iter().filter(|action| action.is_none()).count();
         if misses > 0 {
-            let (mut learnt, mut servers) = (HashMap::new(), HashSet::new());
+            let (mut computed, mut servers) = (HashMap::new(), HashSet::new());
             off_worker(misses >= MANY_SERIES, || {
-                for ((fate, key), series) in fates.iter_mut().zip(keys).zip(batch.iter()) {
-                    let new = || Arc::new(Fate::of(series.raw_labels(), cleaning, &mut servers));
-                    fate.get_or_insert_with(|| learnt.entry(key).or_insert_with(new).clone());
+                for ((action, key), series) in actions.iter_mut().zip(keys).zip(batch.iter()) {
+                    let new = || Arc::new(Action::of(series.raw_labels(), cleaning, &mut servers));
+                    action.get_or_insert_with(|| computed.entry(key).or_insert_with(new).clone());
                 }
-                node.metrics.cache_misses.inc_by(learnt.len() as u64);
+                node.metrics.cache_misses.inc_by(computed.len() as u64);
                 let mut table = self.table.write();
-                table.insert(learnt, node.options.cache_bytes);
+                table.insert(computed, node.options.cache_bytes);
                 node.metrics.cache_bytes.set(table.bytes as i64);
             });
         }
-        fates.into_iter().map(Option::unwrap_or_default).collect()
+        actions.into_iter().map(Option::unwrap_or_default).collect()
     }
 }
 
 impl Table {
-    fn insert(&mut self, learnt: HashMap<u128, Arc<Fate>>, max_bytes: usize) {
-        for (key, fate) in learnt {
-            self.bytes += fate.bytes();
-            self.bytes -= self.fates.insert(key, fate).map_or(0, |old| old.bytes());
+    fn insert(&mut self, computed: HashMap<u128, Arc<Action>>, max_bytes: usize) {
+        for (key, action) in computed {
+            self.bytes += action.bytes();
+            self.bytes -= self.actions.insert(key, action).map_or(0, |old| old.bytes());
         }
         while self.bytes > max_bytes {
-            self.forgotten_part = (self.forgotten_part + 1) % PARTS;
-            let forgotten = self.fates.extract_if(|key, _| key % PARTS == self.forgotten_part);
-            self.bytes -= forgotten.map(|(_, fate)| fate.bytes()).sum::<usize>();
+            self.evicted_part = (self.evicted_part + 1) % PARTS;
+            let evicted = self.actions.extract_if(|key, _| key % PARTS == self.evicted_part);
+            self.bytes -= evicted.map(|(_, action)| action.bytes()).sum::<usize>();
         }
     }
 }

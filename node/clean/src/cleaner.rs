@@ -19,16 +19,16 @@ use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
 
 use crate::aggregation::{Aggregator, inputs_tenant};
+use crate::backend::{Backend, CleaningOptions, Key, Node, Put};
 use crate::cache::Cache;
+use crate::deduplication::Elections;
 use crate::documents::{self, Election, File, Progress};
 use crate::file::Cleaning;
-use crate::ground::{CleaningOptions, Ground, Key, Node, Put};
-use crate::pairs::Elections;
 use crate::request::Request;
 
 const MAX_DIAGNOSTICS: usize = 20;
-/// Tenants that a node aggregates for at once.
-const AGGREGATING: usize = 2;
+/// The most tenants that a node aggregates for at once.
+const MAX_CONCURRENT_AGGREGATIONS: usize = 2;
 
 /// Cleaning on one node.
 pub struct Cleaner {
@@ -48,11 +48,11 @@ struct Tenant {
 }
 
 impl Cleaner {
-    /// In front of `write`.
-    pub fn new(ground: Arc<dyn Ground>, write: Arc<dyn WriteApi>, options: CleaningOptions) -> Cleaner {
+    /// Creates a cleaner that passes samples on to `write`.
+    pub fn new(backend: Arc<dyn Backend>, write: Arc<dyn WriteApi>, options: CleaningOptions) -> Cleaner {
         Cleaner {
             node: Node {
-                ground,
+                backend,
                 write,
                 options,
                 metrics: Default::default(),
@@ -60,7 +60,7 @@ impl Cleaner {
             tenants: RwLock::default(),
             cache: Cache::new(),
             held: BytesInFlight::new(options.max_held_bytes),
-            aggregating: Semaphore::new(AGGREGATING),
+            aggregating: Semaphore::new(MAX_CONCURRENT_AGGREGATIONS),
         }
     }
 
@@ -69,17 +69,17 @@ impl Cleaner {
         self.node.metrics.register(registry);
     }
 
-    /// Aggregates for the tenants that ask for it. Without them, only a change of a document wakes it. It ends only by a
-    /// defect.
+    /// Runs a task for each tenant that aggregates, and replaces it when the tenant's file changes. It returns only if such a
+    /// task panics.
     pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let ground = &self.node.ground;
+            let backend = &self.node.backend;
             let (mut tasks, mut by_revision) = (JoinSet::new(), HashMap::<u64, AbortHandle>::new());
             loop {
-                let revision = ground.revision();
+                let revision = backend.revision();
                 let mut outdated = std::mem::take(&mut by_revision);
-                for name in ground.tenants() {
-                    // Its writes tell what is wrong with a file.
+                for name in backend.tenants() {
+                    // An unusable file is reported in the response to each write of its tenant.
                     let Ok(Some(tenant)) = self.tenant(&name) else {
                         continue;
                     };
@@ -99,7 +99,7 @@ impl Cleaner {
                     }
                 }
                 tokio::select! {
-                    () = ground.changed(revision) => {}
+                    () = backend.changed(revision) => {}
                     Some(ended) = tasks.join_next() => if ended.is_err_and(|error| error.is_panic()) { return },
                 }
             }
@@ -113,14 +113,14 @@ impl Cleaner {
                 tenant: &name,
                 aggregation,
                 applied_ms: tenant.applied_ms,
-                turns: &self.aggregating,
+                permits: &self.aggregating,
             };
             aggregator.run().await;
         }
     }
 
     fn tenant(&self, name: &Arc<str>) -> Result<Option<Arc<Tenant>>, ApiError> {
-        let Some((revision, bytes)) = self.node.ground.document(name, Key::File)? else {
+        let Some((revision, bytes)) = self.node.backend.document(name, Key::File)? else {
             return Ok(None);
         };
         if let Some(known) = self
@@ -177,14 +177,14 @@ impl WriteApi for Cleaner {
         let stored = async move {
             let tenant = tenant?;
             let cleaning = &tenant.cleaning;
-            let fates = self.cache.fates(node, tenant.revision, cleaning, batch);
+            let actions = self.cache.actions(node, tenant.revision, cleaning, batch);
             let request = Request {
                 node,
                 cleaning,
                 protocol,
                 caller,
                 batch,
-                fates,
+                actions,
             };
             request.store(&tenant.elections, &self.held).await
         };
@@ -200,14 +200,14 @@ impl WriteApi for Cleaner {
 impl CleaningApi for Cleaner {
     fn apply(&self, tenant: String, yaml: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>> {
         Box::pin(async move {
-            let ground = &*self.node.ground;
+            let backend = &*self.node.backend;
             let bad = |why| ApiError::new(ErrorCode::BadData, why);
             let cleaning = if yaml.is_empty() {
                 Cleaning::default()
             } else {
                 read(&yaml).map_err(bad)?
             };
-            if !ground.reads_all_yaml()
+            if !backend.reads_all_yaml()
                 && let Some(line) = quorate_yaml::line_beyond_defaults(&yaml)
             {
                 let what = format!(
@@ -222,21 +222,21 @@ impl CleaningApi for Cleaner {
                         "aggregation needs a tenant whose name has at most {longest} bytes"
                     )));
                 }
-                ground
+                backend
                     .set_retention(
                         inputs_tenant(&tenant),
                         aggregation.input_retention_ms.unsigned_abs(),
                     )
                     .await?;
             }
-            // The same file again changes nothing.
-            let (old, _) = documents::get::<File>(ground, &tenant, Key::File)?;
+            // Applying the same file again keeps its time, and so changes nothing.
+            let (old, _) = documents::get::<File>(backend, &tenant, Key::File)?;
             let file = old.filter(|old| old.yaml == yaml).unwrap_or(File {
-                applied_ms: ground.now_ms(),
+                applied_ms: backend.now_ms(),
                 yaml,
             });
             let body = (!file.yaml.is_empty()).then(|| documents::encode(&file));
-            ground
+            backend
                 .put(
                     &tenant,
                     Key::File,
@@ -248,11 +248,11 @@ impl CleaningApi for Cleaner {
                 )
                 .await?;
             if cleaning.aggregation.is_none() {
-                ground.put(&tenant, Key::Progress, Put::default()).await?;
+                backend.put(&tenant, Key::Progress, Put::default()).await?;
             }
-            if cleaning.pairs.is_none() {
-                for pair in ground.pairs(&tenant) {
-                    ground.put(&tenant, Key::Election(&pair), Put::default()).await?;
+            if cleaning.deduplication.is_none() {
+                for pair in backend.ha_pairs(&tenant) {
+                    backend.put(&tenant, Key::Election(&pair), Put::default()).await?;
                 }
             }
             Ok(())
@@ -260,13 +260,13 @@ impl CleaningApi for Cleaner {
     }
 
     fn describe(&self, tenant: &str) -> Result<GetCleaningResponse, ApiError> {
-        let (ground, mut out) = (&*self.node.ground, GetCleaningResponse::default());
-        let (Some(File { applied_ms, yaml }), _) = documents::get(ground, tenant, Key::File)? else {
+        let (backend, mut out) = (&*self.node.backend, GetCleaningResponse::default());
+        let (Some(File { applied_ms, yaml }), _) = documents::get(backend, tenant, Key::File)? else {
             return Ok(out);
         };
         out.yaml = yaml;
-        for pair in ground.pairs(tenant) {
-            let (election, _) = documents::get::<Election>(ground, tenant, Key::Election(&pair))?;
+        for pair in backend.ha_pairs(tenant) {
+            let (election, _) = documents::get::<Election>(backend, tenant, Key::Election(&pair))?;
             out.elected.extend(election.map(|one| ElectedReplica {
                 pair: pair.to_string(),
                 replica: one.replica,
@@ -274,7 +274,7 @@ impl CleaningApi for Cleaner {
                 renewed_ms: one.renewed_ms,
             }));
         }
-        if let (Some(progress), _) = documents::get::<Progress>(ground, tenant, Key::Progress)? {
+        if let (Some(progress), _) = documents::get::<Progress>(backend, tenant, Key::Progress)? {
             out.aggregated_until_ms = Some(progress.done_ms);
             if let Some((end_ms, why)) = progress.problem.filter(|(end_ms, _)| *end_ms >= applied_ms) {
                 out.aggregation_problem = format!("at {}, {why}", show_time_ms(end_ms));

@@ -1,4 +1,4 @@
-//! What is replicated: a version, then the fields in postcard. The meta group adds the checksum.
+//! The replicated documents of cleaning. Each is a version byte, then the fields in postcard. The meta group adds the checksum.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use quorate_proto::ErrorCode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::ground::{Ground, Key, Put};
+use crate::backend::{Backend, Key, Put};
 
 const VERSION: u8 = 1;
 
@@ -17,7 +17,7 @@ pub(crate) struct File {
     pub yaml: String,
 }
 
-/// The first two times are of nodes' clocks, the others of samples.
+/// The elected replica of an HA pair. The first two times are from the clocks of nodes, the others are timestamps of samples.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Election {
     pub replica: String,
@@ -25,17 +25,17 @@ pub(crate) struct Election {
     pub renewed_ms: i64,
     /// No node stores later samples without changing this first.
     pub lease_ms: i64,
-    /// All until here is taken to be stored, so no standby's samples are needed.
+    /// All samples up to here count as stored, so those of the standby are not needed.
     pub complete_ms: i64,
-    /// Until here, samples may meet those of a server that was elected before.
+    /// Up to here, samples may overlap with those of a replica that was elected before.
     pub overlap_ms: i64,
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Progress {
-    /// The results of all windows that end until here are stored.
+    /// The results of all windows that end at or before this time are stored.
     pub done_ms: i64,
-    /// When aggregation last went on after a pause in which inputs may have expired.
+    /// When aggregation last resumed after a pause in which inputs may have expired.
     pub resumed_ms: i64,
     /// The end of the last window that lacks results, and why.
     pub problem: Option<(i64, String)>,
@@ -61,17 +61,17 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ApiError> {
 
 /// A document and its revision, which is 0 if there is none.
 pub(crate) fn get<T: DeserializeOwned>(
-    ground: &dyn Ground,
+    backend: &dyn Backend,
     tenant: &str,
     key: Key<'_>,
 ) -> Result<(Option<T>, u64), ApiError> {
-    match ground.document(tenant, key)? {
+    match backend.document(tenant, key)? {
         Some((revision, bytes)) => Ok((Some(decode(&bytes)?), revision)),
         None => Ok((None, 0)),
     }
 }
 
-/// Puts `value` in the place of `revision`.
+/// A change that stores `value` if the document still has `revision`.
 pub(crate) fn replace(revision: u64, value: &impl Serialize) -> Put {
     Put {
         body: Some(encode(value)),

@@ -1,4 +1,4 @@
-//! A tenant's file, and what it makes of the labels of a series.
+//! A tenant's file, and what it does with the labels of a series.
 
 use quorate_ingest::METRIC_NAME_LABEL;
 use quorate_relabel::{Relabelling, parse_series};
@@ -6,19 +6,19 @@ use quorate_series::{Labels, LabelsBuilder};
 use quorate_yaml::{Diagnostic, Diagnostics, Fields, Value};
 
 use crate::aggregation::Aggregation;
-use crate::pairs::{Pairs, Server};
+use crate::deduplication::{Deduplication, HaReplica};
 
 /// What is done to a tenant's samples.
 #[derive(Debug, Default)]
 pub struct Cleaning {
-    pub(crate) pairs: Option<Pairs>,
+    pub(crate) deduplication: Option<Deduplication>,
     relabelling: Relabelling,
     pub(crate) aggregation: Option<Aggregation>,
 }
 
 /// A series that relabelling keeps.
 pub(crate) struct Kept {
-    pub server: Option<Server>,
+    pub server: Option<HaReplica>,
     pub labels: Labels,
     pub is_input: bool,
 }
@@ -33,10 +33,10 @@ impl Cleaning {
                 Some(root)
             } else {
                 let mut fields = Fields::of(root, diagnostics);
-                cleaning.pairs = fields
+                cleaning.deduplication = fields
                     .section("pairs")
-                    .map(|node| Pairs::read(Fields::of(node, diagnostics)));
-                is_empty = cleaning.pairs.is_none() && !fields.has_list("relabel_configs");
+                    .map(|node| Deduplication::read(Fields::of(node, diagnostics)));
+                is_empty = cleaning.deduplication.is_none() && !fields.has_list("relabel_configs");
                 cleaning.relabelling = Relabelling::read(&mut fields, "relabel_configs");
                 let aggregation = fields.section("aggregation");
                 fields.finish();
@@ -44,9 +44,9 @@ impl Cleaning {
             };
             // The samples that a standby brings at a takeover must not be too late.
             let least_delay_ms = cleaning
-                .pairs
+                .deduplication
                 .as_ref()
-                .map_or(1_000, |pairs| 2 * pairs.failover_timeout_ms);
+                .map_or(1_000, |deduplication| 2 * deduplication.failover_timeout_ms);
             cleaning.aggregation =
                 aggregation.map(|node| Aggregation::read(node, diagnostics, least_delay_ms));
             if is_empty && aggregation.is_none() {
@@ -59,20 +59,20 @@ impl Cleaning {
     /// The names of the steps that are in use, in their order.
     pub fn steps(&self) -> Vec<&'static str> {
         let steps = [
-            self.pairs.is_some().then_some("pairs"),
+            self.deduplication.is_some().then_some("pairs"),
             (!self.relabelling.is_empty()).then_some("relabelling"),
             self.aggregation.is_some().then_some("aggregation"),
         ];
         steps.into_iter().flatten().collect()
     }
 
-    /// `None`: the series is dropped.
+    /// Applies the file to the labels of a series. Returns `None` if the series is dropped.
     pub(crate) fn apply(&self, sent: &Labels) -> Option<Kept> {
         let mut builder = LabelsBuilder::from(sent);
         let server = self
-            .pairs
+            .deduplication
             .as_ref()
-            .and_then(|pairs| pairs.take_server(&mut builder));
+            .and_then(|deduplication| deduplication.take_replica(&mut builder));
         let labels = self.relabelling.apply(&mut builder).then(|| builder.build())?;
         let mut rules = self.aggregation.iter().flat_map(|aggregation| &aggregation.rules);
         (!labels.is_empty()).then(|| Kept {
@@ -82,7 +82,7 @@ impl Cleaning {
         })
     }
 
-    /// What becomes of a series like `up{job="node"}`, in lines for people.
+    /// Describes what the file does with a series like `up{job="node"}`, in lines for users.
     pub fn explain(&self, series: &str) -> Result<Vec<String>, String> {
         let Some(Kept {
             server,
@@ -115,7 +115,7 @@ impl Cleaning {
         }
         match server {
             _ if lines.is_empty() => lines.push("is dropped by the relabelling of aggregation".into()),
-            Some(Server { pair, replica }) => {
+            Some(HaReplica { pair, replica }) => {
                 lines.push(format!("while {replica:?} is elected in pair {pair:?}"))
             }
             None => {}

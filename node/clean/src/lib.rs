@@ -1,23 +1,23 @@
 //! Cleans pushed samples as each tenant's file says (`docs/guides/cleaning.md`).
 //!
-//! The [`Cleaner`] stands in front of the write path. It takes the samples of one server of each pair, relabels them,
-//! and sets the inputs of aggregation aside. All that nodes must agree on is kept by its [`Ground`].
+//! The [`Cleaner`] stands in front of the write path. It deduplicates the samples of Prometheus HA pairs, relabels
+//! series, and stores the inputs of aggregation under a separate tenant. Its [`Backend`] keeps all that nodes must agree on.
 
 mod aggregation;
+mod backend;
 mod cache;
 mod cleaner;
+mod deduplication;
 mod documents;
+mod durations;
 mod file;
-mod ground;
-mod keys;
 mod metrics;
 mod overlap;
-mod pairs;
 mod request;
 mod stored;
 #[cfg(test)]
 mod tests;
 
+pub use backend::{Backend, CleaningOptions, Document, Key, Put};
 pub use cleaner::Cleaner;
 pub use file::Cleaning;
-pub use ground::{CleaningOptions, Document, Ground, Key, Put};

@@ -1,4 +1,4 @@
-//! Which samples of a pair's elected server are left out, because those of an earlier one are stored for that time.
+//! Finds the samples of an elected replica to leave out, because those of the replica before it cover the same time.
 
 use std::ops::RangeInclusive;
 
@@ -27,7 +27,7 @@ impl LeftOut {
 pub(crate) struct Runs(Vec<(i64, Sample)>);
 
 impl Runs {
-    /// Takes later samples.
+    /// Appends later samples.
     pub(crate) fn extend(&mut self, stored: impl Iterator<Item = Sample>) {
         for sample in stored {
             match self.0.last_mut() {
@@ -37,7 +37,7 @@ impl Runs {
         }
     }
 
-    /// What has to be left out of `sent`, so that it only goes on after a run.
+    /// What has to be left out of `sent`, so that its samples only continue a run and never mix with one.
     pub(crate) fn left_out(&self, mut sent: Vec<Sample>, max_skew_ms: i64) -> LeftOut {
         sent.sort_by_key(|(time_ms, _)| *time_ms);
         let times = |&(first_ms, (last_ms, last_value)): &(i64, Sample)| {

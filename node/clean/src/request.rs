@@ -1,4 +1,4 @@
-//! The way of one request of a tenant that has a file.
+//! Cleans one write request of a tenant that has a file.
 
 use std::sync::Arc;
 
@@ -12,17 +12,17 @@ use quorate_proto::ErrorCode;
 use quorate_series::{Labels, show_time_ms};
 
 use crate::aggregation::{Aggregation, inputs_tenant};
-use crate::cache::{Fate, labels_of};
+use crate::backend::Node;
+use crate::cache::{Action, labels_of};
+use crate::deduplication::{Deduplication, ElectionRequest, Elections, HaReplica};
+use crate::durations::show_ms;
 use crate::file::Cleaning;
-use crate::ground::Node;
-use crate::keys::show_ms;
 use crate::overlap::{GAP_MS, LeftOut, Runs};
-use crate::pairs::{Ballot, Elections, Pairs, Server};
 use crate::stored::{self, Sample};
 
-/// A sample further in the future says nothing of how far its server is.
+/// A sample further in the future than this is ignored when the progress of its replica is determined.
 const AHEAD_MS: i64 = 60_000;
-/// New labels may make a request larger. At so many times the largest request, the rest goes into another write.
+/// New labels may make a request larger. At this multiple of the largest request, the rest goes into another write.
 const GROWTH: usize = 4;
 
 pub(crate) struct Request<'a> {
@@ -31,21 +31,21 @@ pub(crate) struct Request<'a> {
     pub protocol: &'static str,
     pub caller: &'a Caller,
     pub batch: &'a Batch,
-    /// One for each series.
-    pub fates: Vec<Arc<Fate>>,
+    /// The action for each series.
+    pub actions: Vec<Arc<Action>>,
 }
 
 /// What is left of a request, or of as much as goes into one write.
 struct Sorted {
     plain: LentBatch,
     inputs: LentBatch,
-    /// Of what is in neither.
+    /// The report on the samples that are in neither batch.
     report: WriteReport,
     /// The position of the first series that is still to be sorted.
     next: usize,
 }
 
-/// Floats, and native histograms as NaN.
+/// The samples of a series. Native histograms have the value NaN.
 fn samples(series: SeriesRef<'_>) -> impl Iterator<Item = Sample> {
     let floats = series
         .timestamps()
@@ -71,20 +71,20 @@ impl Request<'_> {
             caller,
             ..
         } = *self;
-        if self.fates.iter().all(|fate| fate.changes_nothing()) {
+        if self.actions.iter().all(|action| action.changes_nothing()) {
             return Ok(node.write.store(protocol, caller, self.batch).await);
         }
-        let mut left_out = vec![Some(LeftOut::default()); self.fates.len()];
-        if let Some(pairs) = &self.cleaning.pairs {
-            // Whatever keeps a pair from being judged, its samples are good.
-            let judged = self.deduplicate(pairs, elections, held, &mut left_out).await;
-            judged.map_err(|error| match error.code.retryable() {
+        let mut left_out = vec![Some(LeftOut::default()); self.actions.len()];
+        if let Some(settings) = &self.cleaning.deduplication {
+            // If the election fails, the samples are still valid, so the sender has to retry.
+            let deduplicated = self.deduplicate(settings, elections, held, &mut left_out).await;
+            deduplicated.map_err(|error| match error.code.retryable() {
                 true => error,
                 false => ApiError::new(ErrorCode::Overloaded, error.message),
             })?;
         }
         let (mut outcome, mut next) = (WriteOutcome::default(), 0);
-        while next < self.fates.len() && outcome.failure.is_none() {
+        while next < self.actions.len() && outcome.failure.is_none() {
             let sorted = self.sort(&left_out, next)?;
             next = sorted.next;
             outcome.add(self.store_sorted(sorted).await);
@@ -122,35 +122,35 @@ impl Request<'_> {
             .is_some_and(|aggregation| aggregation.keep_input)
     }
 
-    fn series(&self) -> impl Iterator<Item = (SeriesRef<'_>, &Fate)> {
-        self.batch.iter().zip(self.fates.iter().map(Arc::as_ref))
+    fn series(&self) -> impl Iterator<Item = (SeriesRef<'_>, &Action)> {
+        self.batch.iter().zip(self.actions.iter().map(Arc::as_ref))
     }
 
-    /// Sets for each series of a pair which of its samples are not wanted. `None`: the series is not wanted at all.
+    /// Sets for each series of a pair which of its samples are not wanted. `None` drops the whole series.
     async fn deduplicate(
         &self,
-        pairs: &Pairs,
+        settings: &Deduplication,
         elections: &Elections,
         held: &BytesInFlight,
         left_out: &mut [Option<LeftOut>],
     ) -> Result<(), ApiError> {
         let Request { node, caller, .. } = *self;
-        let now_ms = node.ground.now_ms();
-        let mut ballot = Ballot {
+        let now_ms = node.backend.now_ms();
+        let mut request = ElectionRequest {
             node,
-            pairs,
+            settings,
             caller,
             servers: HashMap::new(),
             has_others: false,
             bytes: self.batch.retained_bytes() as u64,
         };
-        let mut ahead = HashSet::<&Server>::new();
-        for (series, fate) in self.series() {
-            let Some(server) = fate.server.as_deref() else {
-                ballot.has_others |= !fate.is_dropped;
+        let mut ahead = HashSet::<&HaReplica>::new();
+        for (series, action) in self.series() {
+            let Some(server) = action.server.as_deref() else {
+                request.has_others |= !action.is_dropped;
                 continue;
             };
-            let newest_ms = ballot.servers.entry(server).or_insert(i64::MIN);
+            let newest_ms = request.servers.entry(server).or_insert(i64::MIN);
             for (time_ms, _) in samples(series) {
                 if time_ms > now_ms + AHEAD_MS {
                     ahead.insert(server);
@@ -160,16 +160,16 @@ impl Request<'_> {
             }
         }
         // Our clock is the last resort: it is later at each resend, so the elected server never gets past it.
-        for (server, newest_ms) in &mut ballot.servers {
+        for (server, newest_ms) in &mut request.servers {
             if *newest_ms == i64::MIN && ahead.contains(server) {
                 *newest_ms = now_ms;
             }
         }
-        let elected = elections.elected(&ballot, held).await?;
+        let elected = elections.elected(&request, held).await?;
 
         let (mut overlapping, mut span) = (Vec::new(), (i64::MAX, i64::MIN));
-        for ((series, fate), left_out) in self.series().zip(left_out) {
-            let Some(server) = fate.server.as_deref() else {
+        for ((series, action), left_out) in self.series().zip(left_out) {
+            let Some(server) = action.server.as_deref() else {
                 continue;
             };
             match (
@@ -184,12 +184,12 @@ impl Request<'_> {
                         .map(|(time_ms, _)| time_ms)
                         .fold(oldest_ms, i64::max);
                     span = (
-                        span.0.min(oldest_ms.saturating_sub(pairs.max_skew_ms)),
+                        span.0.min(oldest_ms.saturating_sub(settings.max_skew_ms)),
                         span.1.max(overlap_ms.min(newest_ms.saturating_add(GAP_MS))),
                     );
-                    let is_aside = is_input(series, fate) && !self.keeps_input();
+                    let is_aside = is_input(series, action) && !self.keeps_input();
                     overlapping.extend(
-                        cleaned_labels(series, fate).map(|labels| (is_aside, labels, series, left_out)),
+                        cleaned_labels(series, action).map(|labels| (is_aside, labels, series, left_out)),
                     );
                 }
                 _ => {}
@@ -202,14 +202,14 @@ impl Request<'_> {
                 .filter(|(is_aside, ..)| *is_aside == aside)
                 .map(|(_, labels, ..)| labels.clone())
                 .collect();
-            stored::visit(&*node.ground, caller, &series, span, |one| {
+            stored::visit(&*node.backend, caller, &series, span, |one| {
                 runs.entry(one.labels).or_default().extend(one.samples.iter());
             })
             .await?;
         }
         for (_, labels, series, left_out) in overlapping {
             if let Some(runs) = runs.get(&labels) {
-                *left_out = Some(runs.left_out(samples(series).collect(), pairs.max_skew_ms));
+                *left_out = Some(runs.left_out(samples(series).collect(), settings.max_skew_ms));
             }
         }
         Ok(())
@@ -228,33 +228,33 @@ impl Request<'_> {
         limits.max_decompressed_bytes = MAX_REQUEST_BYTES;
         let aggregation = self.cleaning.aggregation.as_ref();
         let open_ms = aggregation.map_or(Ok(i64::MIN), |aggregation| {
-            aggregation.open_ms(&*node.ground, &caller.tenant)
+            aggregation.open_ms(&*node.backend, &caller.tenant)
         })?;
         let (mut plain, mut inputs, mut report) =
             (node.write.batch()?, node.write.batch()?, WriteReport::default());
         let (mut dropped, mut late, mut next, mut bytes) = (0, None, from, 0);
         while let Some(series) = batch.get(next).filter(|_| bytes <= enough_bytes) {
-            let (position, fate, left_out) = (next as u32, &*self.fates[next], &left_out[next]);
+            let (position, action, left_out) = (next as u32, &*self.actions[next], &left_out[next]);
             next += 1;
-            let left_out = left_out.as_ref().filter(|_| !fate.is_dropped);
+            let left_out = left_out.as_ref().filter(|_| !action.is_dropped);
             let wanted = |time_ms| left_out.is_some_and(|times| !times.contains(time_ms));
             if !left_out.is_some_and(LeftOut::is_empty) {
-                // As if they were there already: senders compare these numbers with what they sent.
+                // They count as duplicates, because senders compare these numbers with what they sent.
                 let unwanted = samples(series).filter(|(time_ms, _)| !wanted(*time_ms)).count() as u64;
                 report.duplicates += unwanted;
                 report.histograms += series
                     .histograms()
                     .filter(|histogram| !wanted(histogram.timestamp_ms))
                     .count() as u64;
-                dropped += if fate.is_dropped { unwanted } else { 0 };
+                dropped += if action.is_dropped { unwanted } else { 0 };
             }
             if left_out.is_none() {
                 report.exemplars += series.exemplars().len() as u64;
                 continue;
             }
-            let (source, raw_labels) = ((batch, position), fate.raw_labels.as_deref());
+            let (source, raw_labels) = ((batch, position), action.raw_labels.as_deref());
             bytes += raw_labels.unwrap_or(series.raw_labels()).len();
-            if let Some(aggregation) = aggregation.filter(|_| is_input(series, fate)) {
+            if let Some(aggregation) = aggregation.filter(|_| is_input(series, action)) {
                 inputs.copy_series(
                     source,
                     raw_labels,
@@ -269,7 +269,7 @@ impl Request<'_> {
                     late.get_or_insert_with(|| {
                         too_late(
                             aggregation,
-                            &cleaned_labels(series, fate).unwrap_or_default(),
+                            &cleaned_labels(series, action).unwrap_or_default(),
                             *time_ms,
                         )
                     })
@@ -326,7 +326,7 @@ impl Request<'_> {
             text.truncate(text.strip_suffix(INPUTS_SUFFIX).unwrap_or(text).len());
         }
         let oldest_ms = inputs.timestamps().iter().min();
-        if oldest_ms.is_some_and(|oldest_ms| !aggregation.is_in_time(*oldest_ms, self.node.ground.now_ms()))
+        if oldest_ms.is_some_and(|oldest_ms| !aggregation.is_in_time(*oldest_ms, self.node.backend.now_ms()))
             && !mutant!("window_missed_but_acked")
         {
             outcome.failure.get_or_insert(ApiError::new(
@@ -339,12 +339,12 @@ impl Request<'_> {
 }
 
 /// Native histograms are not aggregated, so they are stored.
-fn is_input(series: SeriesRef<'_>, fate: &Fate) -> bool {
-    fate.is_input && series.histograms().len() == 0
+fn is_input(series: SeriesRef<'_>, action: &Action) -> bool {
+    action.is_input && series.histograms().len() == 0
 }
 
-fn cleaned_labels(series: SeriesRef<'_>, fate: &Fate) -> Option<Labels> {
-    labels_of(fate.raw_labels.as_deref().unwrap_or(series.raw_labels()))
+fn cleaned_labels(series: SeriesRef<'_>, action: &Action) -> Option<Labels> {
+    labels_of(action.raw_labels.as_deref().unwrap_or(series.raw_labels()))
 }
 
 fn too_late(aggregation: &Aggregation, labels: &Labels, time_ms: i64) -> Refused {

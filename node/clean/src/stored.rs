@@ -1,4 +1,4 @@
-//! Reads what is stored, with all that was acknowledged before.
+//! Linearizable reads of stored samples.
 
 use std::collections::BTreeSet;
 
@@ -9,16 +9,16 @@ use quorate_api::{ApiError, Caller, RawParams, RawPart, RawSeries, ReadLevel, Re
 use quorate_ingest::METRIC_NAME_LABEL;
 use quorate_series::{Labels, MatchOp, Matcher};
 
-use crate::ground::Ground;
+use crate::backend::Backend;
 
 const SERIES_PER_READ: usize = 2_000;
 
-/// Time and value.
+/// A timestamp in milliseconds and a value.
 pub(crate) type Sample = (i64, f64);
 
-/// The samples from the first to the last millisecond, of series that any set selects. No set selects all.
+/// The samples from the first to the last millisecond, of series that any set selects. Without any set, all are read.
 pub(crate) fn read(
-    ground: &dyn Ground,
+    backend: &dyn Backend,
     caller: &Caller,
     mut matchers: Vec<Vec<Matcher>>,
     (start_ms, end_ms): (i64, i64),
@@ -36,7 +36,7 @@ pub(crate) fn read(
         level: Some(ReadLevel::Linearizable),
         ..ReadOptions::default()
     };
-    ground.read(
+    backend.read(
         caller.clone(),
         RawParams {
             matchers,
@@ -47,9 +47,9 @@ pub(crate) fn read(
     )
 }
 
-/// Shows the samples of these series within `span`. A series may come in several pieces, the oldest first.
+/// Calls `visit` with the samples of these series within `span`. A series may come in several pieces, the oldest first.
 pub(crate) async fn visit(
-    ground: &dyn Ground,
+    backend: &dyn Backend,
     caller: &Caller,
     series: &[Labels],
     span: (i64, i64),
@@ -57,7 +57,7 @@ pub(crate) async fn visit(
 ) -> Result<(), ApiError> {
     for chunk in series.chunks(SERIES_PER_READ) {
         let wanted: HashSet<&Labels> = chunk.iter().collect();
-        let mut parts = read(ground, caller, vec![covering(chunk)], span);
+        let mut parts = read(backend, caller, vec![covering(chunk)], span);
         while let Some(part) = parts.try_next().await? {
             part.series
                 .into_iter()
@@ -79,7 +79,7 @@ fn covering(series: &[Labels]) -> Vec<Matcher> {
             return Matcher::new(MatchOp::Eq, name, first).ok();
         }
         let values: Vec<String> = values.into_iter().map(regex_syntax::escape).collect();
-        // Without a pattern that is too long, more is read.
+        // A pattern that is too long is left out, which only reads more series.
         Matcher::new(MatchOp::Re, name, &values.join("|")).ok()
     };
     series.first().into_iter().flatten().filter_map(matcher).collect()

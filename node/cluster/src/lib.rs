@@ -3,6 +3,7 @@
 
 mod announce;
 mod append_links;
+mod audit;
 mod callers;
 mod catch_up;
 mod clock_anchor;
@@ -23,20 +24,24 @@ mod links;
 pub mod memory;
 pub mod meta;
 mod meta_replica;
+mod ownership;
 mod peers;
 mod reconcile;
 mod shard_kind;
 mod starts;
 mod supervisor;
 pub mod table;
+#[cfg(test)]
+mod test_network;
 mod transport;
 mod view;
 
 pub use announce::announce;
+pub use audit::Audit;
 pub use callers::Callers;
 pub use catch_up::await_replicas;
 pub use db::Db;
-pub use document_store::DocumentStore;
+pub use document_store::{DocumentStore, DocumentSubscription};
 pub use errors::propose_error;
 pub use exchange::{Exchange, Exchanges};
 pub use finalize::LevelKeeper;
@@ -47,6 +52,7 @@ pub use health::{Gate, monitor_disk, probe_peers};
 pub use identity::{DataDir, Identity, IdentityError, REJOIN};
 pub use meta::{ClusterLimits, MetaMachine, NodeInfo};
 pub use meta_replica::{MetaKind, MetaReplica, flush_meta};
+pub use ownership::{Ownership, WorkKey};
 pub use peers::{
     CONNECTION_WINDOW_BYTES, Connect, MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, Peers, Purpose, Release,
     STREAM_WINDOW_BYTES, answer_within,

@@ -11,10 +11,9 @@ use quorate_proto::{ErrorCode, status};
 use quorate_read::Reader;
 use quorate_replica::RaftLog;
 use quorate_runtime::Clock;
+use quorate_scrape_service::Scraping;
 use quorate_write::{Batchers, ShardCommands};
 use tonic::Status;
-
-use crate::scraping::Scraping;
 
 /// The parts of a node that answer other nodes.
 pub struct ForPeers {

@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use quorate_admin::Audit;
 use quorate_cluster as cluster;
 use quorate_cluster::groups::{GroupHost, GroupKind, Replicas};
 use quorate_cluster::memory::MemoryBudget;
 use quorate_cluster::meta::MetaState;
 use quorate_cluster::{
-    Binding, Conflict, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaKind, MetaReplica, Peers,
-    ShardKind, Transport,
+    Audit, Binding, Conflict, CurrentView, Db, DocumentStore, Gate, Identity, Leaders, MetaKind, MetaReplica,
+    Peers, ShardKind, Transport,
 };
 use quorate_config::Config;
 use quorate_raft_log::{Hooks, JournalDevice};
@@ -45,11 +44,7 @@ impl Groups {
     }
 
     pub(super) fn documents(&self) -> DocumentStore {
-        DocumentStore {
-            view: self.view.clone(),
-            peers: self.peers.clone(),
-            meta: self.meta.clone(),
-        }
+        DocumentStore::new(self.view.clone(), self.peers.clone(), self.meta.clone())
     }
 
     /// Opens the database, the log and the meta group. The states of that group say which other replicas to open.

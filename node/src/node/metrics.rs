@@ -13,7 +13,7 @@ use quorate_replica::Group;
 use quorate_storage::{ExtraCounts, ShardStats, Urgency};
 use quorate_write::InvalidExtras;
 
-use super::Node;
+use super::running::Node;
 
 /// Tenants that get metrics of their limit: those that are closest to it.
 const MAX_TENANTS: usize = 100;
@@ -53,7 +53,7 @@ impl MetricSource for NodeMetrics {
             metrics.generations = stats.generations;
             metrics.stored_samples = stats.flushed_samples;
             metrics.stored_bytes = stats.flushed_bytes;
-            metrics.queue_depth = node.batchers.depth(replica.id()) as u64;
+            metrics.queue_depth = node.paths.batchers.depth(replica.id()) as u64;
             reads += replica.reads();
             retired_series += stats.retired_series;
             tombstones += stats.tombstones;
@@ -106,13 +106,13 @@ impl MetricSource for NodeMetrics {
                     (
                         "quorate_start_timestamps_dropped",
                         "Start timestamps in requests to this node that were rejected, for the same reasons as samples",
-                        node.write.dropped_starts(),
+                        node.paths.write.dropped_starts(),
                     ),
                 ])
-                .chain(node.compaction.counters())
+                .chain(node.maintenance.compaction.counters())
                 .chain(extras.counters())
                 .collect(),
-            by_reason: extras.dropped(node.write.invalid_extras()).into(),
+            by_reason: extras.dropped(node.paths.write.invalid_extras()).into(),
         }
     }
 }
@@ -205,7 +205,7 @@ fn gauges(node: &Node, log: &WriterStats) -> [(&'static str, &'static str, f64);
         (
             "quorate_cached_series",
             "Series whose ids this node has cached for writes",
-            node.write.cached_series() as f64,
+            node.paths.write.cached_series() as f64,
         ),
         (
             "quorate_clock_skew_seconds",

@@ -9,9 +9,11 @@ const CRATES: &[&str] = &[
     "quorate_api",
     "quorate_backend",
     "quorate_clean",
+    "quorate_clean_service",
     "quorate_cli",
     "quorate_cluster",
     "quorate_config",
+    "quorate_context",
     "quorate_grpc",
     "quorate_http",
     "quorate_kafka",
@@ -25,6 +27,7 @@ const CRATES: &[&str] = &[
     "quorate_ruler_files",
     "quorate_runtime",
     "quorate_scrape",
+    "quorate_scrape_service",
     "quorate_sockets",
     "quorate_testbed",
     "quorate_transport",
@@ -37,6 +40,7 @@ const MOVED: &[(&str, &str)] = &[
     ("quorate_node::cli", "quorate_cli"),
     ("quorate_node::cluster", "quorate_cluster"),
     ("quorate_node::cluster_api", "quorate_admin"),
+    ("quorate_node::cluster_api::audit", "quorate_cluster::audit"),
     ("quorate_node::collector", "quorate_agent"),
     ("quorate_node::config", "quorate_config"),
     ("quorate_node::grpc", "quorate_grpc"),
@@ -44,6 +48,7 @@ const MOVED: &[(&str, &str)] = &[
     ("quorate_node::http", "quorate_http"),
     ("quorate_node::read", "quorate_read"),
     ("quorate_node::scrape", "quorate_scrape"),
+    ("quorate_node::scraping", "quorate_scrape_service"),
     ("quorate_node::server", "quorate_access"),
     ("quorate_node::shards", "quorate_replica"),
     ("quorate_node::sockets", "quorate_sockets"),
@@ -51,6 +56,7 @@ const MOVED: &[(&str, &str)] = &[
     ("quorate_node::write", "quorate_write"),
     ("quorate_collect", "quorate_agent"),
     ("quorate_port", "quorate_transport"),
+    ("quorate_clean::pairs", "quorate_clean::deduplication"),
     ("quorate_watch", "quorate_ruler"),
 ];
 
@@ -108,7 +114,14 @@ mod tests {
             ("quorate_watch::leader=trace", "quorate_ruler::leader=trace"),
             ("quorate_port", "quorate_transport"),
             ("quorate_collect=off", "quorate_agent=off"),
-            ("quorate_node::cluster_api::audit=off", "quorate_admin::audit=off"),
+            (
+                "quorate_node::cluster_api::limits=off",
+                "quorate_admin::limits=off",
+            ),
+            (
+                "quorate_node::cluster_api::audit=off",
+                "quorate_admin::audit=off,quorate_cluster::audit=off",
+            ),
         ] {
             assert_eq!(of_all_crates(old), format!("{new},{old}"));
         }

@@ -77,6 +77,11 @@ impl Tasks {
         });
     }
 
+    /// Spawns `work` as an [essential](Kind::Essential) task that is dropped when the node stops.
+    pub fn essential(&self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
+        self.spawn(name, Kind::Essential, move |stop| until(stop, work));
+    }
+
     /// Tells every task to stop.
     pub fn stop(&self) {
         self.shared.stop.cancel();

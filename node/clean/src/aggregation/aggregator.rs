@@ -12,19 +12,19 @@ use quorate_runtime::off_worker;
 use quorate_series::Labels;
 use tokio::sync::Semaphore;
 
+use super::config::{Aggregation, inputs_tenant};
 use super::group::Output;
 use super::rule::Rule;
 use super::window::Window;
-use super::{Aggregation, inputs_tenant};
+use crate::backend::{Key, Node};
 use crate::documents::{self, Progress};
-use crate::ground::{Key, Node};
 use crate::stored::{self, Sample};
 
-/// Under which results are counted.
+/// The label under which the writes of results are counted.
 const PROTOCOL: &str = "aggregation";
-/// After a failure, and between looks at a window that is another node's.
+/// The pause after a failure, or after another node has changed the progress first.
 const PAUSE_MS: i64 = 1_000;
-/// Of one read or write.
+/// The timeout of one read or write.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const RESULTS_PER_WRITE: usize = 5_000;
 
@@ -33,7 +33,7 @@ pub(crate) struct Aggregator<'a> {
     pub tenant: &'a str,
     pub aggregation: &'a Aggregation,
     pub applied_ms: i64,
-    pub turns: &'a Semaphore,
+    pub permits: &'a Semaphore,
 }
 
 fn caller(tenant: &str) -> Caller {
@@ -67,8 +67,8 @@ impl Aggregator<'_> {
             aggregation,
             ..
         } = *self;
-        let (ground, now_ms) = (&*node.ground, node.ground.now_ms());
-        let (Some(mut progress), revision) = documents::get::<Progress>(ground, tenant, Key::Progress)?
+        let (backend, now_ms) = (&*node.backend, node.backend.now_ms());
+        let (Some(mut progress), revision) = documents::get::<Progress>(backend, tenant, Key::Progress)?
         else {
             let first = Progress {
                 done_ms: self.applied_ms - aggregation.delay_ms,
@@ -95,10 +95,12 @@ impl Aggregator<'_> {
         if now_ms < aggregation.due_ms(end_ms) {
             return Ok(aggregation.due_ms(end_ms) - now_ms);
         }
-        if !ground.aggregates(tenant) {
-            return Ok(PAUSE_MS);
+        if !backend.owns_aggregation(tenant) {
+            // The owner makes progress meanwhile, so the step begins again.
+            backend.aggregation_acquired(tenant).await;
+            return Ok(0);
         }
-        let _turn = self.turns.acquire().await;
+        let _permit = self.permits.acquire().await;
         progress.done_ms = end_ms;
         if mutant!("window_closed_before_stored") {
             self.advance(revision, &progress).await?;
@@ -112,7 +114,7 @@ impl Aggregator<'_> {
                 .await
             {
                 Ok(()) => {}
-                // It would be the same each time, and hold up all later windows.
+                // A retry would fail in the same way, and hold up all later windows.
                 Err(error)
                     if matches!(
                         error.code,
@@ -141,7 +143,7 @@ impl Aggregator<'_> {
     async fn advance(&self, revision: u64, progress: &Progress) -> Result<i64, ApiError> {
         let put = self
             .node
-            .ground
+            .backend
             .put(self.tenant, Key::Progress, documents::replace(revision, progress));
         Ok(if put.await? { 0 } else { PAUSE_MS })
     }
@@ -150,7 +152,7 @@ impl Aggregator<'_> {
         let (inputs, max_bytes) = (inputs_tenant(self.tenant), self.node.options.max_window_bytes);
         let mut window = Window::new(rule, end_ms, since_ms);
         let mut parts = stored::read(
-            &*self.node.ground,
+            &*self.node.backend,
             &caller(&inputs),
             rule.selectors.sets().to_vec(),
             window.span(),
@@ -183,7 +185,7 @@ impl Aggregator<'_> {
         problem.map_or(Ok(()), |what| Err(ApiError::new(ErrorCode::Rejected, what)))
     }
 
-    /// Returns what was refused.
+    /// Stores results. Returns a message if samples were refused.
     async fn store(
         &self,
         rule: &Rule,
@@ -206,7 +208,7 @@ impl Aggregator<'_> {
             let value = totals.get(labels).map_or(*value, |(_, before)| before + value);
             batch.push_series(labels, [(end_ms, value)], &limits)?;
         }
-        // Beginning the window again would never get past a tenant's rate.
+        // Only the write is retried: starting the window again would never get past a tenant's rate limit.
         let stored = hold(caller.deadline, || async {
             let outcome = write.store(PROTOCOL, &caller, &batch).await;
             outcome.failure.map_or(Ok(outcome.report), Err)
@@ -225,7 +227,7 @@ impl Aggregator<'_> {
         let (mut found, most_ms) = (HashMap::new(), self.aggregation.input_retention_ms);
         for back_ms in [rule.interval_ms, most_ms.min(16 * rule.interval_ms), most_ms] {
             let span = (before_ms - back_ms, before_ms - 1);
-            stored::visit(&*self.node.ground, &caller(tenant), &series, span, |one| {
+            stored::visit(&*self.node.backend, &caller(tenant), &series, span, |one| {
                 let last = one.samples.iter().filter(|(_, value)| value.is_finite()).last();
                 found.extend(last.map(|sample| (one.labels, sample)));
             })

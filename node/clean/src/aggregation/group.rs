@@ -1,4 +1,4 @@
-//! The arithmetic: what the inputs of one group come to in one window.
+//! The arithmetic: the results of one group's inputs in one window.
 
 use crate::stored::Sample;
 
@@ -43,7 +43,7 @@ const NAMES: [(&str, Output); 16] = [
 ];
 
 impl Output {
-    /// An item of `outputs`, and its word in the names of metrics.
+    /// Parses an item of `outputs`. Also returns the word that it adds to metric names.
     pub(super) fn parse(text: &str) -> Result<(&'static str, Vec<Output>), String> {
         if let Some(rest) = text.strip_prefix("quantiles(") {
             let phi = |text: &str| {
@@ -115,7 +115,7 @@ pub(super) struct Group {
     series: f64,
     samples: f64,
     sum: f64,
-    /// Welford's, as is the sum of squared distances from it.
+    /// The running mean of Welford's algorithm. `squares` is the sum of squared distances from it.
     mean: f64,
     squares: f64,
     min: f64,
@@ -126,12 +126,12 @@ pub(super) struct Group {
     beginnings: f64,
     rates: f64,
     rate_sum: f64,
-    /// Only for outputs that need them, and sorted for these.
+    /// All values, but only if an output needs them. They are sorted before they are used.
     pub values: Vec<f64>,
 }
 
 impl Group {
-    /// The samples of one series.
+    /// Adds the samples of one series.
     pub(super) fn add(&mut self, samples: &[Sample]) {
         self.series += f64::from(!samples.is_empty());
         for &(time_ms, value) in samples {
@@ -150,7 +150,7 @@ impl Group {
         }
     }
 
-    /// A counter without a sample `before` began at zero, if it is from `new_from_ms` on.
+    /// Adds a counter. One that has no sample `before` and appears at `new_from_ms` or later is taken to have started at zero.
     pub(super) fn add_rise(&mut self, rise: &Rise, before: Option<Sample>, new_from_ms: i64) {
         if before.is_none() && rise.first.0 >= new_from_ms {
             self.beginnings += rise.first.1;
@@ -164,7 +164,7 @@ impl Group {
         }
     }
 
-    /// Of a total, only what this window adds.
+    /// The result of an output. For a total, it is only what this window adds.
     pub(super) fn value(&self, output: Output) -> Option<f64> {
         Some(match output {
             _ if self.samples == 0.0 && !output.is_total() => return None,

@@ -1,91 +1,11 @@
-//! Stream aggregation: inputs are stored aside, and each window is computed from what is stored
+//! Stream aggregation: inputs are stored under a separate tenant, and each window is computed from what is stored
 //! (`docs/internals/adr/0018-aggregation-from-stored-inputs.md`).
 
 mod aggregator;
+mod config;
 mod group;
 mod rule;
 mod window;
 
-use quorate_api::{ApiError, INPUTS_SUFFIX};
-use quorate_yaml::{Diagnostics, Fields, Node, Value};
-
-use crate::documents::{self, Progress};
-use crate::ground::{Ground, Key};
-use crate::keys::duration_ms;
 pub(crate) use aggregator::Aggregator;
-use rule::Rule;
-
-/// How long the write of a sample may take that came at the last moment.
-const WRITE_MS: i64 = 1_000;
-/// How far the clock of the node that aggregates may be ahead of the others.
-const CLOCKS_MS: i64 = 1_000;
-const HOUR_MS: i64 = 3_600_000;
-
-/// The section `aggregation`.
-#[derive(Debug)]
-pub(crate) struct Aggregation {
-    pub rules: Vec<Rule>,
-    pub keep_input: bool,
-    pub delay_ms: i64,
-    pub input_retention_ms: i64,
-}
-
-pub(crate) fn inputs_tenant(tenant: &str) -> String {
-    [tenant, INPUTS_SUFFIX].concat()
-}
-
-impl Aggregation {
-    /// Of a mapping with `rules`, or of their list alone.
-    pub(crate) fn read(node: &Node, diagnostics: &Diagnostics, least_delay_ms: i64) -> Aggregation {
-        let (rules, mut fields) = match &node.value {
-            Value::Sequence(rules) => (Some(&rules[..]), Fields::none(node, diagnostics)),
-            _ => (None, Fields::of(node, diagnostics)),
-        };
-        let rules = rules.unwrap_or_else(|| fields.list("rules"));
-        let rules: Vec<Rule> = rules
-            .iter()
-            .map(|node| Rule::read(Fields::of(node, diagnostics)))
-            .collect();
-        if rules.is_empty() {
-            fields.error("aggregation needs `rules`");
-        }
-        let delay_ms = duration_ms(&mut fields, "delay", least_delay_ms, 60_000);
-        let read_ms = rules
-            .iter()
-            .map(|rule| rule.interval_ms + rule.staleness_ms + delay_ms)
-            .max()
-            .unwrap_or(0);
-        let aggregation = Aggregation {
-            rules,
-            keep_input: fields.flag("keep_input").unwrap_or(false),
-            delay_ms,
-            input_retention_ms: duration_ms(
-                &mut fields,
-                "input_retention",
-                HOUR_MS.max(2 * read_ms),
-                3 * HOUR_MS,
-            ),
-        };
-        fields.finish();
-        aggregation
-    }
-
-    /// The time of the oldest input that is taken now.
-    pub(crate) fn open_ms(&self, ground: &dyn Ground, tenant: &str) -> Result<i64, ApiError> {
-        // A longer delay opens no window again.
-        let (progress, _) = documents::get::<Progress>(ground, tenant, Key::Progress)?;
-        Ok(progress
-            .map_or(i64::MIN, |progress| progress.done_ms)
-            .max(ground.now_ms() - self.delay_ms))
-    }
-
-    /// Whether no node has begun to read the window of a sample.
-    pub(crate) fn is_in_time(&self, sample_ms: i64, now_ms: i64) -> bool {
-        sample_ms >= now_ms - self.delay_ms - WRITE_MS
-    }
-
-    /// When a window is read.
-    fn due_ms(&self, end_ms: i64) -> i64 {
-        end_ms + self.delay_ms + WRITE_MS + CLOCKS_MS
-    }
-}
+pub(crate) use config::{Aggregation, inputs_tenant};

@@ -6,9 +6,9 @@ use quorate_series::{Labels, LabelsBuilder};
 use quorate_yaml::Fields;
 
 use super::group::Output;
-use crate::keys::{duration_ms, parse_ms};
+use crate::durations::{duration_ms, parse_ms};
 
-/// Keys that are errors unless they are off, and why.
+/// Keys that are refused unless they are off, with the reason.
 const UNSUPPORTED: [(&str, &str); 4] = [
     (
         "dedup_interval",
@@ -24,7 +24,7 @@ const UNSUPPORTED: [(&str, &str); 4] = [
 
 #[derive(Debug)]
 pub(crate) struct Rule {
-    /// For messages.
+    /// The name in messages.
     pub(super) name: String,
     pub selectors: Selectors,
     pub(super) interval_ms: i64,
@@ -32,7 +32,7 @@ pub(crate) struct Rule {
     pub(super) ignore_first_sample_ms: i64,
     by: Vec<String>,
     without: Vec<String>,
-    /// With what each adds to the name of the metric.
+    /// Each output with the suffix that it adds to the metric name.
     outputs: Vec<(Output, String)>,
     drop_input_labels: Vec<String>,
     input_relabelling: Relabelling,
@@ -108,7 +108,7 @@ impl Rule {
         self.outputs.iter().map(|(output, _)| *output)
     }
 
-    /// The labels that an input shares with those that it is aggregated with. `None`: it is dropped.
+    /// The labels of the group that an input is aggregated in, or `None` if the input is dropped.
     pub(crate) fn group_of(&self, input: &Labels) -> Option<Labels> {
         let listed = |names: &[String], name: &[u8]| names.iter().any(|listed| listed.as_bytes() == name);
         let mut labels = input.filter(|name| !listed(&self.drop_input_labels, name));
@@ -126,7 +126,7 @@ impl Rule {
         )
     }
 
-    /// The series that a group gives.
+    /// The output series of a group.
     pub(crate) fn results_of(&self, group: &Labels) -> impl Iterator<Item = (Output, Labels)> {
         self.outputs.iter().filter_map(move |(output, suffix)| {
             let mut labels = LabelsBuilder::from(group);

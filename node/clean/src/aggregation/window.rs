@@ -8,14 +8,14 @@ use super::group::{Group, Output, Rise};
 use super::rule::Rule;
 use crate::stored::Sample;
 
-/// Beside its labels, of a result or of a counter that is looked for.
+/// The memory of a result or of an unmatched counter, without its labels.
 const SERIES_BYTES: usize = 128;
 
 pub(super) struct Window<'a> {
     rule: &'a Rule,
-    /// The first millisecond that is not in it.
+    /// The first millisecond after the window.
     end_ms: i64,
-    /// Counters that appear earlier may be old ones that were no inputs yet.
+    /// Counters that appear earlier may be old ones that the rule didn't match before.
     new_from_ms: i64,
     groups: HashMap<Labels, Group>,
     /// Counters whose sample before the window was not read, each with its group.
@@ -45,7 +45,7 @@ impl<'a> Window<'a> {
         self.rule.outputs().any(Output::is_of_counters)
     }
 
-    /// The first and the last millisecond that it needs.
+    /// The first and the last millisecond of the inputs that the window needs.
     pub(super) fn span(&self) -> (i64, i64) {
         let before_ms = if self.has_counters() {
             self.rule.staleness_ms

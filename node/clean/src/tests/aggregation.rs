@@ -131,6 +131,20 @@ async fn a_total_outlasts_a_pause_a_late_sample_and_a_new_file() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_node_catches_up_at_the_moment_that_it_becomes_the_owner() {
+    let world = World::with("- {interval: 1m, outputs: [max]}").await;
+    world.is_owner.send_replace(false);
+    let node = world.node();
+    tokio::spawn(node.clone().run());
+    send(&node, &[("m", 0, 1.0), ("m", 60_000, 2.0)]).await;
+    world.at(600_300).await;
+    assert_eq!(world.samples("m:1m_max"), []);
+    world.is_owner.send_replace(true);
+    world.at(600_400).await;
+    assert_eq!(world.samples("m:1m_max"), [(60_000, 1.0), (120_000, 2.0)]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn what_misses_its_window_is_not_acknowledged() {
     for write_ms in [0, 900, 1_500, 5_000] {
         let world = World::with("- {interval: 1m, outputs: [last]}").await;
@@ -150,7 +164,7 @@ async fn what_misses_its_window_is_not_acknowledged() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rule_beyond_its_memory_is_told_and_spares_the_others() {
+async fn a_rule_beyond_its_memory_is_reported_and_spares_the_others() {
     let world = World::with("aggregation: {keep_input: true, rules: [{name: wide, interval: 1m, outputs: [min]}, {interval: 1m, without: [i], outputs: [count_series]}]}").await;
     let node = world.node();
     tokio::spawn(node.clone().run());

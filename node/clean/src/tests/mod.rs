@@ -1,6 +1,6 @@
 //! Cleaners of several nodes, in virtual time.
 
 mod aggregation;
+mod deduplication;
 mod files;
-mod pairs;
 mod world;

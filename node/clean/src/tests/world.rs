@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::cache::labels_of;
 use crate::stored::Sample;
-use crate::{Cleaner, CleaningOptions, Document, Ground, Key, Put};
+use crate::{Backend, Cleaner, CleaningOptions, Document, Key, Put};
 
 pub(super) const TENANT: &str = "team";
 pub(super) const OPTIONS: CleaningOptions = CleaningOptions {
@@ -33,16 +33,18 @@ pub(super) const OPTIONS: CleaningOptions = CleaningOptions {
 type Documents = (u64, BTreeMap<String, Document>);
 type Samples = BTreeMap<(Arc<str>, Labels), BTreeMap<i64, f64>>;
 
-/// As one node sees it. Time begins at 0.
+/// The cluster as one node sees it. Time begins at 0.
 #[derive(Clone)]
 pub(super) struct World {
     began: Instant,
     documents: watch::Sender<Documents>,
     samples: Arc<Mutex<Samples>>,
-    /// All that a node knows which hears nothing new.
+    /// The documents of a node that no longer receives changes.
     frozen: Option<Documents>,
     /// How long it takes to store each series.
     write_ms: u64,
+    /// Whether the nodes own the aggregation.
+    pub(super) is_owner: watch::Sender<bool>,
 }
 
 impl World {
@@ -53,6 +55,7 @@ impl World {
             samples: Arc::default(),
             frozen: None,
             write_ms: 0,
+            is_owner: watch::Sender::new(true),
         };
         world.apply(yaml).await.unwrap();
         world
@@ -135,7 +138,7 @@ pub(super) async fn send(node: &Cleaner, samples: &[(impl AsRef<str>, i64, f64)]
     node.store("test", &caller, &batch).await
 }
 
-impl Ground for World {
+impl Backend for World {
     fn reads_all_yaml(&self) -> bool {
         false
     }
@@ -163,7 +166,7 @@ impl Ground for World {
         vec![TENANT.into()]
     }
 
-    fn pairs(&self, _: &str) -> Vec<Arc<str>> {
+    fn ha_pairs(&self, _: &str) -> Vec<Arc<str>> {
         self.known()
             .1
             .keys()
@@ -198,8 +201,12 @@ impl Ground for World {
         Box::pin(async { Ok(()) })
     }
 
-    fn aggregates(&self, _: &str) -> bool {
-        true
+    fn owns_aggregation(&self, _: &str) -> bool {
+        *self.is_owner.borrow()
+    }
+
+    fn aggregation_acquired(&self, _: &str) -> BoxFuture<'_, ()> {
+        Box::pin(async { drop(self.is_owner.subscribe().wait_for(|is_owner| *is_owner).await) })
     }
 
     fn read(&self, caller: Caller, params: RawParams) -> BoxStream<'static, Result<RawPart, ApiError>> {

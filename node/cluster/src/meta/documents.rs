@@ -6,25 +6,25 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-/// What a document counts for beside its tenant, name and body. It bounds the number of tiny ones.
+/// Bytes that a document is charged in addition to its tenant, name and body. This bounds the number of tiny documents.
 const OVERHEAD_BYTES: usize = 128;
 
 /// What a document is for. Discriminants are the order of this list: append only, with a new format level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum DocumentKind {
-    /// How a tenant's samples are changed before they are stored.
+    /// A tenant's cleaning configuration, and the progress of its aggregation.
     WriteRules,
-    /// The server of a Prometheus pair whose samples are stored.
+    /// The replica of a Prometheus HA pair whose samples are stored.
     ElectedReplica,
-    /// How far a partition is read.
+    /// The committed offset of a Kafka partition.
     KafkaOffset,
-    /// What was pushed to one group of the Pushgateway API.
+    /// The metrics of one group of the Pushgateway API.
     PushGroup,
 }
 
 impl DocumentKind {
-    /// What users call them, and their bytes at most: of one, of a tenant's, of all. The meta state is one row, and one
-    /// message as a snapshot. Apply depends on these numbers, so only a new format level may change them.
+    /// The kind's name in messages, and its limits in bytes: for one document, for a tenant, and for all tenants. The meta
+    /// state is one row, and its snapshot one message. Apply depends on these numbers, so only a new format level may change them.
     fn bounds(self) -> (&'static str, [usize; 3]) {
         match self {
             DocumentKind::WriteRules => ("rules for writes", [256 << 10, 512 << 10, 4 << 20]),
@@ -35,7 +35,7 @@ impl DocumentKind {
     }
 }
 
-/// The content of a document. It is a tenant's, so `Debug` doesn't show it.
+/// The content of a document. It belongs to a tenant, so `Debug` doesn't show it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DocumentBody(pub Arc<[u8]>);
 
@@ -48,30 +48,30 @@ impl fmt::Debug for DocumentBody {
 /// A stored document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Document {
-    /// Higher with each change. Never 0, and never used again, not even after a removal.
+    /// Grows with each change. It is never 0 and never reused, not even after a removal.
     pub revision: u64,
     /// Its content.
     pub body: DocumentBody,
 }
 
-/// Puts or removes a document. If the document is as wanted already, the change succeeds whatever it expects: so it
-/// can be sent again.
+/// Puts or removes a document. If the document already has this body, the change succeeds whatever revision it
+/// expects, so a change can be retried.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DocumentChange {
-    /// What it is for.
+    /// The kind of the document.
     pub kind: DocumentKind,
-    /// Whose it is.
+    /// The tenant that the document belongs to.
     pub tenant: String,
-    /// Unique within kind and tenant.
+    /// The name, which is unique within kind and tenant.
     pub name: String,
-    /// `None` removes it.
+    /// The new content. `None` removes the document.
     pub body: Option<DocumentBody>,
-    /// The revision that it must have, 0 for none at all. `None`: any.
+    /// The revision that the document must have, or 0 if it must not exist. `None` makes the change unconditional.
     pub expected: Option<u64>,
 }
 
 impl DocumentChange {
-    /// Fails if no table would take it, so that it needn't go through the log.
+    /// Fails if the document alone exceeds a limit. Such a change need not go through the log to be refused.
     pub fn check_size(&self) -> Result<(), String> {
         match Documents::default().change(DocumentChange {
             expected: None,
@@ -83,14 +83,14 @@ impl DocumentChange {
     }
 }
 
-/// What became of a [`DocumentChange`].
+/// The outcome of a [`DocumentChange`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DocumentOutcome {
     /// The document has this revision now. After a removal, it is that of [`Documents::revision`].
     Stored(u64),
-    /// Nothing changed, because this is there instead of the expected revision.
+    /// Nothing changed, because the document has another revision than expected. This is its current state.
     Conflict(Option<Document>),
-    /// Nothing changed, because of the bound that is named.
+    /// Nothing changed, because a size limit would be exceeded. The message names the limit.
     Full(String),
 }
 
@@ -98,7 +98,7 @@ pub enum DocumentOutcome {
 pub type DocumentsByName = BTreeMap<Arc<str>, Document>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct OfTenant {
+struct TenantDocuments {
     bytes: usize,
     by_name: Arc<DocumentsByName>,
 }
@@ -107,7 +107,7 @@ struct OfTenant {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Documents {
     revision: u64,
-    kinds: BTreeMap<DocumentKind, Arc<BTreeMap<Arc<str>, OfTenant>>>,
+    kinds: BTreeMap<DocumentKind, Arc<BTreeMap<Arc<str>, TenantDocuments>>>,
 }
 
 impl Documents {
@@ -134,6 +134,12 @@ impl Documents {
             .into_iter()
             .flat_map(|tenants| tenants.iter());
         tenants.map(|(tenant, held)| (tenant, &held.by_name))
+    }
+
+    /// Whether the documents of a kind are the same here and in `other`. It compares pointers, so equal documents that were
+    /// loaded twice, as from a snapshot, count as different.
+    pub(crate) fn shares_kind_with(&self, other: &Documents, kind: DocumentKind) -> bool {
+        self.kinds.get(&kind).map(Arc::as_ptr) == other.kinds.get(&kind).map(Arc::as_ptr)
     }
 
     /// Applies a change.

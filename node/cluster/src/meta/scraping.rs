@@ -22,7 +22,7 @@ impl fmt::Debug for ScrapeText {
 /// The texts by tenant.
 pub type ScrapeTexts = BTreeMap<String, ScrapeText>;
 
-/// An empty text removes the tenant's.
+/// Replaces a tenant's text. An empty text removes it.
 pub(super) fn set(texts: &mut ScrapeTexts, tenant: String, text: ScrapeText) -> Result<(), String> {
     if text.0.is_empty() {
         texts.remove(&tenant);

@@ -11,12 +11,8 @@ use quorate_replica::{Group, purge_after_flush};
 use super::remote::propose_remote;
 use crate::errors::propose_error;
 use crate::groups::kind::ReplicaState;
-use crate::level;
-use crate::meta::{
-    Command, DocumentChange, DocumentOutcome, MetaMachine, Reply, UNFINISHED, decode_reply, encode_command,
-};
+use crate::meta::{Command, MetaMachine, Reply, decode_reply, encode_command};
 use crate::peers::Peers;
-use crate::view::View;
 
 /// Longest wait for one command, at each node that is asked.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
@@ -51,25 +47,6 @@ impl MetaReplica {
             let proposed = self.group.propose_within(bytes, COMMAND_TIMEOUT).await;
             decode_reply(&proposed.map_err(|e| propose_error(&e))?.reply).map_err(internal)
         })
-    }
-
-    /// Puts or removes a document, if the level of `view` allows it. It may be repeated like any command.
-    pub async fn set_document(
-        &self,
-        peers: &Peers,
-        view: &View,
-        change: DocumentChange,
-    ) -> Result<DocumentOutcome, ApiError> {
-        if view.level < level::DOCUMENTS {
-            return Err(ApiError::new(ErrorCode::Starting, UNFINISHED));
-        }
-        match self.command(peers, &Command::SetDocument(change)).await? {
-            Reply::Document(outcome) => Ok(outcome),
-            other => Err(ApiError::new(
-                ErrorCode::Internal,
-                format!("the meta group answered {other:?} to a document"),
-            )),
-        }
     }
 }
 

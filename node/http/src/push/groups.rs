@@ -75,7 +75,7 @@ async fn receive(app: &App, request: Request) -> Result<WriteReport, ApiError> {
         .map(|encoding| encoding.unpack(&body, max_bytes, &mut charge))
         .transpose()?;
     let push = GroupPush {
-        page: unpacked.as_deref().unwrap_or(&body),
+        body: unpacked.as_deref().unwrap_or(&body),
         format: page_format(&head),
         keeps_others: head.method == Method::POST,
         ttl_ms: ttl_ms(&head).map_err(bad)?,

@@ -1,17 +1,12 @@
-//! Finds the partitions of topics, and reads those whose shards this node leads.
+//! Discovers the partitions of topics, and reads those that this node owns.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
-use parking_lot::Mutex;
-use quorate_api::WriteApi;
-use quorate_cluster::{DocumentStore, Leaders};
-use quorate_config::Config;
-use quorate_metrics::Metrics;
-use quorate_runtime::Clock;
-use tokio::sync::Semaphore;
+use quorate_cluster::{Ownership, WorkKey};
+use quorate_context::Context;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -19,60 +14,55 @@ use crate::client::Brokers;
 use crate::metrics::KafkaMetrics;
 use crate::partition::{Partition, Shared};
 
-/// How often leaders are looked at. No event tells that a majority has fallen silent.
-const LOOK: Duration = Duration::from_millis(250);
-/// How often brokers are asked for new partitions, and how soon after a first failure.
+/// How often brokers are asked for new partitions.
 const REFRESH: Duration = Duration::from_secs(30);
+/// The first pause after that has failed. It doubles up to [`REFRESH`].
 const RETRY: Duration = Duration::from_millis(500);
-/// A backlog in many partitions leaves memory and threads for other writes.
-const WRITES_AT_ONCE: usize = 8;
+/// With this limit, a backlog in many partitions leaves memory and threads for other writes.
+const MAX_CONCURRENT_WRITES: usize = 8;
 
-/// Each partition with the position of its topic in the configuration.
-type Known = Mutex<BTreeSet<(usize, i32)>>;
+/// Partitions, each as the position of its topic in the configuration and its number.
+type Partitions = BTreeSet<(usize, i32)>;
 
-/// Reads the topics of the configuration until it is dropped. Without any, it only sleeps.
-pub fn consume(
-    config: Arc<Config>,
-    documents: DocumentStore,
-    leaders: Arc<Leaders>,
-    write: Arc<dyn WriteApi>,
-    clock: Arc<dyn Clock>,
-    metrics: Arc<Metrics>,
-) -> BoxFuture<'static, ()> {
+/// Starts to read the topics of the configuration, if it has any.
+pub fn start(context: &Context) {
+    let (config, metrics) = (&context.config, &context.metrics);
     if config.kafka.topics.0.is_empty() {
-        return Box::pin(std::future::pending());
+        return;
     }
     let shared = Arc::new(Shared {
+        config: config.clone(),
         naming: config.naming(),
         brokers: Brokers::new(config.kafka.clone(), metrics.bytes_in_flight().clone()),
-        metrics: KafkaMetrics::new(&metrics, config.kafka.topics.0.iter().map(|topic| &*topic.name)),
-        of_node: metrics,
-        turns: Semaphore::new(WRITES_AT_ONCE),
-        config,
-        documents,
-        write,
-        clock,
+        documents: context.documents.clone(),
+        write: context.write.clone(),
+        clock: context.clock.clone(),
+        node_metrics: metrics.clone(),
+        metrics: KafkaMetrics::new(metrics, config.kafka.topics.0.iter().map(|topic| &*topic.name)),
+        write_permits: Semaphore::new(MAX_CONCURRENT_WRITES),
     });
-    Box::pin(async move {
-        let known = Known::default();
+    let ownership = context.ownership.clone();
+    let consume = async move {
+        let (found, partitions) = watch::channel(Partitions::new());
         tokio::join!(
-            find_partitions(&shared, &known),
-            read_own(&shared, &leaders, &known)
+            discover(&shared, &found),
+            read_owned(&shared, &ownership, partitions)
         );
-    })
+    };
+    context.tasks.essential("kafka", Box::pin(consume));
 }
 
-async fn find_partitions(shared: &Shared, known: &Known) {
+async fn discover(shared: &Shared, partitions: &watch::Sender<Partitions>) {
     let mut retry = RETRY;
     loop {
         let mut pause = REFRESH;
         for (position, topic) in shared.config.kafka.topics.0.iter().enumerate() {
             match shared.brokers.layout(&topic.name).await {
-                Ok(layout) => {
-                    let mut known = known.lock();
-                    known.retain(|(of, _)| *of != position);
-                    known.extend(layout.leaders.keys().map(|number| (position, *number)));
-                }
+                // This notifies even if nothing is new, so that an exceeded `kafka.max_partitions` keeps counting as a failure.
+                Ok(layout) => partitions.send_modify(|partitions| {
+                    partitions.retain(|(topic, _)| *topic != position);
+                    partitions.extend(layout.leaders.keys().map(|number| (position, *number)));
+                }),
                 Err(error) => {
                     shared.metrics.failed(&topic.name, None, error);
                     pause = retry;
@@ -84,34 +74,32 @@ async fn find_partitions(shared: &Shared, known: &Known) {
     }
 }
 
-async fn read_own(shared: &Arc<Shared>, leaders: &Leaders, known: &Known) {
-    let (topics, most) = (
-        &shared.config.kafka.topics.0,
-        shared.config.kafka.max_partitions as usize,
-    );
-    let mut running = BTreeMap::new();
+/// The partitions of a topic go to the shards in turn. All nodes and all versions must compute the same key.
+fn work_key(topic: &str, partition: i32) -> WorkKey<'static> {
+    WorkKey::Numbered(crc32c::crc32c(topic.as_bytes()).wrapping_add_signed(partition))
+}
+
+async fn read_owned(
+    shared: &Arc<Shared>,
+    ownership: &Ownership,
+    mut partitions: watch::Receiver<Partitions>,
+) {
+    let topics = &shared.config.kafka.topics.0;
+    let limit = shared.config.kafka.max_partitions as usize;
+    let (mut running, mut owners) = (BTreeMap::new(), ownership.subscribe());
     loop {
-        let view = shared.documents.view.until(|_| true).await;
-        let is_led: Vec<bool> = view
-            .shards()
-            .map(|shard| leaders.led_here(shard).is_some())
-            .collect();
-        // The same on all nodes and in all versions. The partitions of a topic go to the shards in turn.
-        let is_own = |&(topic, number): &(usize, i32)| {
-            let place = crc32c::crc32c(topics[topic].name.as_bytes()).wrapping_add_signed(number);
-            is_led[place as usize % is_led.len()]
-        };
-        let own: BTreeSet<_> = known.lock().iter().copied().filter(is_own).collect();
-        running.retain(|partition, _| own.contains(partition));
-        for (topic, number) in own {
+        let mut owned = partitions.borrow_and_update().clone();
+        owned.retain(|&(topic, number)| ownership.owns(work_key(&topics[topic].name, number)));
+        running.retain(|partition, _| owned.contains(partition));
+        for (topic, number) in owned {
             if running.contains_key(&(topic, number)) {
                 continue;
             }
-            if running.len() == most {
+            if running.len() == limit {
                 shared.metrics.failed(
                     &topics[topic].name,
                     Some(number),
-                    format_args!("this node reads kafka.max_partitions={most} already"),
+                    format_args!("this node reads kafka.max_partitions={limit} already"),
                 );
                 break;
             }
@@ -121,6 +109,21 @@ async fn read_own(shared: &Arc<Shared>, leaders: &Leaders, known: &Known) {
                 AbortOnDropHandle::new(tokio::spawn(partition.run())),
             );
         }
-        sleep(LOOK).await;
+        // Both senders outlive this loop.
+        tokio::select! {
+            _ = owners.changed() => {}
+            _ = partitions.changed() => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_partition_has_the_key_that_earlier_releases_compute() {
+        // The check value of CRC-32C is 0xe3069283.
+        assert!(matches!(work_key("123456789", 2), WorkKey::Numbered(0xe306_9285)));
     }
 }

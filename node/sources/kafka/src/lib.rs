@@ -1,8 +1,8 @@
 //! Reads samples from topics of Kafka.
 //!
-//! Each partition is given to a shard, and the node that leads the shard reads it. Its offset is a document of the meta
-//! group, and moves only past samples that are stored. A message that is read again gives the same samples, which
-//! changes nothing. So no consumer group is needed, and the client has five requests.
+//! Each partition is a key of `Ownership`, and the node that owns the key reads it. Its offset is a replicated
+//! document, and moves only past samples that are stored. A message that is read again gives the same samples, which
+//! changes nothing. So no consumer group is needed, and the client needs only five kinds of request.
 
 mod client;
 mod consumer;
@@ -11,4 +11,4 @@ mod metrics;
 mod offset;
 mod partition;
 
-pub use consumer::consume;
+pub use consumer::start;

@@ -1,4 +1,4 @@
-//! From many messages to one batch. Each is decoded alone, so a wrong one never costs the others.
+//! Decodes many messages into one batch. Each is decoded separately, so a malformed one doesn't affect the others.
 
 use quorate_api::{ApiError, BytesInFlight};
 use quorate_config::MessageFormat;
@@ -8,7 +8,7 @@ use quorate_runtime::Encoding;
 
 use crate::client::RecordReader;
 
-/// What became of the messages of a batch.
+/// Counts the outcomes of the messages in a batch.
 #[derive(Default)]
 pub(crate) struct Tally {
     pub messages: u64,
@@ -17,7 +17,7 @@ pub(crate) struct Tally {
     pub first_unreadable: Option<String>,
 }
 
-pub(crate) struct Gatherer<'a> {
+pub(crate) struct Batcher<'a> {
     pub format: MessageFormat,
     pub context: Context<'a>,
     pub budget: &'a BytesInFlight,
@@ -26,10 +26,10 @@ pub(crate) struct Gatherer<'a> {
     pub tally: &'a mut Tally,
 }
 
-impl Gatherer<'_> {
-    /// Returns how many values are no numbers.
+impl Batcher<'_> {
+    /// Returns how many values were skipped because they are not numbers.
     fn decode(&mut self, time_ms: i64, value: &[u8]) -> Result<u64, ApiError> {
-        // No format begins like these.
+        // No uncompressed format begins with these magic numbers.
         let encoding = match value {
             [0x1f, 0x8b, ..] => Some(Encoding::Gzip),
             [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Encoding::Zstd),
@@ -60,9 +60,9 @@ impl Gatherer<'_> {
     }
 }
 
-impl RecordReader for Gatherer<'_> {
+impl RecordReader for Batcher<'_> {
     fn message(&mut self, offset: i64, time_ms: i64, value: &[u8]) -> Result<bool, ApiError> {
-        // In a compacted topic, it deletes a key.
+        // An empty message is a tombstone of a compacted topic.
         if value.is_empty() {
             return Ok(true);
         }

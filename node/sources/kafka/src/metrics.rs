@@ -1,4 +1,4 @@
-//! What operators see. Producers are told nothing, so what goes wrong is counted and logged.
+//! The metrics of the consumer. Producers get no response from Quorate, so every failure is counted and logged.
 
 use std::collections::HashMap;
 use std::fmt::Display;
@@ -10,7 +10,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use quorate_metrics::Metrics;
 
-/// Shortest time between two like lines about one topic.
+/// The shortest time between two log lines with the same message and topic.
 const LOG_PAUSE: Duration = Duration::from_secs(60);
 
 type Label = (&'static str, String);
@@ -73,7 +73,7 @@ impl KafkaMetrics {
                 ),
             ] {
                 registry.register(name, help, counter.0.clone());
-                // So that `increase` sees the first one.
+                // The series starts at 0, so that `increase` sees its first increment.
                 topics.clone().for_each(|topic| counter.add(topic, 0));
             }
         });
@@ -87,7 +87,7 @@ impl KafkaMetrics {
             .set(committed);
     }
 
-    /// This node no longer reads the partition.
+    /// Removes the series of a partition that this node no longer reads.
     pub(crate) fn forget(&self, topic: &str, partition: i32) {
         self.lag.remove(&labels(topic, partition));
         self.committed.remove(&labels(topic, partition));

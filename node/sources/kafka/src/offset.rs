@@ -1,4 +1,4 @@
-//! How far a partition is read, as the meta group keeps it.
+//! The committed offset of a partition, as it is stored in a document.
 
 use std::io;
 
@@ -11,10 +11,10 @@ const VERSION: u8 = 1;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Offset {
-    /// Kafka's. Offsets of another cluster mean nothing.
+    /// The id of the Kafka cluster. An offset means nothing in another one.
     pub cluster_id: String,
     pub generation: u32,
-    /// All messages before it are stored, or refused for good.
+    /// All messages before this offset are stored, or were refused permanently.
     pub next: i64,
 }
 
@@ -32,7 +32,7 @@ impl Offset {
         ))
     }
 
-    /// A higher generation counts too: nodes get a new configuration one by one.
+    /// Whether the offset applies. One of a higher generation does too, because nodes get a new configuration one by one.
     pub(crate) fn counts_for(&self, cluster_id: &str, generation: u32) -> bool {
         self.cluster_id == cluster_id && self.generation >= generation
     }

@@ -18,13 +18,13 @@ use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use crate::client::{Brokers, Connection, Fetched, Records};
-use crate::messages::{Gatherer, Tally};
+use crate::messages::{Batcher, Tally};
 use crate::metrics::KafkaMetrics;
 use crate::offset::Offset;
 
-/// Under which writes are counted.
+/// The label under which writes are counted.
 const PROTOCOL: &str = "kafka";
-/// After a failure.
+/// The pause after a failure.
 const PAUSE: Duration = Duration::from_secs(1);
 /// The pause doubles up to this while connections fail.
 const LONGEST_PAUSE: Duration = Duration::from_secs(8);
@@ -37,10 +37,10 @@ pub(crate) struct Shared {
     pub documents: DocumentStore,
     pub write: Arc<dyn WriteApi>,
     pub clock: Arc<dyn Clock>,
-    pub of_node: Arc<Metrics>,
+    pub node_metrics: Arc<Metrics>,
     pub metrics: KafkaMetrics,
-    /// One for each partition that decodes or stores.
-    pub turns: Semaphore,
+    /// A partition holds a permit while it decodes or stores.
+    pub write_permits: Semaphore,
 }
 
 pub(crate) struct Partition {
@@ -48,7 +48,7 @@ pub(crate) struct Partition {
     topic: KafkaTopic,
     number: i32,
     offset: Offset,
-    /// Of the document. `None`: it has to be read.
+    /// The revision of the offset's document. `None` means that the document has to be read again.
     revision: Option<u64>,
     /// The last offset that was stored, and when.
     committed: (i64, Instant),
@@ -73,7 +73,7 @@ impl Partition {
         loop {
             let mut has_fetched = false;
             let Err(error) = self.read(&mut has_fetched).await;
-            // This is how a broker ends a login whose time is up (KIP-368). If more is wrong, the next connection fails.
+            // This is how a broker ends an expired session (KIP-368). If something else is wrong, the next connection fails.
             if has_fetched && error.kind() == io::ErrorKind::ConnectionAborted {
                 continue;
             }
@@ -85,7 +85,7 @@ impl Partition {
         }
     }
 
-    /// By one connection.
+    /// Reads over one connection until that fails.
     async fn read(&mut self, has_fetched: &mut bool) -> io::Result<Infallible> {
         let (shared, topic, number) = (self.shared.clone(), self.topic.name.clone(), self.number);
         let mut layout = shared.brokers.layout(&topic).await?;
@@ -135,7 +135,11 @@ impl Partition {
     async fn find_offset(&mut self, connection: &mut Connection, cluster_id: &str) -> io::Result<()> {
         let config = &self.shared.config.kafka;
         let documents = self.shared.documents.latest().await.map_err(io::Error::other)?;
-        let document = documents.get(DocumentKind::KafkaOffset, &self.topic.tenant, &self.name());
+        let document = documents.get(
+            DocumentKind::KafkaOffset,
+            &self.topic.tenant,
+            &self.document_name(),
+        );
         let revision = Some(document.map_or(0, |document| document.revision));
         let stored = document
             .map(|document| Offset::decode(&document.body))
@@ -152,7 +156,7 @@ impl Partition {
             generation: config.generation,
             next,
         };
-        // At once: for the next reader, `latest` would be later.
+        // Commit at once: for the next reader, `start: latest` would give a later offset and skip messages.
         self.revision = None;
         self.commit(revision).await
     }
@@ -161,14 +165,14 @@ impl Partition {
         let change = DocumentChange {
             kind: DocumentKind::KafkaOffset,
             tenant: self.topic.tenant.clone(),
-            name: self.name(),
+            name: self.document_name(),
             body: Some(self.offset.encode()?),
             expected,
         };
         self.revision = match self
             .shared
             .documents
-            .set(change)
+            .compare_and_set(change, None)
             .await
             .map_err(io::Error::other)?
         {
@@ -197,13 +201,13 @@ impl Partition {
         }
     }
 
-    /// Stores as many messages as fit into one write. Says whether some are left.
+    /// Stores as many messages as fit into one write. Returns whether some are left.
     async fn store_some(&mut self, records: &Records) -> io::Result<bool> {
         let shared = self.shared.clone();
-        let _turn = shared.turns.acquire().await;
+        let _permit = shared.write_permits.acquire().await;
         let (limits, budget) = (
             &shared.write.decode_limits(&self.topic.tenant),
-            shared.of_node.bytes_in_flight(),
+            shared.node_metrics.bytes_in_flight(),
         );
         let mut batch = shared.write.batch().map_err(io::Error::other)?;
         let (mut next, mut tally) = (self.offset.next, Tally::default());
@@ -214,7 +218,7 @@ impl Partition {
                 naming: &shared.naming,
                 parameters: &[],
             };
-            let mut gatherer = Gatherer {
+            let mut batcher = Batcher {
                 format: self.topic.format,
                 context,
                 budget,
@@ -222,7 +226,7 @@ impl Partition {
                 one: Batch::new(),
                 tally: &mut tally,
             };
-            records.read(&mut next, limits.max_decompressed_bytes, budget, &mut gatherer)
+            records.read(&mut next, limits.max_decompressed_bytes, budget, &mut batcher)
         });
         if next == self.offset.next {
             return are_left.and(Err(io::Error::other(format!(
@@ -246,7 +250,7 @@ impl Partition {
             return Err(io::Error::other(failure));
         }
         self.offset.next = next;
-        shared.of_node.count_skipped(PROTOCOL, tally.skipped_values);
+        shared.node_metrics.count_skipped(PROTOCOL, tally.skipped_values);
         shared.metrics.messages.add(&self.topic.name, tally.messages);
         shared.metrics.unreadable.add(&self.topic.name, tally.unreadable);
         if let Some(why) = tally.first_unreadable.or_else(|| outcome.report.refusals()) {
@@ -255,8 +259,7 @@ impl Partition {
         are_left
     }
 
-    /// Of its document.
-    fn name(&self) -> String {
+    fn document_name(&self) -> String {
         format!("{}/{}", self.topic.name, self.number)
     }
 

@@ -1,4 +1,4 @@
-//! A group: its bytes, how changes make the next one, and its samples.
+//! A pushed group: its stored form, how a change applies to it, and its samples.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ const MAGIC: &[u8; 4] = b"QPGR";
 const VERSION: u8 = 1;
 /// The metrics that every group gets.
 pub(crate) const PUSH_TIMES: [&str; 2] = ["push_time_seconds", "push_failure_time_seconds"];
-/// For what was accepted before: a lowered limit must not keep a series from ending.
+/// The limits for what was accepted before: a lowered limit must not keep a series from ending.
 pub(crate) const WIDEST_LIMITS: DecodeLimits = DecodeLimits {
     max_decompressed_bytes: MAX_REQUEST_BYTES,
     ..DecodeLimits::DEFAULT
@@ -26,7 +26,7 @@ pub(crate) const WIDEST_LIMITS: DecodeLimits = DecodeLimits {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Series {
     pub name: String,
-    /// Sorted.
+    /// The labels, sorted by name.
     pub labels: Vec<(String, String)>,
 }
 
@@ -48,10 +48,10 @@ pub(crate) type Families = BTreeMap<String, Family>;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Group {
     pub key: GroupingKey,
-    /// Of the last change. It rises with each, whatever the clocks of nodes say.
+    /// The time of the last change. It grows with each change, whatever the clocks of nodes say.
     pub time_ms: i64,
     pub ttl_ms: Option<i64>,
-    /// None: it is deleted.
+    /// A deleted group has none.
     pub families: Families,
     /// Series whose stale markers may not be stored yet.
     pub ended: BTreeSet<Series>,
@@ -86,7 +86,7 @@ impl Group {
         ))
     }
 
-    /// [`ErrorCode::Rejected`] if it would have a series twice.
+    /// Applies a change. Fails with [`ErrorCode::Rejected`] if the group would have a series twice.
     pub(crate) fn after(mut self, change: Change<'_>, now_ms: i64) -> Result<Group, ApiError> {
         self.time_ms = now_ms.max(self.time_ms + 1);
         let mut ended = std::mem::take(&mut self.ended);
@@ -130,12 +130,12 @@ impl Group {
         Ok(Group { ended, ..self })
     }
 
-    /// In the order of [`PUSH_TIMES`]; 0 for never.
+    /// The times of the last push and of the last failure, as in [`PUSH_TIMES`]. 0 means never.
     pub(crate) fn push_times_ms(&self) -> [i64; 2] {
         PUSH_TIMES.map(|name| self.families.get(name).map_or(0, |family| family.pushed_ms))
     }
 
-    /// Refused pushes count only for a group that has had no others.
+    /// The time to live runs from the last successful push, or from the last failure if no push succeeded.
     pub(crate) fn has_expired(&self, default_ttl_ms: i64, now_ms: i64) -> bool {
         let [pushed_ms, failed_ms] = self.push_times_ms();
         let since_ms = if pushed_ms > 0 { pushed_ms } else { failed_ms };

@@ -49,7 +49,7 @@ impl Histogram {
             .sum()
     }
 
-    /// Lends it as a sample of this time.
+    /// Calls `take` with the histogram as a sample at this timestamp.
     pub(crate) fn at<T>(&self, timestamp_ms: i64, take: impl FnOnce(&HistogramRef<'_>) -> T) -> T {
         let spans = |side: usize| {
             Vec::from_iter(

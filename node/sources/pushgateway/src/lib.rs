@@ -1,13 +1,28 @@
-//! The groups of the Pushgateway API. Each is a document of the meta group, so any node takes any push.
+//! The groups of the Pushgateway API. Each is a replicated document, so any node takes any push.
 //!
 //! A change first replaces the document, and then stores its samples at the document's time. Queries forget a sample
-//! after some minutes, so the leader of the meta group writes all groups again, once in each interval.
+//! after some minutes, so one node rewrites all groups once in each interval.
 
+mod exposition;
 mod gateway;
 mod group;
 mod histogram;
-mod page;
+mod metrics;
+mod rewrite;
+mod slots;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
+
+use quorate_context::Context;
+
 pub use gateway::Pushgateway;
+
+/// Starts to rewrite the pushed groups in each interval, and returns the service that takes pushes.
+pub fn start(context: &Context) -> Arc<Pushgateway> {
+    let gateway = Arc::new(Pushgateway::new(context));
+    let rewriter = rewrite::Rewriter::new(gateway.clone(), context);
+    context.tasks.essential("pushed groups", Box::pin(rewriter.run()));
+    gateway
+}

@@ -1,4 +1,4 @@
-//! From pages to groups, and from groups to bytes and samples.
+//! From pushed bodies to groups, and from groups to bytes and samples.
 
 use proptest::prelude::*;
 use quorate_api::{ApiError, GroupPush, GroupingKey};
@@ -7,8 +7,8 @@ use quorate_ingest::{Batch, DecodeLimits, ExpositionFormat};
 use quorate_proto::ErrorCode;
 use quorate_series::Labels;
 
+use crate::exposition::Exposition;
 use crate::group::{Change, Group, name};
-use crate::page::Page;
 
 const PROTOBUF: ExpositionFormat = ExpositionFormat::Protobuf {
     native_histograms: true,
@@ -25,12 +25,12 @@ fn empty() -> Group {
     }
 }
 
-/// On a clock that stands still.
-fn push(group: Group, page: &[u8], format: ExpositionFormat, keeps_others: bool) -> Result<Group, ApiError> {
+/// Pushes with a clock that stands still.
+fn push(group: Group, body: &[u8], format: ExpositionFormat, keeps_others: bool) -> Result<Group, ApiError> {
     let ttl_ms = Some(9);
-    let page = Page::read(
+    let exposition = Exposition::read(
         &GroupPush {
-            page,
+            body,
             format,
             keeps_others,
             ttl_ms,
@@ -39,7 +39,7 @@ fn push(group: Group, page: &[u8], format: ExpositionFormat, keeps_others: bool)
     )?;
     group.after(
         Change::Push {
-            families: &page.families,
+            families: &exposition.families,
             keeps_others,
             ttl_ms,
         },

@@ -14,7 +14,7 @@ use crate::metrics::ScrapeMetrics;
 use crate::pool::{LoopStarter, Plan, Pool};
 use crate::slots::Shared;
 
-/// By the job's name.
+/// The pools of a tenant, by job name.
 type Pools = BTreeMap<String, Arc<Pool>>;
 
 /// Finds the targets of all jobs, and scrapes those that its [`Backend`] gives it.
@@ -25,7 +25,7 @@ pub struct Scraper {
 }
 
 impl Scraper {
-    /// Without jobs.
+    /// Creates a scraper without jobs.
     pub fn new(backend: Arc<dyn Backend>, options: ScrapeOptions) -> Scraper {
         Scraper {
             shared: Arc::new(Shared::new(backend, options)),
@@ -89,8 +89,8 @@ impl Scraper {
             .collect()
     }
 
-    /// The targets of a tenant, with their last scrapes by this node. Without `details` there is only what
-    /// [`add_scrapes`] takes.
+    /// The targets of a tenant, with their last scrapes by this node. Without `details`, it has only the fields that
+    /// [`add_scrapes`] uses.
     pub fn targets(&self, tenant: &str, details: bool) -> ListTargetsResponse {
         let pools = self.tenants.lock().get(tenant).cloned().unwrap_or_default();
         let (mut all, node) = (ListTargetsResponse::default(), self.shared.options.node);
@@ -106,17 +106,12 @@ impl Scraper {
         all
     }
 
-    /// What it counts.
+    /// The scraper's own metrics.
     pub fn metrics(&self) -> &ScrapeMetrics {
         &self.shared.metrics
     }
 
-    /// Whether there is no job, and no removed target waits for its stale markers.
-    pub fn is_idle(&self) -> bool {
-        Arc::strong_count(&self.shared) == 1
-    }
-
-    /// Ends all scraping for good, without stale markers: the targets are still there.
+    /// Ends all scraping permanently. It writes no stale markers, because the targets still exist.
     pub fn stop(&self) {
         self.stop.cancel();
         self.tenants.lock().clear();
@@ -129,7 +124,7 @@ impl Drop for Scraper {
     }
 }
 
-/// Adds what another node knows: newer scrapes, and its problems.
+/// Merges the response of another node into `all`: its newer scrapes and its problems.
 pub fn add_scrapes(all: &mut ListTargetsResponse, node: u64, theirs: ListTargetsResponse) {
     all.problems.extend(theirs.problems);
     let mut their_jobs: HashMap<_, _> = theirs

@@ -15,7 +15,7 @@ use super::wire::put_text;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// A broker sends at least one whole batch, whatever was asked for. By default it takes none above 1 MiB.
+/// A broker sends at least one whole batch, whatever was asked for. By default it accepts no batch above 1 MiB.
 const MAX_ANSWER_BYTES: u32 = 64 << 20;
 const HINT: &str =
     "if this stays, check kafka.tls and kafka.sasl_mechanism, and that it is Kafka 2.1 or newer";
@@ -69,7 +69,7 @@ impl Connection {
         })
     }
 
-    /// The body of the answer, and the charge for its memory. [`io::ErrorKind::ConnectionAborted`] if the broker hangs up.
+    /// Returns the body of the response, and the charge for its memory. [`io::ErrorKind::ConnectionAborted`] if the broker hangs up.
     pub(super) async fn ask(&mut self, Api(key, version): Api, body: &[u8]) -> io::Result<(Bytes, Charge)> {
         self.requests = self.requests.wrapping_add(1);
         let mut head = Vec::new();

@@ -21,7 +21,7 @@ use self::wire::{Reader, check, malformed, put_text};
 /// The first version with zstd.
 const FETCH: Api = Api(1, 10);
 const LIST_OFFSETS: Api = Api(2, 2);
-/// The first version that can ask for a topic without making it.
+/// The first version that can ask for a topic without creating it.
 const METADATA: Api = Api(3, 4);
 
 const NONE: i32 = -1;
@@ -36,25 +36,25 @@ const FETCH_MAX_BYTES: i32 = 1 << 20;
 pub(crate) struct Brokers {
     config: KafkaConfig,
     budget: BytesInFlight,
-    /// The one that answered last is asked first.
+    /// The broker that answered last, which is asked first.
     first: AtomicUsize,
 }
 
-/// Where a topic is.
+/// The partitions of a topic, and their brokers.
 pub(crate) struct Layout {
     pub cluster_id: String,
-    /// By partition.
+    /// The leader of each partition.
     pub leaders: BTreeMap<i32, Option<HostPort>>,
 }
 
 pub(crate) enum Fetched {
     Records {
         records: Records,
-        /// The offset behind the partition's last message.
+        /// The offset after the partition's last message.
         end: i64,
         charge: Charge,
     },
-    /// The client is beyond its quota.
+    /// The client has exceeded its quota.
     Throttled,
     OutOfRange,
 }
@@ -77,7 +77,7 @@ impl Brokers {
         Ok(connection)
     }
 
-    /// Asks one broker after the other, until one knows.
+    /// Asks one broker after the other, until one returns the topic's metadata.
     pub(crate) async fn layout(&self, topic: &str) -> io::Result<Layout> {
         let (all, first) = (&self.config.brokers.0, self.first.load(Ordering::Relaxed));
         let mut failures = Vec::new();
@@ -179,7 +179,7 @@ impl Connection {
     }
 }
 
-/// A list of one topic with a list of one partition.
+/// Writes a list of one topic with a list of one partition.
 fn put_partition(request: &mut Vec<u8>, topic: &str, partition: i32) {
     request.put_i32(1);
     put_text(request, topic);
@@ -187,7 +187,7 @@ fn put_partition(request: &mut Vec<u8>, topic: &str, partition: i32) {
     request.put_i32(partition);
 }
 
-/// Reads the same, and the error code behind it. `None` if there is no topic.
+/// Reads such a list and the error code after it. Returns `None` if it has no topic.
 fn error_of(answer: &mut Reader<'_>, topic: &str, partition: i32) -> io::Result<Option<i16>> {
     if answer.i32()? == 0 {
         return Ok(None);

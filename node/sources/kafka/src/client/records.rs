@@ -22,15 +22,15 @@ const XERIAL: &[u8] = b"\x82SNAPPY\0";
 
 /// Takes messages in their order.
 pub(crate) trait RecordReader {
-    /// `false`: there is no room for this one, and reading ends before it. A negative time is none.
+    /// Returns `false` if there is no room for the message; reading then ends before it. A negative time means that it has none.
     fn message(&mut self, offset: i64, time_ms: i64, value: &[u8]) -> Result<bool, ApiError>;
-    /// Messages from `offset` on can never be read.
+    /// Reports that this many messages, from `offset` on, can never be read.
     fn unreadable(&mut self, offset: i64, messages: u64, why: &str);
 }
 
 pub(crate) struct Records {
     bytes: Bytes,
-    /// Producer and first offset of transactions that don't count, by offset.
+    /// The producer and first offset of each aborted transaction, sorted by offset.
     aborted: Vec<(i64, i64)>,
 }
 
@@ -138,7 +138,7 @@ impl<'a> RecordBatch<'a> {
         })
     }
 
-    /// As [`Records::read`].
+    /// Reads one batch as [`Records::read`] does.
     fn read(
         &self,
         next: &mut i64,
@@ -171,7 +171,7 @@ impl<'a> RecordBatch<'a> {
         Ok(false)
     }
 
-    /// Offset, time and value.
+    /// Returns offset, time and value.
     fn record<'r>(&self, rest: &mut Reader<'r>) -> io::Result<(i64, i64, &'r [u8])> {
         let mut record = Reader(rest.bytes(Reader::varint)?);
         let (_attributes, later_ms, position) = (record.take(1)?, record.varint()?, record.varint()?);
@@ -218,7 +218,7 @@ mod tests {
 
     use super::*;
 
-    /// Has room for four.
+    /// A reader with room for four messages.
     impl RecordReader for Vec<String> {
         fn message(&mut self, offset: i64, time_ms: i64, value: &[u8]) -> Result<bool, ApiError> {
             let has_room = self.len() < 4;

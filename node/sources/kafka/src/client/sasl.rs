@@ -1,4 +1,4 @@
-//! Logins: PLAIN (RFC 4616) and SCRAM (RFC 5802).
+//! SASL authentication: PLAIN (RFC 4616) and SCRAM (RFC 5802).
 
 use std::io;
 use std::num::NonZeroU32;
@@ -15,7 +15,7 @@ use super::wire::{Reader, check, put_text};
 
 const HANDSHAKE: Api = Api(17, 1);
 const AUTHENTICATE: Api = Api(36, 0);
-/// Fewer would make the password easy to guess from the proof. More would let a broker keep a core busy.
+/// Fewer iterations would make the password easy to guess from the proof. More would let a broker keep a core busy.
 const ITERATIONS: RangeInclusive<u32> = 4_096..=100_000;
 
 type Hash = (hmac::Algorithm, pbkdf2::Algorithm);
@@ -66,7 +66,7 @@ async fn say(connection: &mut Connection, text: &str) -> io::Result<String> {
     Ok(String::from_utf8_lossy(answer.bytes(Reader::i32)?).into())
 }
 
-/// Our last message, and what the broker has to answer.
+/// Returns the client's final message, and the response that the broker must send.
 fn prove((mac, derivation): Hash, password: &str, first: &str, challenge: &str) -> Option<(String, String)> {
     let mut fields = challenge.split(',');
     let mut field = |name| fields.next()?.strip_prefix(name);

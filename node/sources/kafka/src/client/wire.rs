@@ -35,7 +35,7 @@ impl<'a> Reader<'a> {
         self.array().map(i64::from_be_bytes)
     }
 
-    /// Zigzag coded.
+    /// Reads a zigzag-coded number.
     pub(super) fn varint(&mut self) -> io::Result<i64> {
         let mut number = 0;
         for shift in (0..64).step_by(7) {
@@ -48,7 +48,7 @@ impl<'a> Reader<'a> {
         Err(malformed())
     }
 
-    /// Bytes behind their length. A negative one means null, which is taken for empty.
+    /// Reads bytes with a length prefix. A negative length means null, which is read as empty.
     pub(super) fn bytes<L: TryInto<usize>>(
         &mut self,
         length: fn(&mut Self) -> io::Result<L>,

@@ -1,7 +1,5 @@
 //! Changes groups, and stores what follows from a change (PGW-1).
 
-mod rounds;
-
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,62 +10,58 @@ use quorate_api::{
 };
 use quorate_cluster::DocumentStore;
 use quorate_cluster::meta::{Document, DocumentChange, DocumentKind, DocumentOutcome};
-use quorate_config::PushgatewayConfig;
+use quorate_context::Context;
 use quorate_fault::mutant;
 use quorate_ingest::Batch;
-use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
 use quorate_runtime::{Clock, off_worker};
 use tokio::sync::Mutex;
 
-use self::rounds::RoundMetrics;
+use crate::exposition::Exposition;
 use crate::group::{self, Change, Group, WIDEST_LIMITS};
-use crate::page::Page;
+use crate::slots::Slots;
 
-const KIND: DocumentKind = DocumentKind::PushGroup;
-/// Under which writes are counted.
+pub(crate) const KIND: DocumentKind = DocumentKind::PushGroup;
+/// The label under which writes are counted.
 const PROTOCOL: &str = "pushgateway";
-/// More bytes take milliseconds.
-const LARGE_BYTES: usize = 64 << 10;
-/// Most changes that a node works on at once.
-const TURNS: usize = 32;
+/// Parsing more bytes takes milliseconds, so it leaves the async worker.
+pub(crate) const LARGE_BYTES: usize = 64 << 10;
+/// The most changes that a node works on at once.
+const LOCKS: usize = 32;
 
 /// The groups, as this node serves them.
 pub struct Pushgateway {
-    documents: DocumentStore,
-    write: Arc<dyn WriteApi>,
-    clock: Arc<dyn Clock>,
-    interval_ms: i64,
+    pub(crate) documents: DocumentStore,
+    pub(crate) write: Arc<dyn WriteApi>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) slots: Slots,
     ttl_ms: i64,
-    /// By the hash of a group. Of changes at the same time only one wins, and the others would fill the log in vain.
-    turns: [Mutex<()>; TURNS],
+    /// A hash of the group chooses the lock. Only one of several concurrent changes wins, and the others would fill the log.
+    locks: [Mutex<()>; LOCKS],
     hasher: RandomState,
-    metrics: RoundMetrics,
 }
 
 impl Pushgateway {
-    /// Takes pushes. [`Pushgateway::run`] writes them again.
-    pub fn new(
-        config: &PushgatewayConfig,
-        documents: DocumentStore,
-        write: Arc<dyn WriteApi>,
-        clock: Arc<dyn Clock>,
-        metrics: &Metrics,
-    ) -> Pushgateway {
+    pub(crate) fn new(context: &Context) -> Pushgateway {
         let ms = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
         Pushgateway {
-            documents,
-            write,
-            clock,
-            interval_ms: ms(config.interval),
-            ttl_ms: ms(config.ttl),
-            turns: Default::default(),
+            documents: context.documents.clone(),
+            write: context.write.clone(),
+            clock: context.clock.clone(),
+            slots: Slots {
+                interval_ms: ms(context.config.pushgateway.interval),
+            },
+            ttl_ms: ms(context.config.pushgateway.ttl),
+            locks: Default::default(),
             hasher: RandomState::new(),
-            metrics: RoundMetrics::new(metrics),
         }
     }
 
-    async fn take(
+    pub(crate) fn has_expired(&self, group: &Group) -> bool {
+        group.has_expired(self.ttl_ms, self.clock.now_ms())
+    }
+
+    async fn push_or_delete(
         &self,
         caller: &Caller,
         in_path: GroupingKey,
@@ -75,21 +69,25 @@ impl Pushgateway {
     ) -> Result<WriteReport, ApiError> {
         let mut key = in_path.clone();
         key.retain(|_, value| !value.is_empty());
-        let turn = &self.turns[self.hasher.hash_one((&caller.tenant, &key)) as usize % TURNS];
-        let _turn = tokio::time::timeout_at(caller.deadline.into(), turn.lock())
+        let lock = &self.locks[self.hasher.hash_one((&caller.tenant, &key)) as usize % LOCKS];
+        let _guard = tokio::time::timeout_at(caller.deadline.into(), lock.lock())
             .await
             .map_err(|_| busy())?;
         let Some(push) = push else {
-            return self.apply(caller, &key, Change::Delete, &Page::default()).await;
+            return self
+                .apply(caller, &key, Change::Delete, &Exposition::default())
+                .await;
         };
         let pushed = async {
-            let page = off_worker(push.page.len() > LARGE_BYTES, || Page::read(&push, &in_path))?;
+            let exposition = off_worker(push.body.len() > LARGE_BYTES, || {
+                Exposition::read(&push, &in_path)
+            })?;
             let change = Change::Push {
-                families: &page.families,
+                families: &exposition.families,
                 keeps_others: push.keeps_others,
                 ttl_ms: push.ttl_ms,
             };
-            self.apply(caller, &key, change, &page).await
+            self.apply(caller, &key, change, &exposition).await
         };
         let pushed = pushed.await;
         if pushed
@@ -97,7 +95,9 @@ impl Pushgateway {
             .is_err_and(|error| error.code == ErrorCode::Rejected)
         {
             // What is wrong with the push matters more to its sender than whether this worked.
-            let _ = self.apply(caller, &key, Change::Failure, &Page::default()).await;
+            let _ = self
+                .apply(caller, &key, Change::Failure, &Exposition::default())
+                .await;
         }
         pushed
     }
@@ -107,7 +107,7 @@ impl Pushgateway {
         caller: &Caller,
         key: &GroupingKey,
         change: Change<'_>,
-        page: &Page,
+        exposition: &Exposition,
     ) -> Result<WriteReport, ApiError> {
         let name = group::name(key);
         let mut batch = hold(caller.deadline, || async { self.write.batch() }).await?;
@@ -119,7 +119,7 @@ impl Pushgateway {
             }
             let is_large = old.is_none_or(|old| old.body.0.len() > LARGE_BYTES);
             let group = off_worker(is_large, || {
-                self.prepare(caller, key, old, change, page, &mut batch)
+                self.prepare(caller, key, old, change, exposition, &mut batch)
             })?;
             let Some(revision) = self
                 .replace(caller, &group, old.map_or(0, |old| old.revision))
@@ -127,8 +127,8 @@ impl Pushgateway {
             else {
                 continue;
             };
-            // It took so long that a round may have written the old group at a later time.
-            if self.due_slot_ms() >= group.time_ms {
+            // The change took so long that a round may have written the old group at a later time.
+            if self.slots.due_ms(self.clock.now_ms()) >= group.time_ms {
                 continue;
             }
             let report = self.store(caller, &batch).await?;
@@ -139,14 +139,14 @@ impl Pushgateway {
         Err(busy())
     }
 
-    /// The changed group, with its samples in `batch`.
+    /// Returns the changed group, and puts its samples into `batch`.
     fn prepare(
         &self,
         caller: &Caller,
         key: &GroupingKey,
         old: Option<&Document>,
         change: Change<'_>,
-        page: &Page,
+        exposition: &Exposition,
         batch: &mut Batch,
     ) -> Result<Group, ApiError> {
         let mut old = match old {
@@ -156,7 +156,7 @@ impl Pushgateway {
                 ..Group::default()
             },
         };
-        // Rounds leave a group alone that has just changed, so frequent refusals would keep it for ever.
+        // Rounds leave a group alone that has just changed, so frequent refused pushes would keep it from expiring.
         if matches!(change, Change::Failure) && self.has_expired(&old) {
             old = Group {
                 ttl_ms: old.ttl_ms,
@@ -166,9 +166,9 @@ impl Pushgateway {
         let group = old.after(change, self.clock.now_ms())?;
         let limits = self.write.decode_limits(&caller.tenant);
         group.fill(batch, group.time_ms, &limits)?;
-        // The stale markers may be beyond `limits` already, and a page has its own bound.
-        page.describe(batch, &WIDEST_LIMITS)?;
-        // Not the ended ones: a lowered limit must not keep a group from being replaced.
+        // The stale markers may be beyond `limits` already, and a body has its own limit.
+        exposition.describe(batch, &WIDEST_LIMITS)?;
+        // Ended series are not checked: a lowered limit must not keep a group from being replaced.
         let mut canonical = Vec::new();
         for series in batch.iter().take(batch.len() - group.ended.len()) {
             series
@@ -178,8 +178,13 @@ impl Pushgateway {
         Ok(group)
     }
 
-    /// The new revision. `None` if another change came first.
-    async fn replace(&self, caller: &Caller, group: &Group, expected: u64) -> Result<Option<u64>, ApiError> {
+    /// Stores the group and returns its new revision, or `None` if another change came first.
+    pub(crate) async fn replace(
+        &self,
+        caller: &Caller,
+        group: &Group,
+        expected: u64,
+    ) -> Result<Option<u64>, ApiError> {
         let change = DocumentChange {
             body: Some(group.encode()?),
             expected: (!mutant!("push_overwrites_push")).then_some(expected),
@@ -188,7 +193,11 @@ impl Pushgateway {
         change
             .check_size()
             .map_err(|why| ApiError::new(ErrorCode::TooLarge, format!("{why}; push to several groups")))?;
-        match hold(caller.deadline, || self.documents.set(change.clone())).await? {
+        match hold(caller.deadline, || {
+            self.documents.compare_and_set(change.clone(), None)
+        })
+        .await?
+        {
             DocumentOutcome::Stored(revision) => Ok(Some(revision)),
             DocumentOutcome::Conflict(_) => Ok(None),
             DocumentOutcome::Full(why) => Err(ApiError::new(
@@ -198,8 +207,13 @@ impl Pushgateway {
         }
     }
 
-    /// Only when the stale markers of this revision are stored.
-    async fn forget_ended(&self, caller: &Caller, mut group: Group, revision: u64) -> Result<(), ApiError> {
+    /// Removes the ended series from a group. Call it only after the stale markers of this revision are stored.
+    pub(crate) async fn forget_ended(
+        &self,
+        caller: &Caller,
+        mut group: Group,
+        revision: u64,
+    ) -> Result<(), ApiError> {
         if !group.ended.is_empty() {
             group.ended.clear();
             self.replace(caller, &group, revision).await?;
@@ -207,7 +221,7 @@ impl Pushgateway {
         Ok(())
     }
 
-    async fn store(&self, caller: &Caller, batch: &Batch) -> Result<WriteReport, ApiError> {
+    pub(crate) async fn store(&self, caller: &Caller, batch: &Batch) -> Result<WriteReport, ApiError> {
         let attempt = || async {
             let outcome = self.write.store(PROTOCOL, caller, batch).await;
             outcome.failure.map_or(Ok(outcome.report), Err)
@@ -216,7 +230,7 @@ impl Pushgateway {
     }
 }
 
-fn removal(caller: &Caller, group: &Group, expected: u64) -> DocumentChange {
+pub(crate) fn removal(caller: &Caller, group: &Group, expected: u64) -> DocumentChange {
     DocumentChange {
         kind: KIND,
         tenant: caller.tenant.to_string(),
@@ -240,7 +254,7 @@ impl PushgatewayApi for Pushgateway {
         key: GroupingKey,
         push: Option<GroupPush<'a>>,
     ) -> BoxFuture<'a, Result<WriteReport, ApiError>> {
-        Box::pin(self.take(caller, key, push))
+        Box::pin(self.push_or_delete(caller, key, push))
     }
 
     fn groups<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, Result<Vec<PushedGroup>, ApiError>> {

@@ -7,7 +7,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use tokio::time::sleep;
 
 use super::world::{TENANT, World, send};
-use crate::Ground as _;
+use crate::Backend as _;
 
 const A: &str = "m{cluster='eu',__replica__='a'}";
 const B: &str = "m{cluster='eu',__replica__='b'}";
@@ -145,7 +145,7 @@ async fn pairs_are_bounded_and_forgotten() {
     assert_eq!(send(&node, &second).await.report.stored, 1);
     assert_eq!(node.describe(TENANT).unwrap().elected[0].replica, "c");
     world.apply("").await.unwrap();
-    assert!(world.pairs(TENANT).is_empty());
+    assert!(world.ha_pairs(TENANT).is_empty());
 }
 
 #[tokio::test(start_paused = true)]

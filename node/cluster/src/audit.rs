@@ -1,37 +1,41 @@
-//! The audit log, which the meta group stores.
+//! The audit log: who changed what. The meta group stores it.
 
 use std::sync::Arc;
 
 use quorate_api::{ApiError, Change};
-use quorate_cluster::meta::{Command, StoredChange};
-use quorate_cluster::{CurrentView, MetaReplica, Peers, level};
 
-/// Most characters of a record.
-const MAX_RECORD_CHARS: usize = 1_000;
+use crate::level;
+use crate::meta::{Command, StoredChange};
+use crate::meta_replica::MetaReplica;
+use crate::peers::Peers;
+use crate::view::CurrentView;
 
-/// Writes the audit log.
+/// A longer description of a change is cut off.
+const MAX_DESCRIPTION_CHARS: usize = 1_000;
+
+/// Adds records to the audit log, from any node.
 #[derive(Clone)]
 pub struct Audit {
-    /// The other nodes.
+    /// The nodes through which the leader of the meta group is reached.
     pub peers: Arc<Peers>,
-    /// This node's view of the meta group's state.
+    /// The view, for the format level.
     pub view: Arc<CurrentView>,
     /// This node's replica of the meta group.
     pub meta: MetaReplica,
 }
 
 impl Audit {
-    /// Writes the record of a change that another group will make. Call it before making the change.
-    pub(super) async fn record(&self, change: Change) -> Result<(), ApiError> {
+    /// Records a change that another group is about to make. Call it first, so that no change lacks its record.
+    pub async fn record(&self, change: Change) -> Result<(), ApiError> {
         let command = Command::Record(logged(change));
-        // The first release can't keep it; the log of this node has it.
+        // The first release can't store records. Then only the log output of this node has it.
         if self.view.known()?.level > level::FIRST {
             self.meta.command(&self.peers, &command).await?;
         }
         Ok(())
     }
 
-    /// Wraps a command of the meta group with its record, so that both are committed together.
+    /// Wraps a command of the meta group with its record, so that both are applied or neither.
     pub async fn recorded(&self, change: Change, command: Command) -> Result<Command, ApiError> {
         if self.view.known()?.level < level::RECORDED {
             self.record(change).await?;
@@ -49,7 +53,7 @@ fn logged(change: Change) -> StoredChange {
         what,
     } = change;
     tracing::info!(who, from, what, "change");
-    let what = what.chars().take(MAX_RECORD_CHARS).collect();
+    let what = what.chars().take(MAX_DESCRIPTION_CHARS).collect();
     StoredChange {
         time_ms,
         who,

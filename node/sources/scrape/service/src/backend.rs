@@ -1,113 +1,67 @@
-//! The cluster as the scraper sees it: the leader of a shard owns the targets whose claims the shard holds.
+//! The cluster as the scraper's backend. A target belongs to the node that owns the series which claims its slots.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use parking_lot::Mutex;
-use quorate_api::{Caller, QueryApi, RawParams, ReadLevel, ReadOptions, WriteApi};
-use quorate_cluster::{CurrentView, Leaders};
+use quorate_api::{Caller, RawParams, ReadLevel, ReadOptions};
+use quorate_cluster::WorkKey;
+use quorate_context::Context;
 use quorate_ingest::decode_write_request;
-use quorate_runtime::{Clock as _, SystemClock, off_worker};
+use quorate_runtime::off_worker;
 use quorate_scrape::{Backend, Refusal, Stored, TargetKey};
 use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::RejectReason;
 use tokio::sync::watch;
 
-/// Under which writes are counted.
+/// The label under which writes are counted.
 const PROTOCOL: &str = "scrape";
-/// For one attempt to read or write.
+/// The timeout of one attempt to read or write.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Decoding more takes milliseconds.
+/// Decoding a larger request takes milliseconds, so it leaves the async worker.
 const LARGE_BYTES: usize = 1 << 20;
 
-pub(crate) struct ClusterGround {
-    pub(super) view: Arc<CurrentView>,
-    leaders: Arc<Leaders>,
-    write: Arc<dyn WriteApi>,
-    query: Arc<dyn QueryApi>,
-    /// Of the shards that this node leads.
-    terms: Mutex<BTreeMap<u32, u64>>,
-    changes: watch::Sender<()>,
-}
+pub(crate) struct ClusterBackend(pub Context);
 
-impl ClusterGround {
-    pub(crate) fn new(
-        view: Arc<CurrentView>,
-        leaders: Arc<Leaders>,
-        write: Arc<dyn WriteApi>,
-        query: Arc<dyn QueryApi>,
-    ) -> ClusterGround {
-        ClusterGround {
-            view,
-            leaders,
-            write,
-            query,
-            terms: Mutex::default(),
-            changes: watch::Sender::default(),
-        }
-    }
-
-    /// Looks which shards this node leads. No event tells of that: a majority or a disk just falls silent.
-    pub(super) fn look_at_leaders(&self) {
-        let Some(view) = self.view.get() else { return };
-        let term = |shard| Some((shard, self.leaders.led_here(shard)?.group().status().term));
-        let new = view.shards().filter_map(term).collect();
-        let mut terms = self.terms.lock();
-        if *terms != new {
-            *terms = new;
-            self.changes.send_replace(());
-        }
-    }
-}
-
-fn caller(place: &TargetKey) -> Caller {
+fn caller(key: &TargetKey) -> Caller {
     Caller {
-        tenant: place.tenant.clone(),
+        tenant: key.tenant.clone(),
         deadline: Instant::now() + TIMEOUT,
     }
 }
 
-impl Backend for ClusterGround {
+impl Backend for ClusterBackend {
     fn now_ms(&self) -> i64 {
-        SystemClock.now_ms()
+        self.0.clock.now_ms()
     }
 
     fn term(&self, TargetKey { tenant, claim }: &TargetKey) -> Option<u64> {
-        let (ring, name) = (&self.view.get()?.ring, claim.get("__name__")?);
-        let key = quorate_ring::shard_key(
+        self.0.ownership.term(WorkKey::Series {
             tenant,
-            claim.get("job"),
-            claim.get("instance"),
-            name,
-            claim.as_bytes(),
-            ring.spread(),
-        );
-        self.terms.lock().get(&ring.shard_of_key(key)).copied()
+            labels: claim,
+        })
     }
 
     fn changes(&self) -> watch::Receiver<()> {
-        self.changes.subscribe()
+        self.0.ownership.subscribe()
     }
 
     fn stores_targets_whole(&self) -> bool {
-        self.view.get().is_some_and(|view| view.ring.spread() == 1)
+        self.0.ownership.keeps_targets_together()
     }
 
     fn admit(&self) -> Result<(), String> {
-        self.write.batch().map(drop).map_err(|error| error.message)
+        self.0.write.batch().map(drop).map_err(|error| error.message)
     }
 
     fn store<'a>(
         &'a self,
-        place: &'a TargetKey,
+        key: &'a TargetKey,
         request: &'a [u8],
     ) -> BoxFuture<'a, Result<Option<Refusal>, String>> {
         async move {
-            let mut batch = self.write.batch().map_err(|error| error.message)?;
-            let limits = self.write.decode_limits(&place.tenant);
+            let mut batch = self.0.write.batch().map_err(|error| error.message)?;
+            let limits = self.0.write.decode_limits(&key.tenant);
             if let Err(error) = off_worker(request.len() > LARGE_BYTES, || {
                 decode_write_request(request, &limits, &mut batch)
             }) {
@@ -116,7 +70,7 @@ impl Backend for ClusterGround {
                     why: error.to_string(),
                 }));
             }
-            let outcome = self.write.store(PROTOCOL, &caller(place), &batch).await;
+            let outcome = self.0.write.store(PROTOCOL, &caller(key), &batch).await;
             if let Some(error) = outcome.failure {
                 return Err(error.message);
             }
@@ -138,7 +92,7 @@ impl Backend for ClusterGround {
 
     fn read<'a>(
         &'a self,
-        place: &'a TargetKey,
+        key: &'a TargetKey,
         labels: &'a Labels,
         (start_ms, end_ms): (i64, i64),
     ) -> BoxFuture<'a, Result<Vec<Stored>, String>> {
@@ -157,8 +111,9 @@ impl Backend for ClusterGround {
                 },
             };
             let answer = self
+                .0
                 .query
-                .raw(caller(place), params)
+                .raw(caller(key), params)
                 .await
                 .map_err(|error| error.message)?;
             let stored = answer.value.into_iter().filter_map(|series| {

@@ -1,7 +1,9 @@
-//! Keeps each tenant's `prometheus.yml` in the meta group, gives it to this node's scraper and to what sends alerts to
-//! Alertmanagers, and asks all nodes how these are.
+//! Runs scraping on a node of the cluster. It stores each tenant's `prometheus.yml`, applies it to this node's scraper and to the
+//! senders for Alertmanagers, and collects their state from all nodes.
+//!
+//! This is a crate of its own because the agent and the command line import `quorate-scrape`, and must not link the cluster.
 
-mod ground;
+mod backend;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,126 +12,117 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
-use prometheus_client::registry::Registry;
 use prost::Message as _;
-use quorate_admin::Audit;
+use quorate_access::Descriptors;
 use quorate_alertmanagers::Alertmanagers;
 use quorate_api::{AlertmanagerList, ApiError, Change, ScrapeApi};
-use quorate_cluster::meta::{Command, Reply, ScrapeText, ScrapeTexts};
-use quorate_cluster::{MetaReplica, Peers, Purpose, level};
-use quorate_config::Config;
+use quorate_cluster::meta::{ScrapeText, ScrapeTexts};
+use quorate_cluster::{DocumentStore, Peers, Purpose, level};
+use quorate_context::Context;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{ScrapedRequest, ScrapedResponse};
 use quorate_proto::v1::ListTargetsResponse;
 use quorate_ruler_api::{AlertLabeling, ExternalAlerting, RuleAlerts};
-use quorate_runtime::{SystemClock, off_worker};
-use quorate_scrape::{Diagnostic, Reading, ScrapeConfig, Scraper, add_scrapes, hide_secrets, newer_feature};
+use quorate_runtime::off_worker;
+use quorate_scrape::{
+    Diagnostic, Reading, ScrapeConfig, ScrapeOptions, Scraper, add_scrapes, hide_secrets, newer_feature,
+};
 use tonic::Status;
 
-pub(crate) use ground::ClusterGround;
+use crate::backend::ClusterBackend;
 
-/// How often leaders and configurations are looked at, while something is scraped.
-const ROUND: Duration = Duration::from_millis(100);
-/// Longest wait for another node, and for this one to hear of its own change.
+/// How long another node may take to answer.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_DIAGNOSTICS: usize = 20;
-/// Nodes tell each other one list of problems. Those that `/api/v1/alertmanagers` shows begin with this.
+/// Nodes send each other a single list of problems. Those for `/api/v1/alertmanagers` have this prefix.
 const ALERTING: &str = "alerting: ";
 
+/// Starts to scrape the targets that this node owns.
+pub fn start(context: &Context) -> Arc<Scraping> {
+    let scraping = Arc::new(Scraping::new(context));
+    context.metrics.register(|registry| {
+        scraping.scraper.metrics().register(registry);
+        scraping.alertmanagers.register(registry);
+    });
+    context
+        .tasks
+        .essential("scraping", scraping.clone().run().boxed());
+    scraping
+}
+
 /// Scraping on this node.
-pub(crate) struct Scraping {
-    pub scraper: Scraper,
+pub struct Scraping {
+    scraper: Scraper,
     alertmanagers: Alertmanagers,
-    ground: Arc<ClusterGround>,
+    documents: DocumentStore,
     peers: Arc<Peers>,
-    meta: MetaReplica,
-    audit: Audit,
     reading: Reading,
-    /// What the scraper and the Alertmanagers were last configured by.
-    known: Mutex<Arc<ScrapeTexts>>,
-    /// Where tasks are started, whichever thread sees a change first.
+    /// The configurations that the scraper and the Alertmanagers run with.
+    applied: Mutex<Arc<ScrapeTexts>>,
+    /// The runtime for new tasks. A thread outside of it may be the first to see a change.
     runtime: tokio::runtime::Handle,
     /// By tenant, why this node can't use a configuration that another node has accepted.
     unusable: Mutex<BTreeMap<String, String>>,
 }
 
 impl Scraping {
-    pub(crate) fn new(
-        config: &Config,
-        ground: ClusterGround,
-        peers: Arc<Peers>,
-        meta: MetaReplica,
-        audit: Audit,
-    ) -> Scraping {
-        let (ground, folders) = (Arc::new(ground), config.scrape.folders());
-        let (options, max_alerts) = (
-            quorate_scrape::ScrapeOptions::new(config, quorate_access::Descriptors::of(config).tables),
-            config.alerting.max_alerts as usize,
-        );
+    fn new(context: &Context) -> Scraping {
+        let config = &context.config;
+        let options = ScrapeOptions::new(config, Descriptors::of(config).tables);
+        let folders = config.scrape.folders();
+        let max_alerts = config.alerting.max_alerts as usize;
         Scraping {
-            alertmanagers: Alertmanagers::new(Arc::new(SystemClock), options.clone(), max_alerts),
-            scraper: Scraper::new(ground.clone(), options),
-            ground,
-            peers,
-            meta,
-            audit,
+            alertmanagers: Alertmanagers::new(context.clock.clone(), options.clone(), max_alerts),
+            scraper: Scraper::new(Arc::new(ClusterBackend(context.clone())), options),
+            documents: context.documents.clone(),
+            peers: context.peers.clone(),
             reading: Reading {
                 folder: folders.first().cloned().unwrap_or_default(),
                 allowed: Some(folders),
                 checks_logins: false,
                 environment: None,
             },
-            known: Mutex::default(),
+            applied: Mutex::default(),
             runtime: tokio::runtime::Handle::current(),
             unusable: Mutex::default(),
         }
     }
 
-    /// Adds its metrics to those of the process.
-    pub(crate) fn register(&self, registry: &mut Registry) {
-        self.scraper.metrics().register(registry);
-        self.alertmanagers.register(registry);
+    /// Stops all scraping, for the shutdown. It writes no stale markers, because other nodes take the targets over.
+    pub fn stop(&self) {
+        self.scraper.stop();
     }
 
-    /// Tells the scraper of every change.
-    pub(crate) async fn run(self: Arc<Self>) {
+    async fn run(self: Arc<Self>) {
         loop {
-            self.ground.look_at_leaders();
-            if self.follow_view().is_empty() && self.scraper.is_idle() {
-                self.ground.view.until(|view| !view.scraping.is_empty()).await;
-            } else {
-                tokio::time::sleep(ROUND).await;
-            }
+            let applied = self.reload();
+            self.documents.scrape_configs_changed(&applied).await;
         }
     }
 
-    /// Puts the configurations of the current view in force, and returns them.
-    fn follow_view(&self) -> Arc<ScrapeTexts> {
-        // Another thread may hold the lock while it reads a long file.
-        let mut known = self
-            .known
+    /// Applies the newest configurations that this node knows, and returns them.
+    fn reload(&self) -> Arc<ScrapeTexts> {
+        // Another thread may hold the lock while it parses a long file.
+        let mut applied = self
+            .applied
             .try_lock()
-            .unwrap_or_else(|| off_worker(true, || self.known.lock()));
-        if let Some(view) = self
-            .ground
-            .view
-            .get()
-            .filter(|view| !Arc::ptr_eq(&view.scraping, &known))
+            .unwrap_or_else(|| off_worker(true, || self.applied.lock()));
+        if let Ok(newest) = self.documents.scrape_configs()
+            && !Arc::ptr_eq(&newest, &applied)
         {
             let _in_runtime = self.runtime.enter();
-            for tenant in known.keys().filter(|tenant| !view.scraping.contains_key(*tenant)) {
+            for tenant in applied.keys().filter(|tenant| !newest.contains_key(*tenant)) {
                 self.configure(tenant, "");
             }
-            for (tenant, text) in view
-                .scraping
+            for (tenant, text) in newest
                 .iter()
-                .filter(|(tenant, text)| known.get(*tenant) != Some(text))
+                .filter(|(tenant, text)| applied.get(*tenant) != Some(text))
             {
                 self.configure(tenant, &text.0);
             }
-            *known = view.scraping.clone();
+            *applied = newest;
         }
-        known.clone()
+        applied.clone()
     }
 
     fn configure(&self, tenant: &str, text: &str) {
@@ -173,7 +166,7 @@ impl Scraping {
         own
     }
 
-    /// Those of the configuration as a whole, and of Alertmanagers.
+    /// The problems with the configuration as a whole, and with Alertmanagers.
     fn own_problems(&self, tenant: &str) -> Vec<String> {
         let (node, of_alertmanagers) = (self.peers.own(), self.alertmanagers.list(tenant).problems);
         let named = of_alertmanagers
@@ -182,7 +175,7 @@ impl Scraping {
         named.chain(self.unusable.lock().get(tenant).cloned()).collect()
     }
 
-    /// What each other node answers, or the problem that it doesn't.
+    /// The response of each other node, or a message if it didn't respond.
     async fn ask_others(&self, tenant: &str) -> Vec<Result<(u64, ListTargetsResponse), String>> {
         let answers = self.peers.others().into_iter().map(|node| async move {
             match self.ask(node, tenant).await {
@@ -193,21 +186,21 @@ impl Scraping {
         join_all(answers).await
     }
 
-    /// Answers another node.
-    pub(crate) fn serve(&self, request: &ScrapedRequest) -> ScrapedResponse {
+    /// Reports this node's scrapes and problems to another node.
+    pub fn serve(&self, request: &ScrapedRequest) -> ScrapedResponse {
         ScrapedResponse {
             targets: self.own_targets(&request.tenant, false).encode_to_vec().into(),
         }
     }
 
     async fn ask(&self, node: u64, tenant: &str) -> Result<ListTargetsResponse, Status> {
-        let question = ScrapedRequest {
+        let request = ScrapedRequest {
             tenant: tenant.into(),
         };
         let answer = self.peers.call(
             node,
             Purpose::Read,
-            question,
+            request,
             PEER_TIMEOUT,
             |mut peer, request| async move { peer.scraped(request).await },
         );
@@ -217,23 +210,23 @@ impl Scraping {
 }
 
 fn list(diagnostics: &[Diagnostic]) -> String {
-    let told: Vec<String> = diagnostics
+    let lines: Vec<String> = diagnostics
         .iter()
         .take(MAX_DIAGNOSTICS)
         .map(ToString::to_string)
         .collect();
-    told.join("\n")
+    lines.join("\n")
 }
 
-/// Rules may be evaluated before [`Scraping::run`] has seen the view, so each call looks at it first.
+/// Rules may be evaluated before the task of scraping has seen a new configuration, so each call reloads first.
 impl ExternalAlerting for Scraping {
     fn labeling(&self, tenant: &str) -> Option<Arc<dyn AlertLabeling>> {
-        self.follow_view();
+        self.reload();
         self.alertmanagers.labeling(tenant)
     }
 
     fn evaluated(&self, alerts: RuleAlerts) {
-        self.follow_view();
+        self.reload();
         self.alertmanagers.evaluated(alerts);
     }
 
@@ -250,11 +243,7 @@ impl ScrapeApi for Scraping {
         record: Change,
     ) -> BoxFuture<'_, Result<Vec<String>, ApiError>> {
         async move {
-            let formats = self.ground.view.known()?.level;
-            if formats < level::SCRAPES {
-                let what = "scraping needs the newest formats; run `quorate cluster finalize` first";
-                return Err(ApiError::new(ErrorCode::Disabled, what));
-            }
+            self.documents.require_level(level::SCRAPES, "scraping")?;
             let config = self.read(&yaml, true)?;
             if !config.includes.is_empty() {
                 let what =
@@ -262,36 +251,22 @@ impl ScrapeApi for Scraping {
                 return Err(ApiError::new(ErrorCode::BadData, what));
             }
             let text = ScrapeText(config.text().into());
-            // With its anchors written out, it may have become too long.
+            // With its YAML anchors expanded, the text may have become too long.
             self.read(&text.0, false)?;
-            if formats < level::NEWER_FILES
+            if !self.documents.supports(level::NEWER_FILES)
                 && let Some(feature) = off_worker(true, || newer_feature(&text.0))
             {
-                let what = format!("{feature} needs the newest formats; run `quorate cluster finalize` first");
-                return Err(ApiError::new(ErrorCode::Disabled, what));
+                self.documents.require_level(level::NEWER_FILES, &feature)?;
             }
-            let command = Command::SetScraping {
-                tenant: tenant.clone(),
-                text: text.clone(),
-            };
-            let command = self.audit.recorded(record, command).await?;
-            if let Reply::Refused(why) = self.meta.command(&self.peers, &command).await? {
-                return Err(ApiError::new(ErrorCode::BadData, why));
-            }
-            let stored = Some(&text).filter(|text| !text.0.is_empty());
-            self.ground
-                .view
-                .learn(PEER_TIMEOUT, |view| view.scraping.get(&tenant) == stored)
-                .await;
+            self.documents.set_scrape_config(&tenant, text, record).await?;
             Ok(config.job_names())
         }
         .boxed()
     }
 
     fn config(&self, tenant: &str) -> Result<String, ApiError> {
-        let view = self.ground.view.known()?;
-        Ok(view
-            .scraping
+        let configs = self.documents.scrape_configs()?;
+        Ok(configs
             .get(tenant)
             .map(|text| off_worker(true, || hide_secrets(&text.0)))
             .unwrap_or_default())
@@ -304,7 +279,7 @@ impl ScrapeApi for Scraping {
     fn targets<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, ListTargetsResponse> {
         async move {
             let mut all = self.own_targets(tenant, true);
-            if !self.follow_view().contains_key(tenant) {
+            if !self.reload().contains_key(tenant) {
                 return all;
             }
             for answer in self.ask_others(tenant).await {
@@ -320,7 +295,7 @@ impl ScrapeApi for Scraping {
 
     fn alertmanagers<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, AlertmanagerList> {
         async move {
-            if !self.follow_view().contains_key(tenant) {
+            if !self.reload().contains_key(tenant) {
                 return AlertmanagerList::default();
             }
             let mut problems = self.own_problems(tenant);

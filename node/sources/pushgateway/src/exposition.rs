@@ -1,4 +1,4 @@
-//! The body of a push.
+//! Parses the body of a push, which is in one of Prometheus's exposition formats.
 
 use std::collections::BTreeMap;
 
@@ -12,13 +12,13 @@ use quorate_proto::ErrorCode;
 use crate::group::{Families, Series, Value};
 use crate::histogram::Histogram;
 
-/// Reading ends here, so that a page takes little memory. What fits into a group is far below.
+/// Parsing stops at this size, which bounds its memory. A group can hold far less.
 const MAX_BYTES: usize = 4 << 20;
 /// About the memory of a sample or description without its texts.
 const ITEM_BYTES: usize = 64;
 
 #[derive(Default)]
-pub(crate) struct Page {
+pub(crate) struct Exposition {
     pub families: Families,
     descriptions: BTreeMap<String, Description>,
 }
@@ -30,11 +30,11 @@ struct Description {
     unit: String,
 }
 
-impl Page {
-    /// [`ErrorCode::Rejected`] if it can be read, but not be kept.
-    pub(crate) fn read(push: &GroupPush<'_>, key: &GroupingKey) -> Result<Page, ApiError> {
-        // All of it would be one comment, and a PUT would empty the group.
-        if push.format == ExpositionFormat::Text && push.page.contains(&b'\r') && !push.page.contains(&b'\n')
+impl Exposition {
+    /// Fails with [`ErrorCode::Rejected`] if the body is well-formed, but not allowed in a group.
+    pub(crate) fn read(push: &GroupPush<'_>, key: &GroupingKey) -> Result<Exposition, ApiError> {
+        // The whole body would be one comment, and a PUT would empty the group.
+        if push.format == ExpositionFormat::Text && push.body.contains(&b'\r') && !push.body.contains(&b'\n')
         {
             return Err(ApiError::new(
                 ErrorCode::BadData,
@@ -42,16 +42,16 @@ impl Page {
             ));
         }
         let mut reader = Reader {
-            page: Page::default(),
+            exposition: Exposition::default(),
             key,
             bytes: 0,
         };
-        match read_exposition(push.page, push.format, &mut reader) {
+        match read_exposition(push.body, push.format, &mut reader) {
             _ if reader.bytes > MAX_BYTES => Err(ApiError::new(
                 ErrorCode::TooLarge,
                 format!("the metrics take more than {MAX_BYTES} bytes; push them to several groups"),
             )),
-            Ok(()) => Ok(reader.page),
+            Ok(()) => Ok(reader.exposition),
             Err(ExpositionError::Refused(why)) => Err(ApiError::new(ErrorCode::Rejected, why)),
             Err(error) => Err(ApiError::new(ErrorCode::BadData, error.to_string())),
         }
@@ -59,12 +59,12 @@ impl Page {
 
     /// Adds the metadata.
     pub(crate) fn describe(&self, batch: &mut Batch, limits: &DecodeLimits) -> Result<(), DecodeError> {
-        self.descriptions.iter().try_for_each(|(family, said)| {
+        self.descriptions.iter().try_for_each(|(family, description)| {
             let metadata = MetadataRef {
-                kind: said.kind,
+                kind: description.kind,
                 family: family.as_bytes(),
-                help: said.help.as_bytes(),
-                unit: said.unit.as_bytes(),
+                help: description.help.as_bytes(),
+                unit: description.unit.as_bytes(),
             };
             batch.push_metadata(&metadata, limits)
         })
@@ -75,7 +75,7 @@ impl Page {
         let kind = self
             .descriptions
             .get(family)
-            .and_then(|said| METRIC_TYPES.get(said.kind as usize));
+            .and_then(|description| METRIC_TYPES.get(description.kind as usize));
         match (kind.copied().unwrap_or_default(), suffix) {
             ("summary", "sum" | "count")
             | ("histogram" | "gaugehistogram", "bucket" | "sum" | "count" | "gsum" | "gcount") => family,
@@ -85,7 +85,7 @@ impl Page {
 }
 
 struct Reader<'a> {
-    page: Page,
+    exposition: Exposition,
     key: &'a GroupingKey,
     bytes: usize,
 }
@@ -118,8 +118,8 @@ impl ExpositionReader for Reader<'_> {
                 Value::Histogram(Box::new(histogram))
             }
         };
-        let family = self.page.family_of(&name).to_owned();
-        self.page
+        let family = self.exposition.family_of(&name).to_owned();
+        self.exposition
             .families
             .entry(family)
             .or_default()
@@ -128,16 +128,20 @@ impl ExpositionReader for Reader<'_> {
         Ok(())
     }
 
-    fn description(&mut self, said: TextDescription<'_>) {
-        self.bytes += ITEM_BYTES + said.family.len();
-        if let Says::Help(text) | Says::Unit(text) = &said.says {
+    fn description(&mut self, description: TextDescription<'_>) {
+        self.bytes += ITEM_BYTES + description.family.len();
+        if let Says::Help(text) | Says::Unit(text) = &description.says {
             self.bytes += text.len();
         }
         if self.bytes > MAX_BYTES {
             return;
         }
-        let known = self.page.descriptions.entry(said.family.into()).or_default();
-        match said.says {
+        let known = self
+            .exposition
+            .descriptions
+            .entry(description.family.into())
+            .or_default();
+        match description.says {
             Says::Type(kind) => known.kind = kind,
             Says::Help(help) => known.help = help.into(),
             Says::Unit(unit) => known.unit = unit.into(),

@@ -1,7 +1,7 @@
-//! Elects the server of a pair whose samples are stored (CLN-1).
+//! HA deduplication: elects the replica of a Prometheus HA pair whose samples are stored (CLN-1).
 //!
-//! The elected server has a lease on the times of samples, and renews it before it stores later ones. A standby's
-//! request is not acknowledged before the elected server is well past it. So the standby still has all that may be
+//! The elected replica has a lease on the times of samples, and renews it before it stores later ones. A standby's
+//! request is not acknowledged before the elected replica is well past it. So the standby still has all that may be
 //! missing when it takes over, and the lease tells until when it must look at what is stored.
 
 use std::sync::Arc;
@@ -16,18 +16,18 @@ use quorate_series::LabelsBuilder;
 use quorate_yaml::Fields;
 use tokio::time::Instant;
 
+use crate::backend::{Key, Node, Put};
 use crate::documents::{self, Election};
-use crate::ground::{Key, Node, Put};
-use crate::keys::duration_ms;
+use crate::durations::duration_ms;
 
-/// After this silence, a pair gives its place to a new one.
+/// A pair that has been silent for this long is removed when a new pair appears.
 const FORGOTTEN_AFTER_MS: i64 = 3_600_000;
-/// Of a request to change an election that other nodes change too.
-const TRIES: usize = 4;
+/// How often a request tries to change an election that other nodes change too.
+const MAX_ATTEMPTS: usize = 4;
 
-/// The section `pairs`.
+/// The settings of HA deduplication: the section `pairs` of the file.
 #[derive(Debug)]
-pub(crate) struct Pairs {
+pub(crate) struct Deduplication {
     cluster_label: String,
     replica_label: String,
     pub failover_timeout_ms: i64,
@@ -36,29 +36,29 @@ pub(crate) struct Pairs {
     max_pairs: usize,
 }
 
-/// One server of a pair.
+/// One Prometheus server of an HA pair.
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Server {
+pub(crate) struct HaReplica {
     pub pair: String,
     pub replica: String,
 }
 
-/// What becomes of a server's samples in one request.
+/// What is done with the samples of one replica in one request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum Decision {
     Store {
         overlap_ms: i64,
     },
     Drop,
-    /// They are needed if the elected server stays silent until then.
+    /// The samples are needed if the elected replica stays silent until `takeover_ms`.
     Hold {
         takeover_ms: i64,
     },
 }
 
-impl Pairs {
-    pub(crate) fn read(mut fields: Fields<'_>) -> Pairs {
-        let pairs = Pairs {
+impl Deduplication {
+    pub(crate) fn read(mut fields: Fields<'_>) -> Deduplication {
+        let settings = Deduplication {
             cluster_label: fields.text_or("cluster_label", "cluster"),
             replica_label: fields.text_or("replica_label", "__replica__"),
             failover_timeout_ms: duration_ms(&mut fields, "failover_timeout", 1_000, 30_000),
@@ -66,17 +66,17 @@ impl Pairs {
             hold_standby: fields.flag("hold_standby").unwrap_or(true),
             max_pairs: fields.count("max_pairs").unwrap_or(100),
         };
-        let names = [pairs.cluster_label.as_str(), pairs.replica_label.as_str()];
+        let names = [settings.cluster_label.as_str(), settings.replica_label.as_str()];
         if names[0] == names[1] || names.contains(&"") || names.contains(&"__name__") {
             fields.error("`cluster_label` and `replica_label` have to name two different labels");
         }
         fields.finish();
-        pairs
+        settings
     }
 
-    /// Who sent a series, if it has both labels. That of the replica is removed then.
-    pub(crate) fn take_server(&self, labels: &mut LabelsBuilder) -> Option<Server> {
-        let server = Server {
+    /// Returns the replica that sent a series, and removes the replica label. A series that lacks either label stays as it is.
+    pub(crate) fn take_replica(&self, labels: &mut LabelsBuilder) -> Option<HaReplica> {
+        let server = HaReplica {
             pair: labels.get(&self.cluster_label)?.into(),
             replica: labels.get(&self.replica_label)?.into(),
         };
@@ -84,14 +84,14 @@ impl Pairs {
         Some(server)
     }
 
-    /// The verdict on samples until `newest_ms`, or the election that has to be replicated before they are stored.
-    fn judge(
+    /// The decision on samples up to `newest_ms`, or the election that has to be replicated before they are stored.
+    fn decide(
         &self,
         known: Option<Election>,
         replica: &str,
         newest_ms: i64,
         now_ms: i64,
-    ) -> Result<Verdict, Election> {
+    ) -> Result<Decision, Election> {
         let step_ms = self.failover_timeout_ms / 10;
         let first = || Election {
             replica: replica.into(),
@@ -111,7 +111,7 @@ impl Pairs {
                     ..known
                 })
             }
-            true if newest_ms <= known.lease_ms => Ok(Verdict::Store {
+            true if newest_ms <= known.lease_ms => Ok(Decision::Store {
                 overlap_ms: known.overlap_ms,
             }),
             true => {
@@ -128,8 +128,8 @@ impl Pairs {
                     ..known
                 })
             }
-            false if newest_ms <= known.complete_ms => Ok(Verdict::Drop),
-            false if now_ms < takeover_ms => Ok(Verdict::Hold { takeover_ms }),
+            false if newest_ms <= known.complete_ms => Ok(Decision::Drop),
+            false if now_ms < takeover_ms => Ok(Decision::Hold { takeover_ms }),
             false => Err(Election {
                 complete_ms: known.complete_ms,
                 overlap_ms: known.overlap_ms.max(known.lease_ms + self.max_skew_ms),
@@ -142,105 +142,106 @@ impl Pairs {
 /// The elections of one tenant, as this node takes part in them.
 #[derive(Default)]
 pub(crate) struct Elections {
-    /// By pair, while it is changed: of many requests that need a renewal, one asks for it.
-    turns: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
+    /// A lock for each pair whose election is being changed, so that only one of many requests proposes a renewal.
+    locks: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 /// What elections need to know of a request.
-pub(crate) struct Ballot<'a> {
+pub(crate) struct ElectionRequest<'a> {
     pub node: &'a Node,
-    pub pairs: &'a Pairs,
+    pub settings: &'a Deduplication,
     pub caller: &'a Caller,
-    /// With the time of the newest sample of each.
-    pub servers: HashMap<&'a Server, i64>,
-    /// Whether it has series of no pair too.
+    /// The replicas that sent its series, each with the timestamp of its newest sample.
+    pub servers: HashMap<&'a HaReplica, i64>,
+    /// Whether the request also has series that belong to no pair.
     pub has_others: bool,
     pub bytes: u64,
 }
 
 impl Elections {
-    /// The servers whose samples are stored, each with the end of its overlap. A request that waits is charged to `held`.
+    /// The replicas whose samples are stored, each with the end of its overlap. A request that waits is charged to `held`.
     pub(crate) async fn elected<'a>(
         &self,
-        ballot: &Ballot<'a>,
+        request: &ElectionRequest<'a>,
         held: &BytesInFlight,
-    ) -> Result<HashMap<&'a Server, i64>, ApiError> {
-        let ground = &ballot.node.ground;
-        // The rest of its time is for storing it.
-        let patience = ballot
+    ) -> Result<HashMap<&'a HaReplica, i64>, ApiError> {
+        let backend = &request.node.backend;
+        // The request may wait for four fifths of its time. The rest is for storing it.
+        let max_wait = request
             .caller
             .deadline
             .saturating_duration_since(Instant::now().into_std())
             * 4
             / 5;
-        let until_ms = ground.now_ms() + patience.as_millis() as i64;
-        let may_wait = ballot.pairs.hold_standby && !ballot.has_others && !mutant!("pair_standby_not_held");
+        let until_ms = backend.now_ms() + max_wait.as_millis() as i64;
+        let may_wait =
+            request.settings.hold_standby && !request.has_others && !mutant!("pair_standby_not_held");
         loop {
-            let (revision, mut elected, mut waiting) = (ground.revision(), HashMap::new(), None);
-            for (server, newest_ms) in &ballot.servers {
-                match self.verdict(ballot, server, *newest_ms).await? {
-                    Verdict::Store { overlap_ms } => elected.extend([(*server, overlap_ms)]),
-                    Verdict::Hold { takeover_ms } => waiting = Some((*server, takeover_ms)),
-                    Verdict::Drop => {}
+            let (revision, mut elected, mut waiting) = (backend.revision(), HashMap::new(), None);
+            for (server, newest_ms) in &request.servers {
+                match self.decision(request, server, *newest_ms).await? {
+                    Decision::Store { overlap_ms } => elected.extend([(*server, overlap_ms)]),
+                    Decision::Hold { takeover_ms } => waiting = Some((*server, takeover_ms)),
+                    Decision::Drop => {}
                 }
             }
-            // What has anything to store never waits: two senders could wait for each other.
-            let Some((Server { pair, replica }, takeover_ms)) =
+            // A request that has anything to store never waits: two senders could wait for each other.
+            let Some((HaReplica { pair, replica }, takeover_ms)) =
                 waiting.filter(|_| may_wait && elected.is_empty())
             else {
                 return Ok(elected);
             };
-            let (charge, now_ms) = (held.charge(ballot.bytes), ground.now_ms());
+            let (charge, now_ms) = (held.charge(request.bytes), backend.now_ms());
             if charge.is_err() || now_ms >= until_ms {
-                ballot.node.metrics.deferred.inc();
+                request.node.metrics.deferred.inc();
                 let what = format!(
                     "{replica:?} is the standby of pair {pair:?}; send these samples again until the elected server is past them"
                 );
                 return Err(ApiError::new(ErrorCode::Overloaded, what));
             }
             let wait = Duration::from_millis((takeover_ms.min(until_ms) - now_ms).max(1).unsigned_abs());
-            let _ = tokio::time::timeout(wait, ground.changed(revision)).await;
+            let _ = tokio::time::timeout(wait, backend.changed(revision)).await;
         }
     }
 
-    async fn verdict(
+    async fn decision(
         &self,
-        ballot: &Ballot<'_>,
-        server: &Server,
+        request: &ElectionRequest<'_>,
+        server: &HaReplica,
         newest_ms: i64,
-    ) -> Result<Verdict, ApiError> {
-        let (ground, tenant, key) = (
-            &*ballot.node.ground,
-            &*ballot.caller.tenant,
+    ) -> Result<Decision, ApiError> {
+        let (backend, tenant, key) = (
+            &*request.node.backend,
+            &*request.caller.tenant,
             Key::Election(&server.pair),
         );
-        let mut turn = None;
-        for _ in 0..TRIES {
-            let (known, revision) = documents::get::<Election>(ground, tenant, key)?;
+        let mut guard = None;
+        for _ in 0..MAX_ATTEMPTS {
+            let (known, revision) = documents::get::<Election>(backend, tenant, key)?;
             let takes_over = known
                 .as_ref()
                 .is_some_and(|known| known.replica != server.replica);
-            let wanted = match ballot
-                .pairs
-                .judge(known, &server.replica, newest_ms, ground.now_ms())
+            let wanted = match request
+                .settings
+                .decide(known, &server.replica, newest_ms, backend.now_ms())
             {
-                Ok(verdict) => return Ok(verdict),
+                Ok(decision) => return Ok(decision),
                 Err(wanted) => wanted,
             };
-            if turn.is_none() {
-                turn = Some(self.turn_of(&server.pair).lock_owned().await);
+            if guard.is_none() {
+                guard = Some(self.lock_of(&server.pair).lock_owned().await);
                 continue;
             }
             if revision == 0 {
-                ballot.make_room().await?;
+                request.make_room().await?;
             }
             let mut put = documents::replace(revision, &wanted);
             if mutant!("pair_takeover_unfenced") {
                 put.expected = None;
             }
-            if ground.put(tenant, key, put).await? {
+            if backend.put(tenant, key, put).await? {
                 if takes_over {
-                    ballot.node.metrics.takeovers.inc();
+                    request.node.metrics.takeovers.inc();
                     tracing::info!(
                         tenant,
                         pair = server.pair,
@@ -248,7 +249,7 @@ impl Elections {
                         "the standby of a pair takes over"
                     );
                 }
-                return Ok(Verdict::Store {
+                return Ok(Decision::Store {
                     overlap_ms: wanted.overlap_ms,
                 });
             }
@@ -262,26 +263,26 @@ impl Elections {
         ))
     }
 
-    fn turn_of(&self, pair: &str) -> Arc<tokio::sync::Mutex<()>> {
-        let mut turns = self.turns.lock();
-        turns.retain(|_, turn| Arc::strong_count(turn) > 1);
-        turns.entry(pair.into()).or_default().clone()
+    fn lock_of(&self, pair: &str) -> Arc<tokio::sync::Mutex<()>> {
+        let mut locks = self.locks.lock();
+        locks.retain(|_, lock| Arc::strong_count(lock) > 1);
+        locks.entry(pair.into()).or_default().clone()
     }
 }
 
-impl Ballot<'_> {
-    /// For one more pair.
+impl ElectionRequest<'_> {
+    /// Makes room for one more pair, or fails if the tenant has `max_pairs` active ones.
     async fn make_room(&self) -> Result<(), ApiError> {
-        let (ground, tenant, max) = (&*self.node.ground, &*self.caller.tenant, self.pairs.max_pairs);
-        let pairs = ground.pairs(tenant);
+        let (backend, tenant, max) = (&*self.node.backend, &*self.caller.tenant, self.settings.max_pairs);
+        let pairs = backend.ha_pairs(tenant);
         for pair in &pairs {
-            let (known, revision) = documents::get::<Election>(ground, tenant, Key::Election(pair))?;
+            let (known, revision) = documents::get::<Election>(backend, tenant, Key::Election(pair))?;
             let removal = Put {
                 expected: Some(revision),
                 ..Put::default()
             };
-            if known.is_some_and(|known| ground.now_ms() - known.renewed_ms > FORGOTTEN_AFTER_MS)
-                && ground.put(tenant, Key::Election(pair), removal).await?
+            if known.is_some_and(|known| backend.now_ms() - known.renewed_ms > FORGOTTEN_AFTER_MS)
+                && backend.put(tenant, Key::Election(pair), removal).await?
             {
                 return Ok(());
             }

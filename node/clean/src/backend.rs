@@ -8,29 +8,29 @@ use quorate_api::{ApiError, Caller, Change, RawParams, RawPart, WriteApi};
 
 use crate::metrics::Metrics;
 
-/// Bounds of one node.
+/// The memory limits of cleaning on one node.
 #[derive(Debug, Clone, Copy)]
 pub struct CleaningOptions {
-    /// For remembering what becomes of each series.
+    /// The size of the cache that holds the action for each series.
     pub cache_bytes: usize,
-    /// For the requests of standby servers that wait.
+    /// The memory for requests of standby replicas that are held back.
     pub max_held_bytes: u64,
-    /// For aggregating one window of one rule.
+    /// The memory for aggregating one window of one rule.
     pub max_window_bytes: usize,
 }
 
 /// A replicated document of a tenant.
 #[derive(Debug, Clone, Copy)]
 pub enum Key<'a> {
-    /// What was applied.
+    /// The configuration file.
     File,
-    /// How far aggregation is.
+    /// The progress of aggregation.
     Progress,
-    /// Whose samples are stored, of the pair with this name.
+    /// The elected replica of the HA pair with this name.
     Election(&'a str),
 }
 
-/// Revision and content.
+/// The revision and the content of a document.
 pub type Document = (u64, Arc<[u8]>);
 
 /// A change of a document. The default removes it.
@@ -38,41 +38,43 @@ pub type Document = (u64, Arc<[u8]>);
 pub struct Put {
     /// The new content.
     pub body: Option<Arc<[u8]>>,
-    /// The revision that it must have, 0 if it must not exist. `None`: any.
+    /// The revision that the document must have, or 0 if it must not exist. `None` makes the change unconditional.
     pub expected: Option<u64>,
-    /// For the audit.
+    /// The record for the audit log, if a user asked for the change.
     pub record: Option<Change>,
 }
 
-/// The cluster. What a node knows of documents may be out of date; only [`Ground::put`] finds out.
-pub trait Ground: Send + Sync {
+/// The cluster, as cleaning uses it. Reads of documents are local and may be out of date; only [`Backend::put`] detects that.
+pub trait Backend: Send + Sync {
     /// Milliseconds since the Unix epoch.
     fn now_ms(&self) -> i64;
     /// Whether all nodes read the YAML that this version reads.
     fn reads_all_yaml(&self) -> bool;
-    /// Of the last change of any document. No two changes have the same.
+    /// The revision of the last change of any document. Each change has its own.
     fn revision(&self) -> u64;
     /// Sleeps until there is a later revision.
     fn changed(&self, since: u64) -> BoxFuture<'_, ()>;
     /// The tenants that may have a file.
     fn tenants(&self) -> Vec<Arc<str>>;
-    /// The pairs that have an election, sorted.
-    fn pairs(&self, tenant: &str) -> Vec<Arc<str>>;
-    /// As this node knows it.
+    /// The HA pairs that have an election, sorted.
+    fn ha_pairs(&self, tenant: &str) -> Vec<Arc<str>>;
+    /// Reads a document locally.
     fn document(&self, tenant: &str, key: Key<'_>) -> Result<Option<Document>, ApiError>;
-    /// Changes a document, and waits a while for this node to hear of it. `false`: it has another revision than expected.
+    /// Changes a document, and waits briefly until local reads show it. Returns `false` if it has another revision than expected.
     fn put<'a>(&'a self, tenant: &'a str, key: Key<'a>, put: Put) -> BoxFuture<'a, Result<bool, ApiError>>;
     /// Sets how long a tenant's samples are kept.
     fn set_retention(&self, tenant: String, retention_ms: u64) -> BoxFuture<'_, Result<(), ApiError>>;
-    /// Whether this node is to aggregate for a tenant. It does no harm if two think so.
-    fn aggregates(&self, tenant: &str) -> bool;
-    /// Stored samples.
+    /// Whether this node owns a tenant's aggregation. It does no harm if two nodes believe so.
+    fn owns_aggregation(&self, tenant: &str) -> bool;
+    /// Waits until this node owns a tenant's aggregation.
+    fn aggregation_acquired<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, ()>;
+    /// Reads stored samples.
     fn read(&self, caller: Caller, params: RawParams) -> BoxStream<'static, Result<RawPart, ApiError>>;
 }
 
 /// What all steps of cleaning work with.
 pub(crate) struct Node {
-    pub ground: Arc<dyn Ground>,
+    pub backend: Arc<dyn Backend>,
     pub write: Arc<dyn WriteApi>,
     pub options: CleaningOptions,
     pub metrics: Metrics,

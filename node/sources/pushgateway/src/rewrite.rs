@@ -1,0 +1,163 @@
+//! Rewrites all groups in each interval, expires them, and finishes changes that a failed node has begun.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::{StreamExt as _, stream};
+use quorate_api::{ApiError, Caller};
+use quorate_cluster::meta::{Document, DocumentsByName};
+use quorate_cluster::{Ownership, WorkKey};
+use quorate_context::Context;
+use quorate_ingest::Batch;
+use quorate_runtime::off_worker;
+use tokio::sync::watch;
+
+use crate::gateway::{KIND, LARGE_BYTES, Pushgateway, removal};
+use crate::group::{Change, Group};
+use crate::metrics::RoundMetrics;
+
+/// The timeout for the groups of one tenant.
+const TIMEOUT: Duration = Duration::from_secs(20);
+/// Tenants are written concurrently, so that one which exceeds its rate limit doesn't hold up the others.
+const MAX_CONCURRENT_TENANTS: usize = 16;
+
+pub(crate) struct Rewriter {
+    gateway: Arc<Pushgateway>,
+    ownership: Arc<Ownership>,
+    metrics: RoundMetrics,
+}
+
+impl Rewriter {
+    pub(crate) fn new(gateway: Arc<Pushgateway>, context: &Context) -> Rewriter {
+        Rewriter {
+            gateway,
+            ownership: context.ownership.clone(),
+            metrics: RoundMetrics::new(&context.metrics),
+        }
+    }
+
+    pub(crate) async fn run(self) {
+        let (counted, groups) = watch::channel(0);
+        tokio::join!(self.count_groups(&counted), self.write_rounds(groups));
+    }
+
+    async fn count_groups(&self, counted: &watch::Sender<usize>) {
+        let mut subscription = self.gateway.documents.subscribe(KIND);
+        loop {
+            let documents = subscription.changed().await;
+            let count: usize = documents.of_kind(KIND).map(|(_, all)| all.len()).sum();
+            self.metrics.groups.set(count as i64);
+            counted.send_replace(count);
+        }
+    }
+
+    /// Writes a round in each interval, while there are groups and this node owns the work.
+    async fn write_rounds(&self, mut groups: watch::Receiver<usize>) {
+        let (slots, clock) = (self.gateway.slots, &self.gateway.clock);
+        let mut written_ms = 0;
+        loop {
+            // The sender outlives this loop.
+            let _ = groups.wait_for(|count| *count > 0).await;
+            self.ownership.acquired(WorkKey::Singleton).await;
+            let now_ms = clock.now_ms();
+            if slots.due_ms(now_ms) == written_ms {
+                // The wall clock may jump meanwhile. The wait is at most one interval, and the slot is computed again.
+                tokio::time::sleep(Duration::from_millis(slots.until_next_ms(now_ms))).await;
+            } else {
+                written_ms = slots.due_ms(now_ms);
+                self.round(written_ms).await;
+            }
+        }
+    }
+
+    async fn round(&self, slot_ms: i64) {
+        let documents = match self.gateway.documents.latest().await {
+            Ok(documents) => documents,
+            Err(error) => return self.metrics.failed(None, &error),
+        };
+        let tenants: Vec<_> = documents
+            .of_kind(KIND)
+            .map(|(tenant, all)| (tenant.clone(), all.clone()))
+            .collect();
+        let each = |(tenant, all): (Arc<str>, Arc<DocumentsByName>)| async move {
+            let caller = Caller {
+                tenant,
+                deadline: Instant::now() + TIMEOUT,
+            };
+            if let Err(error) = self.rewrite(&caller, &all, slot_ms).await {
+                self.metrics.failed(Some(&caller.tenant), &error);
+            }
+        };
+        stream::iter(tenants)
+            .for_each_concurrent(MAX_CONCURRENT_TENANTS, each)
+            .await;
+    }
+
+    async fn rewrite(&self, caller: &Caller, all: &DocumentsByName, slot_ms: i64) -> Result<(), ApiError> {
+        let limits = self.gateway.write.decode_limits(&caller.tenant);
+        let (mut batch, mut one, mut unfinished) = (self.gateway.write.batch()?, Batch::new(), Vec::new());
+        for document in all.values() {
+            let group = off_worker(document.body.0.len() > LARGE_BYTES, || {
+                Group::decode(&document.body)
+            })?;
+            if group.time_ms >= slot_ms {
+                continue;
+            }
+            if let Err(error) = group.fill(&mut one, slot_ms, &limits) {
+                // A limit was lowered. The tenant's other groups go on.
+                self.metrics.failed(Some(&caller.tenant), &error.into());
+                if self.gateway.has_expired(&group) {
+                    unfinished.push(document);
+                }
+                continue;
+            }
+            if self.gateway.has_expired(&group) || group.families.is_empty() || !group.ended.is_empty() {
+                unfinished.push(document);
+            }
+            while !batch.append(&one) {
+                self.gateway.store(caller, &batch).await?;
+                batch.clear();
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        self.gateway.store(caller, &batch).await?;
+        while let Some(document) = unfinished.pop()
+            && Instant::now() < caller.deadline
+        {
+            self.finish(caller, document, &mut batch).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes, expires or tidies a group whose stale markers are stored. A push that came meanwhile wins.
+    async fn finish(&self, caller: &Caller, document: &Document, batch: &mut Batch) -> Result<(), ApiError> {
+        let group = Group::decode(&document.body)?;
+        if group.families.is_empty() {
+            // It stayed until now so that a push right after the deletion got a later time.
+            self.gateway
+                .documents
+                .compare_and_set(removal(caller, &group, document.revision), None)
+                .await?;
+        } else if self.gateway.has_expired(&group) {
+            let group = group.after(Change::Delete, self.gateway.clock.now_ms())?;
+            group.fill(
+                batch,
+                group.time_ms,
+                &self.gateway.write.decode_limits(&caller.tenant),
+            )?;
+            if self
+                .gateway
+                .replace(caller, &group, document.revision)
+                .await?
+                .is_some()
+            {
+                self.gateway.store(caller, batch).await?;
+            }
+        } else {
+            self.gateway
+                .forget_ended(caller, group, document.revision)
+                .await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,97 @@
+//! The features of a node. A new one is a line in [`Features::start`], and a field if frontends call it.
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use quorate_clean::Cleaner;
+use quorate_cluster::Ownership;
+use quorate_config::Config;
+use quorate_context::{Context, Spawner};
+use quorate_metrics::Metrics;
+use quorate_pushgateway::Pushgateway;
+use quorate_ruler::Ruler;
+use quorate_scrape_service::Scraping;
+
+use super::groups::Groups;
+use super::paths::Paths;
+use crate::server::Tasks;
+use crate::{grpc, own_metrics, settings};
+
+/// What the running features offer to frontends and peers.
+pub(super) struct Features {
+    pub scraping: Arc<Scraping>,
+    pub cleaner: Arc<Cleaner>,
+    pub pushgateway: Arc<Pushgateway>,
+    pub ruler: Arc<Ruler>,
+}
+
+impl Features {
+    pub(super) fn start(
+        config: &Arc<Config>,
+        groups: &Groups,
+        paths: &Paths,
+        cells: &grpc::Cells,
+        metrics: &Arc<Metrics>,
+        tasks: &Tasks,
+    ) -> Features {
+        let ownership = Arc::new(Ownership::new(groups.view.clone()));
+        tasks.essential("ownership", ownership.clone().run(groups.log.clone()));
+        let context = Context {
+            config: config.clone(),
+            clock: cells.clock.clone(),
+            metrics: metrics.clone(),
+            tasks: Arc::new(tasks.clone()),
+            documents: groups.documents(),
+            ownership,
+            peers: groups.peers.clone(),
+            write: paths.write.clone(),
+            query: Arc::new(paths.queries.clone()),
+        };
+
+        own_metrics::start(&context, paths.write.clone());
+        let scraping = quorate_scrape_service::start(&context);
+        let ruler = start_ruler(&context, groups, paths, &scraping, cells.http_scheme);
+        let cleaner = quorate_clean_service::start(&context);
+        // Only pushed samples are cleaned.
+        let cleaned = context.with_write(cleaner.clone());
+        let pushgateway = quorate_pushgateway::start(&cleaned);
+        quorate_kafka::start(&cleaned);
+        Features {
+            scraping,
+            cleaner,
+            pushgateway,
+            ruler,
+        }
+    }
+}
+
+/// The ruler has a Raft group of its own, so it needs more than the context.
+fn start_ruler(
+    context: &Context,
+    groups: &Groups,
+    paths: &Paths,
+    scraping: &Arc<Scraping>,
+    http_scheme: &'static str,
+) -> Arc<Ruler> {
+    let ruler = Arc::new(Ruler::new(
+        groups.replicas.clone(),
+        groups.peers.clone(),
+        groups.view.clone(),
+        context.clock.clone(),
+        settings::ruler_options(&context.config, http_scheme),
+    ));
+    context
+        .metrics
+        .register(|registry| ruler.metrics().register(registry));
+    let (queries, write) = (Arc::new(paths.queries.clone()), context.write.clone());
+    context
+        .tasks
+        .essential("rules", ruler.clone().run(queries, write, scraping.clone()));
+    ruler
+}
+
+impl Spawner for Tasks {
+    fn essential(&self, name: &'static str, work: BoxFuture<'static, ()>) {
+        Tasks::essential(self, name, work);
+    }
+}

@@ -1,0 +1,112 @@
+//! The background tasks that keep a node's Raft groups as the meta group describes them, flush them, and monitor memory and disk.
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use quorate_admin::follow_tokens;
+use quorate_api::Readiness;
+use quorate_cluster as cluster;
+use quorate_cluster::groups::FLUSH_INTERVAL;
+use quorate_cluster::memory::monitor_memory;
+use quorate_cluster::meta::MetaState;
+use quorate_cluster::{Identity, LevelKeeper, Reconciler, Supervisor, SupervisorParts};
+use quorate_config::Config;
+use quorate_replica::{CompactionStats, FlushPolicy, run_flushes};
+use tokio::sync::watch;
+
+use super::groups::Groups;
+use crate::bootstrap::bootstrap;
+use crate::grpc;
+use crate::server::{Kind, Tasks, until};
+
+/// The handles of those tasks that other parts of the node use.
+pub(super) struct Maintenance {
+    pub reconciler: Arc<Reconciler>,
+    pub level: Arc<LevelKeeper>,
+    pub compaction: Arc<CompactionStats>,
+}
+
+impl Maintenance {
+    pub(super) fn start(
+        config: &Arc<Config>,
+        identity: Identity,
+        groups: &Groups,
+        meta_states: watch::Receiver<Arc<MetaState>>,
+        cells: &grpc::Cells,
+        readiness: &Arc<Readiness>,
+        tasks: &Tasks,
+    ) -> anyhow::Result<Maintenance> {
+        let Groups {
+            peers,
+            view,
+            meta,
+            gate,
+            host,
+            ..
+        } = groups;
+        let stop = || tasks.stopping().clone();
+        let tokens = follow_tokens(meta_states.clone(), cells.access.clone(), meta.clone());
+        tasks.essential("tokens", tokens);
+        let supervisor = Supervisor::new(SupervisorParts {
+            host: host.clone(),
+            peers: peers.clone(),
+            readiness: readiness.clone(),
+            meta: meta.clone(),
+        });
+        tasks.essential("supervisor", supervisor.run(meta_states, stop()));
+
+        let (group, machine) = (meta.group.clone(), meta.machine.clone());
+        let bootstrapping = bootstrap(group, machine, peers.clone(), config.clone(), identity);
+        tasks.spawn("bootstrap", Kind::Passing, move |stop| until(stop, bootstrapping));
+        let founding = cluster::groups::found_groups(host.clone(), meta.clone(), peers.clone());
+        tasks.essential("group founding", founding);
+        let caught_up = cluster::await_replicas(host.clone(), meta.clone(), peers.own(), readiness.clone());
+        tasks.spawn("catching up", Kind::Passing, move |stop| until(stop, caught_up));
+
+        let replicas = groups.replicas.clone();
+        let reconciler = Reconciler::new(view.clone(), peers.clone(), gate.clone(), replicas, meta.clone());
+        let reconciler = Arc::new(reconciler);
+        tasks.essential("reconciler", reconciler.clone().run(stop()));
+        let own = peers
+            .info(peers.own())
+            .context("this node is not in its own peer table")?;
+        let announcements = cluster::announce(view.clone(), meta.clone(), peers.clone(), own, stop());
+        tasks.essential("announcements", announcements);
+        let level = Arc::new(LevelKeeper::new(view.clone(), peers.clone(), meta.clone()));
+        tasks.essential("format level", level.clone().run(config.finalize_after, stop()));
+
+        tasks.essential("memory monitor", monitor_memory(groups.memory.clone(), stop()));
+        let (dir, reserve) = (config.data_dir.clone(), config.disk_reserve_bytes.0);
+        tasks.essential(
+            "disk monitor",
+            cluster::monitor_disk(gate.clone(), dir, reserve, stop()),
+        );
+        Ok(Maintenance {
+            reconciler,
+            level,
+            compaction: start_flushes(config, groups, tasks),
+        })
+    }
+}
+
+fn start_flushes(config: &Config, groups: &Groups, tasks: &Tasks) -> Arc<CompactionStats> {
+    let policy = FlushPolicy {
+        interval: config.flush.interval,
+        log_bytes: config.flush.log_bytes.0,
+        compaction_rate: config.flush.compaction_rate.0,
+    };
+    let (compaction, memory) = (Arc::<CompactionStats>::default(), groups.memory.clone());
+    let of_shards = run_flushes(
+        groups.shards.clone(),
+        groups.log.clone(),
+        groups.leftovers(),
+        policy,
+        compaction.clone(),
+        move || memory.is_tight(),
+        tasks.stopping().clone(),
+    );
+    tasks.essential("flushes", of_shards);
+    let of_others = cluster::groups::run_flushes(groups.host.clone(), FLUSH_INTERVAL);
+    tasks.essential("group flushes", of_others);
+    compaction
+}

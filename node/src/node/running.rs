@@ -1,0 +1,234 @@
+//! A node that runs: what it offers to frontends and peers, and the phases of its shutdown.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use quorate_admin::{Administration, Credentials, Reports};
+use quorate_api::Readiness;
+use quorate_backend::Apis;
+use quorate_cluster as cluster;
+use quorate_cluster::groups::GroupServer;
+use quorate_cluster::{CurrentView, Gate, Leaders, MetaReplica};
+use quorate_config::Config;
+use quorate_grpc::PublicGate;
+use quorate_replica::Shards;
+
+use super::features::Features;
+use super::groups::Groups;
+use super::maintenance::Maintenance;
+use super::paths::Paths;
+use crate::grpc;
+use crate::server::Core;
+
+/// The parts of a running node.
+pub(super) struct Node {
+    pub groups: Groups,
+    pub paths: Paths,
+    pub maintenance: Maintenance,
+    features: Features,
+    reports: Arc<Reports>,
+    pending: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
+    /// The longest time that a write may take.
+    write_timeout: Duration,
+    public: PublicGate,
+    has_certificates: bool,
+    refusals: Arc<quorate_access::Refusals>,
+}
+
+impl Node {
+    pub(super) fn new(
+        config: &Config,
+        groups: Groups,
+        paths: Paths,
+        maintenance: Maintenance,
+        features: Features,
+        cells: &grpc::Cells,
+        readiness: &Arc<Readiness>,
+    ) -> Node {
+        let Groups {
+            peers,
+            view,
+            shards,
+            leaders,
+            memory,
+            meta,
+            gate,
+            ..
+        } = &groups;
+        let pending: Arc<dyn Fn() -> Vec<String> + Send + Sync> = {
+            let (readiness, gate) = (readiness.clone(), gate.clone());
+            let (view, leaders, shards, meta) = (view.clone(), leaders.clone(), shards.clone(), meta.clone());
+            Arc::new(move || pending(&readiness, &gate, &view, &leaders, &shards, &meta))
+        };
+        let reports = Arc::new(Reports {
+            peers: peers.clone(),
+            view: view.clone(),
+            shards: shards.clone(),
+            replicas: groups.replicas.clone(),
+            gate: gate.clone(),
+            memory: memory.clone(),
+            data_dir: config.data_dir.clone(),
+            disk_reserve_bytes: config.disk_reserve_bytes.0,
+            pending: pending.clone(),
+            last: Default::default(),
+        });
+        Node {
+            groups,
+            paths,
+            maintenance,
+            features,
+            reports,
+            pending,
+            write_timeout: config.write.request_timeout,
+            public: cells.public.gate.clone(),
+            has_certificates: config.certificates_dir.is_some(),
+            refusals: cells.access.refusals().clone(),
+        }
+    }
+
+    /// Waits until the cluster is described and this node's replicas are open.
+    pub(super) async fn opened(&self) {
+        let mut every = tokio::time::interval(Duration::from_millis(20));
+        loop {
+            let all_open = self.groups.view.get().is_some_and(|view| {
+                let own = self.groups.peers.own();
+                let mut held = view
+                    .shards()
+                    .filter(|s| view.groups.get(s).is_some_and(|g| g.on(own).is_some()));
+                held.all(|shard| self.groups.shards.get(shard).is_some())
+            });
+            if all_open {
+                return;
+            }
+            every.tick().await;
+        }
+    }
+
+    /// The parts that answer other nodes.
+    pub(super) fn for_peers(&self) -> grpc::ForPeers {
+        grpc::ForPeers {
+            view: self.groups.view.clone(),
+            meta: self.groups.meta.clone(),
+            leaders: self.groups.leaders.clone(),
+            batchers: self.paths.batchers.clone(),
+            commands: self.paths.commands.clone(),
+            reader: self.paths.reader.clone(),
+            groups: GroupServer::new(vec![self.features.ruler.clone()]),
+            scraping: self.features.scraping.clone(),
+            reports: self.reports.clone(),
+        }
+    }
+
+    fn led(&self) -> Vec<String> {
+        let replicas = self.groups.replicas.with_successors();
+        let led = replicas.iter().filter(|replica| replica.leads());
+        led.map(|replica| format!("group {} is led here", replica.id()))
+            .collect()
+    }
+}
+
+impl Core for Node {
+    fn apis(&self) -> Apis {
+        let audit = self.groups.audit();
+        Apis {
+            write: self.features.cleaner.clone(),
+            cleaning: self.features.cleaner.clone(),
+            pushgateway: self.features.pushgateway.clone(),
+            query: Arc::new(self.paths.queries.clone()),
+            admin: self.paths.admin.clone(),
+            pending: self.pending.clone(),
+            cluster: Arc::new(Administration {
+                audit: audit.clone(),
+                peers: self.groups.peers.clone(),
+                view: self.groups.view.clone(),
+                shards: self.groups.shards.clone(),
+                leaders: self.groups.leaders.clone(),
+                replicas: self.groups.replicas.clone(),
+                commands: self.paths.commands.clone(),
+                level: self.maintenance.level.clone(),
+                reports: self.reports.clone(),
+                timeout: self.write_timeout,
+            }),
+            access: Arc::new(Credentials {
+                audit,
+                peers: self.groups.peers.clone(),
+                view: self.groups.view.clone(),
+                meta: self.groups.meta.clone(),
+                has_certificates: self.has_certificates,
+                refusals: self.refusals.clone(),
+            }),
+            ruler: self.features.ruler.clone(),
+            scrape: self.features.scraping.clone(),
+        }
+    }
+
+    fn stop_taking(&self) -> BoxFuture<'_, ()> {
+        async {
+            tokio::join!(
+                self.public.close(),
+                cluster::announce_shutdown(&self.groups.peers)
+            )
+        }
+        .map(drop)
+        .boxed()
+    }
+
+    fn hand_over(&self) -> BoxFuture<'_, ()> {
+        self.maintenance.reconciler.hand_over().boxed()
+    }
+
+    fn flush(&self) -> BoxFuture<'_, Result<(), String>> {
+        async move {
+            self.features.scraping.stop();
+            self.groups.gate.stop();
+            self.groups.replicas.flush_all().await;
+            Ok(())
+        }
+        .boxed()
+    }
+
+    fn close(&self) -> BoxFuture<'_, Result<(), String>> {
+        async move {
+            self.groups.log.shutdown().await;
+            // RocksDB's threads must not outlive its statics: the process exits soon after this.
+            let db = self.groups.db.clone();
+            let stopped = tokio::task::spawn_blocking(move || db.cancel_all_background_work(true)).await;
+            stopped.map_err(|e| e.to_string())
+        }
+        .boxed()
+    }
+
+    fn still_pending(&self) -> Vec<String> {
+        let mut pending = self.public.running();
+        pending.extend(self.led());
+        pending
+    }
+}
+
+/// What keeps this node from being ready. A single leaderless shard does not: it would empty every load balancer at
+/// once.
+fn pending(
+    readiness: &Readiness,
+    gate: &Gate,
+    view: &CurrentView,
+    leaders: &Leaders,
+    held: &Shards,
+    meta: &MetaReplica,
+) -> Vec<String> {
+    let mut pending = readiness.pending();
+    if gate.log_stalled() {
+        pending.push("the disk does not answer".into());
+    }
+    let shards = view
+        .get()
+        .map(|v| v.shards().collect::<Vec<_>>())
+        .unwrap_or_default();
+    // A node without shards hears of their leaders only when it is used.
+    let only_forwards = || held.all().is_empty() && meta.group.quorum_lost().is_none();
+    if !shards.is_empty() && !only_forwards() && !shards.iter().any(|s| leaders.works(*s)) {
+        pending.push("no shard has a leader that is followed by a majority".into());
+    }
+    pending
+}
