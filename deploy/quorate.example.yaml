@@ -1,44 +1,49 @@
-# Configuration of `quorate server --config FILE`. Every key with its default, but for node_id and
-# peers, which have none. Each is also a flag (write.balance: --write-balance) and an environment
-# variable (QUORATE_WRITE_BALANCE). A flag beats the variable, which beats the file.
+# Configuration of `quorate server --config FILE`. It shows every key with its default; node_id and
+# peers have none. Each key is also a flag (write.balance: --write-balance) and an environment
+# variable (QUORATE_WRITE_BALANCE). A flag overrides the variable, which overrides the file.
 #
 # Durations: 300ms, 10s, 1h30m, 15d. Sizes: 64MiB, 1GiB, 500MB.
-# `quorate config check FILE` reports every mistake in a file with its line.
+# `quorate config check FILE` reports every error in a file with its line.
 
-# This node's number, from 1. Unique in the cluster and the same after every restart.
+# The id of this node, from 1. It is required, must be unique in the cluster, and must not change.
 node_id: 1
 
-# Where everything durable is kept. Bound to the node and its cluster at the first start.
+# The directory for all durable data. The first start binds it to this node and its cluster.
 data_dir: /var/lib/quorate
 
-# Where remote write, the query API and /metrics are served.
+# The address of the HTTP API, the web UI and `/metrics`.
 http_listen: 127.0.0.1:7400
 
-# Where gRPC is served, to clients and to the other nodes.
+# The address of the gRPC API, which clients and the other nodes use.
 grpc_listen: 127.0.0.1:7401
 
-# Further addresses that serve all that `http_listen` does, with the same certificates and credentials: a list, or
-# separated by commas. OpenTelemetry's usual port is 4318, OpenTSDB's 4242.
+# Additional addresses that serve the same as `http_listen`, with the same certificates and
+# credentials. The usual port is 4318 for OpenTelemetry and 4242 for OpenTSDB. Give a list, or
+# separate the values by commas.
 http_also_listen: ""
 
-# The same for `grpc_listen`. OpenTelemetry's usual port is 4317.
+# Additional addresses that serve the same as `grpc_listen`. The usual port for OpenTelemetry is
+# 4317. Give a list, or separate the values by commas.
 grpc_also_listen: ""
 
-# Where others reach this node's HTTP, as host:port. Empty: what `peers` says, else `http_listen`.
+# The address at which others reach this node's HTTP API, as host:port. If empty, it is taken from
+# `peers`, or else from `http_listen`.
 http_advertise: ""
 
-# Where others reach this node's gRPC, as host:port. Empty: what `peers` says, else `grpc_listen`.
+# The address at which others reach this node's gRPC API, as host:port. If empty, it is taken from
+# `peers`, or else from `grpc_listen`.
 grpc_advertise: ""
 
-# The failure domain this node is in: a rack, a data centre, an availability zone. Replicas of a
-# shard are spread over zones where possible. Empty: none.
+# The failure domain of this node, such as a rack, a data centre or an availability zone. The
+# replicas of a shard are spread over zones where possible.
 zone: ""
 
-# How much of the cluster's data and load this node takes, relative to the others.
+# This node's share of the cluster's data and load, relative to the other nodes.
 weight: 1
 
-# The nodes that form the cluster, this one included, the same list on each of them. Empty: this
-# node alone. As a flag or variable: `1=host:port,2=host:port` (node id and gRPC address).
+# The nodes that form the cluster, including this one. Give all nodes the same list. If empty, this
+# node runs alone. As a flag or variable, write each node's id and gRPC address:
+# `1=host:port,2=host:port`.
 peers:
   - id: 1
     grpc: 127.0.0.1:7401
@@ -50,372 +55,421 @@ peers:
   - id: 3
     grpc: 127.0.0.1:7421
 
-# Number of shards. Fixed when the cluster is formed.
+# The number of shards. It is fixed when the cluster is formed.
 shards: 8
 
-# Copies of every sample. A write is acknowledged once a majority of them is on disk.
+# The number of replicas of each shard. A write is acknowledged once a majority of them has it on
+# disk.
 replication_factor: 3
 
-# Over how many shards one target's metrics may spread: more for a single target with millions of
-# series. Fixed when the cluster is formed.
+# The number of shards over which the series of one target may spread. Raise it if a single target
+# has millions of series. It is fixed when the cluster is formed.
 spread: 1
 
-# A folder with this node's certificate and key (`tls.crt`, `tls.key`) and the authorities that it trusts
-# (`ca.crt`), as the command `cert init` writes it. Files that change are taken over. Empty: nothing is encrypted.
+# A directory with this node's certificate and key (`tls.crt`, `tls.key`) and the certificate
+# authorities that it trusts (`ca.crt`), as `quorate cert init` writes it. Changed files are
+# reloaded. If empty, nothing is encrypted.
 certificates_dir: ""
 
-# Prometheus's web configuration file (its flag --web.config.file), for the HTTP port alone: TLS, passwords, headers,
-# rate limit. Changes are taken over. Empty: none.
+# A web configuration file of Prometheus (`--web.config.file`), which sets TLS, passwords, headers
+# and a rate limit for the HTTP port only. It is reloaded when it changes.
 web_config_file: ""
 
-# Logins by OpenID Connect: tokens of an identity provider count beside the cluster's own.
+# Login by OpenID Connect. The tokens of an identity provider are accepted in addition to the
+# cluster's own.
 oidc:
-  # The identity provider, exactly as it calls itself: `https://login.example.com/realms/ops`. Empty: none.
+  # The issuer URL of the identity provider, exactly as its tokens have it:
+  # `https://login.example.com/realms/ops`. If empty, OpenID Connect is off.
   issuer: ""
-  # The audience (`aud`) of tokens that are meant for this cluster.
+  # The audience (`aud`) that a token must have.
   audience: ""
-  # The claim that holds roles such as read@team-a, or read alone. Dots lead into objects: realm_access.roles.
+  # The claim that holds roles, such as `read@team-a` or just `read`. Dots select nested fields:
+  # `realm_access.roles`.
   roles_claim: roles
-  # The claim that holds the tenants of roles without one; * is all. Empty: they are for the tenant default.
+  # The claim that holds the tenants for roles that name none; `*` means all. If empty, such roles
+  # apply to the tenant `default`.
   tenants_claim: ""
-  # How to connect to the provider: a file with the keys of Prometheus's http_config. Empty: as browsers do.
+  # A file with the keys of Prometheus's `http_config`, for connections to the provider. If empty, the
+  # system's certificate authorities are trusted.
   http_config_file: ""
-  # Shortest time between two requests for the provider's keys.
+  # The minimum time between two requests for the provider's keys.
   refresh_pause: 30s
 
-# The SHA-256 of a token with the roles `write@default` and `read@*` at this node, beside the cluster's tokens. A
-# development cluster sets it, so that it still stores this machine's metrics when tokens are needed. Empty: none.
+# The SHA-256 hash of an additional token that has the roles `write@default` and `read@*` on this
+# node. `quorate dev` sets it, so that it can still store this machine's metrics when tokens are
+# required.
 dev_token_sha256: ""
 
-# Allows listening beyond this machine without certificates. With them: connections that aren't encrypted are
-# taken too, while nodes and clients change over.
+# Without certificates, allows listening on addresses other than loopback. With certificates, also
+# accepts unencrypted connections, so that nodes and clients can switch to TLS one by one.
 insecure: false
 
-# Allows the deletion of series, over HTTP as in Prometheus (`/api/v1/admin/tsdb/`) and over gRPC.
+# Allows deleting series, over HTTP as in Prometheus (`/api/v1/admin/tsdb/`) and over gRPC.
 enable_admin_api: false
 
-# What is logged: off, error, warn, info, debug, trace, or by module: info,quorate_node=debug.
+# The log level: off, error, warn, info, debug or trace. Modules can have their own:
+# `info,quorate_node=debug`.
 log_level: info,openraft=error
 
-# How log lines look: text or json.
+# The format of log lines: text or json.
 log_format: text
 
-# Most HTTP connections at a time. For a new one, the one that was idle longest is closed; while all are busy,
-# further requests are answered 503. Fewer if the process may not open so many files.
+# Maximum number of open HTTP connections. At the limit, a new connection replaces the one that has
+# been idle longest; if all are busy, further requests get 503. It is lowered if the process may not
+# open enough files.
 http_max_connections: 4096
 
-# Most gRPC connections at a time, of clients and other nodes, in the same way. Nodes are never turned away.
+# Maximum number of open gRPC connections, from clients and other nodes. It works like
+# `http_max_connections`, but other nodes are never refused.
 grpc_max_connections: 1024
 
-# How long a client may take to send a request's headers. An idle connection is closed after it.
+# How long a client may take to send the headers of a request. Idle connections are closed after the
+# same time.
 http_header_timeout: 1m
 
-# Most bytes of a request's line and headers: an address may be nearly so long. As in Prometheus.
+# Maximum size of a request's line and headers, which also bounds the length of a URL.
 http_max_header_bytes: 1MiB
 
-# A regular expression on the whole origin: pages from there may read answers. As --web.cors.origin of
-# Prometheus.
+# A regular expression that must match the whole origin of a web page for it to read responses
+# (CORS), like Prometheus's `--web.cors.origin`.
 http_cors_origin: .*
 
-# A path such as /quorate below which every route is served too, for a proxy that keeps it. As --web.route-prefix
-# of Prometheus, but the routes without it stay. Empty: the path of `alerting.external_url`. `/`: none.
+# A path, such as `/quorate`, below which every route is served as well, for a proxy that doesn't
+# strip it. Unlike with Prometheus's `--web.route-prefix`, the routes without the prefix stay. If
+# empty, it is the path of `alerting.external_url`. `/` means no prefix.
 http_route_prefix: ""
 
-# The consensus protocol.
+# Timeouts of the Raft consensus protocol.
 raft:
-  # How often a leader tells its followers that it is alive. While all answer, it leaves out up to two
+  # How often a leader sends heartbeats to its followers. While all of them answer, it skips up to two
   # heartbeats of three.
   heartbeat_interval: 75ms
-  # A follower that hears nothing starts an election after a random time, at least this long…
+  # The lower bound of the random time after which a follower that hears nothing from its leader
+  # starts an election.
   election_timeout_min: 250ms
-  # …and at most this long.
+  # The upper bound of the random time after which a follower that hears nothing from its leader
+  # starts an election.
   election_timeout_max: 375ms
-  # How long a shard may be without a majority before writes and linearizable reads are answered 503
-  # at once instead of waiting. Where this node doesn't lead, two elections more.
+  # How long a shard may lack a majority before writes and linearizable reads get 503 at once instead
+  # of waiting. For shards that this node doesn't lead, the time of two elections is added.
   quorum_timeout: 1s
-  # A follower that the majority doesn't need gets its entries up to this much later, which saves CPU. It
-  # gets them at once if a reader waits, or a commit takes a sixth of this time. 0s: always at once.
+  # How much later a spare, a follower that the majority doesn't need, may get log entries. The delay
+  # saves CPU. A spare gets them at once if a read waits for them or a commit takes a sixth of this
+  # time. 0s means no delay.
   spare_lag: 120ms
-  # A write or sync of the log that takes longer than this means that the disk hangs: the node hands
-  # leadership over and takes no writes until the disk has worked well for as long.
+  # If a write or sync of the log takes longer, the disk counts as stalled. The node then hands over
+  # leadership and refuses writes until the disk has worked normally for the same time.
   disk_stall_timeout: 5s
-  # After so long in one write or sync the process ends, to be started anew.
+  # If a write or sync of the log takes longer, the process exits so that it can be restarted.
   disk_stall_abort: 2m
 
-# The way of samples in.
+# The write path: how samples are received, batched and forwarded.
 write:
-  # How a node chooses whom to ask when it passes a write on and knows no leader: round_robin or weighted.
+  # How a node chooses the peer to forward a write to when it doesn't know the shard's leader.
   balance: round_robin
-  # Most memory that requests being received and decoded may hold. Beyond it, senders get 503.
+  # Maximum memory for write requests that are being received and decoded. Beyond it, senders get 503.
   max_bytes_in_flight: 256MiB
-  # Largest request body as sent, compressed.
+  # Maximum size of a request body before decompression.
   max_request_bytes: 32MiB
-  # Largest request body after decompression.
+  # Maximum size of a request body after decompression.
   max_decompressed_bytes: 64MiB
-  # How long a write may take before it is answered 503.
+  # How long a write may take before it fails with 503.
   request_timeout: 10s
-  # How long a client may take to send a request's body, and a second more for each KiB that has come. Then it
-  # gets 503.
+  # How long a client may take to send a request body before it gets 503. Each KiB received adds a
+  # second.
   read_body_timeout: 10s
-  # Size at which a leader closes a batch and proposes it. Beyond 2000KiB it closes it anyway.
+  # The size at which a leader closes a batch and proposes it. A batch is always closed at 2000KiB.
   batch_bytes: 256KiB
-  # How often leaders close their batches and propose them, all shards together. A round costs the
-  # same for many samples as for few, so a batch waits up to this long for company. One of 1 KiB or more
-  # waits up to a fifth of it.
+  # The longest time that a write waits to be batched. All leaders on a node propose their batches
+  # together at this interval, because a round of replication costs about the same for many samples as
+  # for few. A batch of 1 KiB or more waits at most a fifth of this time.
   linger: 10ms
-  # Most series whose ids this node remembers, 34 bytes each. Keep it above twice the series that it receives, or
-  # samples cost more CPU. 0: what fits into a fifteenth of memory.budget_bytes.
+  # Maximum number of series whose ids this node caches, at 34 bytes each. Keep it above twice the
+  # number of series that the node receives, or samples cost more CPU. 0 means as many as fit into a
+  # fifteenth of `memory.budget_bytes`.
   max_cached_series: 0
-  # Most memory for remembering what the cleaning of tenants makes of each series.
+  # Maximum memory for caching the result of a tenant's cleaning rules for each series.
   cleaning_cache_bytes: 256MiB
-  # Most memory for aggregating one window of one rule. A window that needs more has no results.
+  # Maximum memory for aggregating one window of one rule. A window that needs more has no results.
   max_aggregation_bytes: 256MiB
-  # Stores since when counters count, where remote write 2.0 or OpenTelemetry says so, and uses it in queries.
-  # Each series that has it counts as two.
+  # Stores the start timestamps of counters that remote write 2.0 or OpenTelemetry sends, and uses
+  # them in queries. A series with start timestamps counts as two series.
   start_timestamps: false
-  # Writes _ for dots and other characters that PromQL takes only in quotes, in names that come by Graphite, Influx,
-  # StatsD and the like. Remote write and OpenTelemetry are not meant.
+  # Replaces dots, and other characters that PromQL accepts only in quotes, with `_` in names that
+  # arrive by Graphite, Influx, StatsD and similar protocols. It doesn't affect remote write and
+  # OpenTelemetry.
   escape_names: false
-  # Databases that SHOW DATABASES lists, for clients of InfluxDB that write only if they find theirs: a list, or
-  # separated by commas.
+  # The databases that `SHOW DATABASES` lists, for InfluxDB clients that write only if their database
+  # exists. Give a list, or separate the values by commas.
   influx_databases: ""
 
-# How OpenTelemetry's metrics become series, with the keys of Prometheus. Give all nodes the same.
+# How OpenTelemetry metrics are translated to series. The keys are those of Prometheus. Give all
+# nodes the same values.
 otlp:
-  # UnderscoreEscapingWithSuffixes, UnderscoreEscapingWithoutSuffixes, NoUTF8EscapingWithSuffixes or NoTranslation.
+  # How metric and label names are translated: UnderscoreEscapingWithSuffixes,
+  # UnderscoreEscapingWithoutSuffixes, NoUTF8EscapingWithSuffixes or NoTranslation.
   translation_strategy: UnderscoreEscapingWithSuffixes
-  # Resource attributes that become labels of every series: a list, or separated by commas.
+  # The resource attributes that become labels of every series. Give a list, or separate the values by
+  # commas.
   promote_resource_attributes: ""
-  # All resource attributes become labels of every series, as in VictoriaMetrics…
+  # Turns all resource attributes into labels of every series, except those in
+  # `otlp.ignore_resource_attributes`.
   promote_all_resource_attributes: false
-  # …but these.
+  # The resource attributes that `otlp.promote_all_resource_attributes` leaves out. Give a list, or
+  # separate the values by commas.
   ignore_resource_attributes: ""
-  # target_info has service.name, service.namespace and service.instance.id beside job and instance.
+  # Keeps `service.name`, `service.namespace` and `service.instance.id` as labels of `target_info`, in
+  # addition to `job` and `instance`.
   keep_identifying_resource_attributes: false
-  # Name, version and attributes of the scope become labels that begin with otel_scope_.
+  # Turns the name, version and attributes of the instrumentation scope into labels that begin with
+  # `otel_scope_`.
   promote_scope_metadata: false
-  # A histogram with explicit bounds becomes one native histogram instead of a series for each bucket.
+  # Stores a histogram with explicit bounds as one native histogram instead of one series for each
+  # bucket.
   convert_histograms_to_nhcb: false
 
-# Protocols with ports of their own. They have no credentials and no encryption, and are off unless they have an
-# address.
+# Protocols on plain TCP and UDP ports. They have no authentication and no encryption. Each is off
+# unless it has an address.
 sockets:
-  # Where Graphite's lines are taken, by TCP and UDP. Its usual port is 2003. Empty: nowhere.
+  # The TCP and UDP address for Graphite's plaintext protocol. The usual port is 2003.
   graphite_listen: ""
-  # The same for Graphite's pickle protocol, by TCP: 2004.
+  # The TCP address for Graphite's pickle protocol. The usual port is 2004.
   graphite_pickle_listen: ""
-  # The same for InfluxDB's line protocol, by TCP and UDP: 8089.
+  # The TCP and UDP address for InfluxDB's line protocol. The usual port is 8089.
   influx_listen: ""
-  # The same for OpenTSDB's lines, by TCP and UDP: 4242.
+  # The TCP and UDP address for OpenTSDB's telnet protocol. The usual port is 4242.
   opentsdb_listen: ""
-  # The same for StatsD and DogStatsD, by TCP and UDP: 8125.
+  # The TCP and UDP address for StatsD and DogStatsD. The usual port is 8125.
   statsd_listen: ""
-  # The same for Zabbix's senders and active agents, by TCP: 10051.
+  # The TCP address for Zabbix senders and active agents. The usual port is 10051.
   zabbix_listen: ""
-  # Networks that may send beside this machine's loopback, such as 10.0.0.0/8: a list, or separated by commas.
+  # The networks that may send in addition to loopback, such as 10.0.0.0/8. Give a list, or separate
+  # the values by commas.
   allow_from: ""
   # The tenant that gets the samples.
   tenant: default
-  # Most connections at a time, on all these ports together. Further ones are closed at once.
+  # Maximum number of open connections on all these ports together. Further connections are closed at
+  # once.
   max_connections: 1024
-  # A connection that sends nothing for so long is closed.
+  # A connection that sends nothing for this long is closed.
   idle_timeout: 1h
-  # How long samples are kept and tried again while the cluster can't store them. Their senders never resend.
+  # How long samples are buffered and retried while the cluster can't store them. Senders of these
+  # protocols never resend.
   hold_timeout: 10m
-  # How often what StatsD has gathered is stored.
+  # How often the aggregated StatsD values are stored.
   statsd_flush_interval: 10s
-  # A series of StatsD gets samples until nothing was heard of it for so long.
+  # A StatsD series ends when it has received no value for this long.
   statsd_forget_after: 1h
-  # Most memory for what StatsD gathers. A series needs about 1.5 KiB of it.
+  # Maximum memory for aggregating StatsD values. A series needs about 1.5 KiB.
   statsd_max_bytes: 128MiB
-  # The keys of the items that Zabbix's active agents are asked for: a list, or separated by commas.
+  # The item keys that active Zabbix agents are asked to report. Give a list, or separate the values
+  # by commas.
   zabbix_items: agent.ping,system.uptime,system.cpu.load[all,avg1],vm.memory.size[pavailable],vfs.fs.size[/,pused]
-  # How often the agents check them.
+  # How often active Zabbix agents check their items.
   zabbix_interval: 1m
 
-# Groups that are pushed as to a Pushgateway. Give all nodes the same.
+# The Pushgateway API. Give all nodes the same values.
 pushgateway:
-  # How often each group is written again. Keep it below half of read.lookback.
+  # How often the samples of each pushed group are written again. Keep it below half of
+  # `read.lookback`.
   interval: 1m
-  # A group ends when nothing was pushed to it for so long. 0: only when it is deleted.
+  # A group expires when nothing was pushed to it for this long. With 0, it stays until it is deleted.
   ttl: 0s
 
-# Topics of Kafka that the cluster reads. Give all nodes the same.
+# The Kafka topics that the cluster consumes. Give all nodes the same values.
 kafka:
-  # Brokers that are asked for the others, as host:port: a list, or separated by commas.
+  # The bootstrap brokers, as host:port. Give a list, or separate the values by commas.
   brokers: ""
-  # What is read, as TOPIC=FORMAT or TOPIC=FORMAT@TENANT: a list, or separated by commas. Formats: remote_write, otlp,
-  # otlp_json, influx, graphite, opentsdb, collectd, text, json_lines.
+  # The topics to consume, as `TOPIC=FORMAT` or `TOPIC=FORMAT@TENANT`. The formats are remote_write,
+  # otlp, otlp_json, influx, graphite, opentsdb, collectd, text and json_lines. Give a list, or
+  # separate the values by commas.
   topics: ""
-  # Where a partition without a stored offset begins: earliest or latest.
+  # Where to start in a partition that has no stored offset: earliest or latest.
   start: earliest
-  # Raise it to forget the stored offsets.
+  # Raise this number to discard the stored offsets and start again at `kafka.start`.
   generation: 0
-  # How often an offset is stored. After a takeover, the messages since then are read again.
+  # How often offsets are stored. When another node takes over a partition, it reads the messages
+  # since then again.
   commit_interval: 5s
-  # Most partitions that this node reads, each by a connection of its own. Further ones wait.
+  # Maximum number of partitions that this node consumes, each over its own connection. Further
+  # partitions wait.
   max_partitions: 256
-  # Connections to brokers are encrypted.
+  # Connects to the brokers with TLS.
   tls: false
-  # The authorities of the brokers' certificates. Empty: those of the system.
+  # The certificate authorities that sign the brokers' certificates. If empty, those of the system are
+  # used.
   tls_ca_file: ""
-  # The certificate that this node shows, if brokers want one…
+  # The client certificate, for brokers that require one.
   tls_cert_file: ""
-  # …and its key.
+  # The key of the client certificate.
   tls_key_file: ""
-  # The name in the brokers' certificates. Empty: each one's host.
+  # The name to expect in the brokers' certificates. If empty, it is each broker's host name.
   tls_server_name: ""
-  # How this node logs in: none, PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512.
+  # The SASL mechanism: none, PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512.
   sasl_mechanism: none
-  # As whom.
+  # The SASL user name.
   sasl_username: ""
-  # The file with the password. Like the certificates, it is read for each connection.
+  # The file with the SASL password. Like the certificates, it is read again for each connection.
   sasl_password_file: ""
 
-# Queries.
+# The read path: consistency, limits and caching of queries.
 read:
-  # What a query is promised unless it says otherwise: linearizable, bounded or local.
+  # The read level of queries that don't ask for one: linearizable, bounded or local.
   level: linearizable
-  # Oldest data that `bounded` may return, unless the query says otherwise.
+  # How far a replica may lag for a `bounded` read, unless the query sets its own bound.
   max_staleness: 10s
-  # How a node chooses among replicas that may serve a read: local_first, round_robin or weighted.
-  # While every node holds every shard, as on three nodes, local_first spares the hop: samples are
-  # neither encoded nor sent, and clients that use all nodes spread the load already.
+  # How a node chooses among the replicas that may serve a read. If every node holds every shard, as
+  # with three nodes, `local_first` avoids sending samples over the network.
   balance: local_first
-  # Where not every node holds every shard, have rates, aggregations and the like worked out by the nodes that hold
-  # the series, so that results travel and not samples. Answers are the same.
+  # Evaluates rates, aggregations and similar parts of a query on the nodes that hold the series, so
+  # that results are sent instead of samples. It matters only if not every node holds every shard, and
+  # doesn't change results.
   push_down: true
-  # Largest body of a request that reads: a form, or a remote read as sent. As in Prometheus.
+  # Maximum size of the body of a query or of a remote read request, as it is sent.
   max_request_bytes: 10MiB
-  # Most memory that such bodies and long addresses may hold, from their first byte to the answer. Beyond it,
+  # Maximum memory for the bodies and long URLs of read requests that are not answered yet. Beyond it,
   # clients get 503.
   max_bytes_in_flight: 256MiB
-  # Longest query. Queries may ask for less, not for more.
+  # How long a query may run. A query can ask for a shorter timeout, but not for a longer one.
   timeout: 30s
-  # Most samples one query may hold in memory.
+  # Maximum number of samples that one query may hold in memory.
   max_samples: 50000000
-  # Most memory one query may use. 0: a third of memory.budget_bytes. Beside the largest query, all others share a
-  # sixth of the budget, and wait for it within their timeout.
+  # Maximum memory for one query. 0 means a third of `memory.budget_bytes`. All queries except the
+  # largest share a sixth of that budget, and wait for memory within their timeout.
   max_memory_bytes_per_query: 0
-  # Most queries evaluated at a time; more wait, within their timeout.
+  # Maximum number of queries that are evaluated at once. Further queries wait, within their timeout.
   max_concurrent: 20
-  # Most threads that evaluate one query. There are no more than cores, which the queries that run at a time
-  # share.
+  # Maximum number of threads that evaluate one query. All running queries together use no more
+  # threads than there are cores.
   max_threads_per_query: 8
-  # Memory for the answers of range queries, of which steps are used again until something has changed that they
-  # looked at: answers are the same with it, and as fresh. 0: none are kept.
+  # The size of the query cache, which keeps the steps of range queries until their input changes.
+  # Cached results are never stale. 0 turns the cache off.
   cache_bytes: 64MiB
   # How far back an instant selector looks for a sample.
   lookback: 5m
-  # What of PromQL is on that Prometheus has behind its flag --enable-feature, by the same names, separated by
-  # commas: promql-experimental-functions, promql-extended-range-selectors, promql-binop-fill-modifiers,
-  # promql-delayed-name-removal, use-start-timestamps. Empty: none.
+  # The PromQL features to enable, by the names of Prometheus's `--enable-feature`, separated by
+  # commas: promql-experimental-functions, promql-extended-range-selectors,
+  # promql-binop-fill-modifiers, promql-delayed-name-removal, use-start-timestamps.
   enable_features: ""
 
-# Limits that all replicas of a shard must apply alike, so they are kept in the replicated log.
-# These values are used once, when the cluster is formed.
+# The limits that a new cluster starts with. They are used once, when the cluster is formed. Change
+# them later with `quorate cluster limits set`.
 limits:
-  # How much older than its series' newest sample a sample may be.
+  # The out-of-order window: how much older than the newest sample of its series a sample may be.
   ooo_window: 30m
-  # How long samples are kept.
+  # How long samples are kept. A tenant's own retention can only be shorter than that of the cluster.
   retention: 15d
-  # How far in the future a sample may be.
+  # How far in the future the timestamp of a sample may be.
   max_ahead: 10m
-  # Most labels of a series.
-  max_labels: 64
-  # Longest label name in bytes.
-  max_label_name_bytes: 1024
-  # Longest label value in bytes.
-  max_label_value_bytes: 4096
-  # Most active series of one shard. Samples that would need another are refused.
+  # Maximum number of active series on one shard. Samples of further series are refused.
   max_series_per_shard: 2000000
-  # Most exemplars that a shard keeps of a tenant; the oldest make room for new ones. 0: none are kept.
+  # Maximum number of exemplars that a shard keeps for a tenant. New ones replace the oldest. 0 keeps none.
   max_exemplars_per_shard: 10000
-  # Most metric families of a tenant of which a shard keeps type, help and unit. Further ones are dropped.
+  # Maximum number of metric families of a tenant whose type, help and unit a shard keeps. The metadata of
+  # further families is dropped.
   max_metadata_per_shard: 20000
-  # Most active series of one tenant in the whole cluster, 0 for any number. It is never exceeded. A series is
-  # active until 2 h 20 min to 4 h 40 min after its newest sample.
+  # Maximum number of active series of a tenant in the whole cluster. 0 means no limit. A series stays active
+  # for 2 h 20 min to 4 h 40 min after its newest sample.
   max_series: 0
-  # Most samples a second that one node takes of one tenant, 0 for any number. Beyond it, senders get 503 and
-  # are told when to try again.
+  # Maximum number of samples per second that one node accepts from a tenant. Beyond it, senders get 503 with
+  # the time to wait. 0 means no limit.
   max_samples_per_second: 0
+  # Maximum number of labels of a series, including the metric name.
+  max_labels: 64
+  # Maximum length of a label name or metric name, in bytes.
+  max_label_name_bytes: 1024
+  # Maximum length of a label value, in bytes.
+  max_label_value_bytes: 4096
 
-# Moving samples from the log and memory to storage.
+# How samples are moved from the log and from memory to storage, and compacted there.
 flush:
-  # Longest time between two flushes of a shard.
+  # The longest time between two flushes of a shard.
   interval: 15m
-  # Size of a shard's log at which it is flushed earlier.
+  # The size of a shard's log at which the shard is flushed before the interval is over.
   log_bytes: 256MiB
-  # Stored bytes that the merging of flushes reads in a second at most.
+  # Maximum number of stored bytes that compaction reads per second.
   compaction_rate: 8MiB
 
 # Rules, alerts and notifications.
 alerting:
-  # Where people reach the cluster, such as `https://quorate.example.org`: links in notifications begin with it, and
-  # a page from there counts as this node's. As --web.external-url of Prometheus. Empty: this node's HTTP address.
+  # The URL at which users reach the cluster, such as `https://quorate.example.org`, like Prometheus's
+  # `--web.external-url`. Links in notifications begin with it, and browser requests from this origin
+  # count as same-origin. If empty, it is this node's HTTP address.
   external_url: ""
-  # Rule files of Prometheus for a cluster that has never had rules, such as /etc/quorate/rules/*.yml. Later they are
-  # changed by commands or over HTTP.
+  # The Prometheus rule files that a cluster starts with if it has never had rules, such as
+  # `/etc/quorate/rules/*.yml`. Later, change rules with `quorate rules apply` or over HTTP.
   rule_files: ""
-  # A configuration of Alertmanager for such a cluster.
+  # The Alertmanager configuration that a cluster starts with if it has never had rules.
   notify_file: ""
-  # How often rule groups are evaluated that have no interval of their own.
+  # How often rule groups without their own `interval` are evaluated.
   evaluation_interval: 1m
-  # How far back in time rules look that say nothing else, so that samples that come late still count.
+  # How far in the past rule groups without their own `query_offset` are evaluated, so that late
+  # samples still count.
   query_offset: 0s
-  # Most rules of a tenant.
+  # Maximum number of rules of a tenant.
   max_rules: 10000
-  # Most alerts of one rule, and most alerts of a tenant that others send, such as a Prometheus.
+  # Maximum number of alerts of one rule. It also limits the alerts of a tenant that come from
+  # outside, such as from a Prometheus.
   max_alerts: 100000
-  # What all alerts of a tenant may take. An alert counts with its labels, its annotations and about 600 bytes more.
+  # Maximum memory for all alerts of a tenant. An alert counts with its labels, its annotations and
+  # about 600 bytes of overhead.
   max_alerts_bytes: 256MiB
-  # Most pairs of an alert and an integration that it is routed to, of a tenant. Further alerts wait.
+  # Maximum number of routed alerts of a tenant. An alert counts once for each integration that it is
+  # routed to. Further alerts wait.
   max_routed: 500000
-  # Most silences of a tenant.
+  # Maximum number of silences of a tenant.
   max_silences: 10000
-  # How many events of a tenant are kept: what fired, who was told.
+  # The number of events, such as fired alerts and sent notifications, that a tenant's alert history
+  # keeps.
   max_events: 10000
-  # Most rule groups that are evaluated at a time, besides one of each tenant.
+  # Maximum number of rule groups that are evaluated at once, in addition to one for each tenant.
   max_concurrent: 16
-  # With false, no rule is evaluated while this node leads. Rules can be changed, and notifications are sent.
+  # If false, no rule is evaluated while this node leads the rules group. Rules can still be changed,
+  # and notifications are still sent.
   evaluate_rules: true
-  # A node that reaches no majority for this long sends the alert `QuorateNoMajority` by itself. 0s: never.
+  # A node that can't reach a majority for this long sends the alert `QuorateNoMajority` on its own.
+  # 0s turns this off.
   no_majority_after: 0s
 
-# Scraping. `quorate scrape apply` says what is scraped.
+# Limits and permissions of scraping. The jobs themselves are set with `quorate scrape apply`.
 scrape:
-  # The folders whose files jobs may name, separated by commas: lists of targets, passwords, certificates. Relative
-  # paths begin in the first. A job can send these files anywhere, so keep the node's own keys out. Empty: none.
+  # The directories from which scrape jobs may read files, such as target lists, passwords and
+  # certificates, separated by commas. Relative paths are resolved in the first. A job can send these
+  # files anywhere, so don't keep the node's own keys there. If empty, jobs can read no files.
   folders: /etc/quorate/scrape
-  # Largest page of a target, unpacked, and largest answer of discovery.
+  # Maximum size of a target's response after decompression, and of a response of service discovery.
   max_body_bytes: 64MiB
-  # Most samples of a page, before relabelling. With more, the target counts as down.
+  # Maximum number of samples in one scrape, before relabelling. With more, the target counts as down.
   max_samples: 1000000
-  # Most targets of a job. Further ones aren't scraped.
+  # Maximum number of targets of a job. Further targets aren't scraped.
   max_targets_per_job: 30000
-  # The name server for dns_sd_configs, as IP address and port. Empty: as /etc/resolv.conf says.
+  # The name server for `dns_sd_configs`, as IP address and port. If empty, it is taken from
+  # `/etc/resolv.conf`.
   dns_server: ""
-  # Whether ec2_sd_configs may use this node's own credentials for AWS: those in its environment and in ~/.aws, and
-  # the role of its machine. Whoever applies a configuration can then list instances and assume roles with them.
+  # Lets `ec2_sd_configs` use this node's own AWS credentials: those in its environment and in
+  # `~/.aws`, and the role of its machine. Anyone who can apply a scrape configuration can then list
+  # instances and assume roles with them.
   allow_aws_credentials: false
 
-# Memory.
+# The memory budget of this node.
 memory:
-  # Resident memory above which this node refuses writes (503) until it uses a tenth less. 0: half of what
-  # the machine has, or of the control group's limit. A quarter of it bounds RocksDB's caches and buffers.
-  # The memory of queries comes on top: see read.max_memory_bytes_per_query.
+  # The resident memory above which this node refuses writes with 503, until it uses a tenth less. 0
+  # means half of the machine's memory or of the cgroup's limit. RocksDB's caches and buffers take up
+  # to a quarter of it. The memory of queries is additional: see `read.max_memory_bytes_per_query`.
   budget_bytes: 0
 
-# How often this node stores its own metrics, those of /metrics, as series of the tenant `default` with the label
-# job="quorate". Its page draws them. 0: never, for who scrapes /metrics already.
+# How often this node stores its own metrics as series of the tenant `default`, with the label
+# `job="quorate"`. The web UI draws them. Set 0 to turn this off if you scrape `/metrics` already.
 own_metrics_interval: 15s
 
-# Free disk space below which this node takes no more writes; it goes on answering queries.
+# The free disk space below which this node refuses writes. It still answers queries.
 disk_reserve_bytes: 1GiB
 
-# After a rolling upgrade: how long all nodes must have run the new version before they write its formats. Until
-# then you can go back to the version before. `quorate cluster finalize` does it at once. 0: nothing else does.
+# How long all nodes must have run a new version before they write its formats. Until then you can
+# downgrade. `quorate cluster finalize` finalizes an upgrade at once. With 0, only that command
+# does.
 finalize_after: 1d
 
-# Longest orderly shutdown. What isn't finished then is left to recovery; nothing acknowledged is lost.
+# The time limit of a graceful shutdown. Unfinished work is left to the next start; no acknowledged
+# write is lost.
 shutdown_timeout: 20s
