@@ -4,8 +4,17 @@ use std::collections::BTreeMap;
 
 use aws_lc_rs::{digest, hmac};
 use jiff::Timestamp;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::credentials::Credentials;
+
+/// What Signature Version 4 escapes in a canonical path.
+const ESCAPED_IN_PATH: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'/')
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~');
 
 /// An action of a service.
 pub struct Call<'a> {
@@ -105,7 +114,7 @@ impl<'a> Call<'a> {
             .iter()
             .map(|(name, value)| format!("{name}:{value}\n"))
             .collect();
-        let path: String = path.bytes().map(escape).collect();
+        let path = utf8_percent_encode(&path, ESCAPED_IN_PATH);
         let hash = |text: &str| hex(digest::digest(&digest::SHA256, text.as_bytes()).as_ref());
         let canonical = format!("POST\n{path}\n\n{lines}\n{names}\n{}", hash(&post.body));
 
@@ -144,13 +153,6 @@ impl<'a> Call<'a> {
         let path = segments.flat_map(|segment| ["/", segment]).chain(["/"]);
         (scheme, host.to_ascii_lowercase(), path.collect())
     }
-}
-
-fn escape(byte: u8) -> String {
-    if byte.is_ascii_alphanumeric() || b"/-_.~".contains(&byte) {
-        return char::from(byte).to_string();
-    }
-    format!("%{byte:02X}")
 }
 
 fn hex(bytes: &[u8]) -> String {

@@ -12,6 +12,7 @@ use http::header::{
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use http_body_util::Full;
 use hyper::body::Incoming;
+use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
 
 use crate::credentials::{Credentials, basic, secret_value};
 use crate::oauth2::TokenSource;
@@ -249,14 +250,9 @@ impl Client {
             .headers()
             .get(LOCATION)
             .filter(|_| leads && self.follows_redirects)?;
-        // Servers leave blanks and other signs in it that a URL has to escape.
-        let escape = |&byte: &u8| {
-            if byte.is_ascii_graphic() && !b"\"<>`".contains(&byte) {
-                return char::from(byte).to_string();
-            }
-            format!("%{byte:02X}")
-        };
-        Some(location.as_bytes().iter().map(escape).collect())
+        // Servers leave spaces and other characters in it that a URL has to escape.
+        const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
+        Some(percent_encode(location.as_bytes(), ESCAPED).to_string())
     }
 }
 

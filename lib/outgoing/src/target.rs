@@ -2,6 +2,7 @@
 
 use http::Uri;
 use http::uri::Scheme;
+use percent_encoding::percent_decode_str;
 
 use crate::{Error, MaskedUrl};
 
@@ -112,20 +113,8 @@ fn beside(path: &str, relative: &str) -> String {
     format!("/{}{rest}", parts.join("/"))
 }
 
-/// Without the percent signs that stand for other characters.
 fn decoded(text: &str) -> String {
-    let bytes = text.as_bytes();
-    let mut out = Vec::with_capacity(bytes.len());
-    let mut at = 0;
-    while let Some(&byte) = bytes.get(at) {
-        let code = (byte == b'%')
-            .then(|| text.get(at + 1..at + 3))
-            .flatten()
-            .and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        out.push(code.unwrap_or(byte));
-        at += if code.is_some() { 3 } else { 1 };
-    }
-    String::from_utf8_lossy(&out).into_owned()
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_alerting::notify::{Context, Limits, NotifyConfig};
 use quorate_alerting::rules::RuleGroup;
 use quorate_cluster::groups::{GroupClient, Replicas};
@@ -129,16 +130,10 @@ impl Ruler {
         if tenant == DEFAULT_TENANT {
             return self.options.external_url.clone();
         }
-        let mut url = format!("{}/tenants/", self.options.external_url);
-        for byte in tenant.bytes() {
-            // The other characters of a tenant's name would end a link in Markdown.
-            if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
-                url.push(byte.into());
-            } else {
-                url += &format!("%{byte:02X}");
-            }
-        }
-        url.into()
+        // The other characters of a tenant's name would end a link in Markdown.
+        const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+        let tenant = utf8_percent_encode(tenant, ESCAPED);
+        format!("{}/tenants/{tenant}", self.options.external_url).into()
     }
 
     /// How often a rule group is evaluated.

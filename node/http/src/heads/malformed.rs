@@ -147,7 +147,7 @@ pub(crate) fn escaped(raw: &[u8]) -> String {
     let mut text = String::with_capacity(raw.len());
     for &byte in raw {
         if needs_escape(byte) {
-            text.extend(form_urlencoded::byte_serialize(&[byte]));
+            text.push_str(percent_encoding::percent_encode_byte(byte));
         } else {
             text.push(char::from(byte));
         }

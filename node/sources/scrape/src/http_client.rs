@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_outgoing::{Client, Error, HttpConfig, Request, Response};
 use quorate_yaml::Fields;
 use tokio::sync::OnceCell;
@@ -172,11 +173,21 @@ pub(crate) fn with_query<'a>(base: &str, parameters: impl IntoIterator<Item = (&
 
 /// A path as it stands in a URL.
 pub(crate) fn escape_path(path: &str) -> String {
-    let escape = |byte: u8| match byte.is_ascii_alphanumeric() || b"-_.~$&+,/:;=@".contains(&byte) {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    path.bytes().map(escape).collect()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'_')
+        .remove(b'.')
+        .remove(b'~')
+        .remove(b'$')
+        .remove(b'&')
+        .remove(b'+')
+        .remove(b',')
+        .remove(b'/')
+        .remove(b':')
+        .remove(b';')
+        .remove(b'=')
+        .remove(b'@');
+    utf8_percent_encode(path, ESCAPED).to_string()
 }
 
 /// Runs slow or blocking work on another thread, because heartbeats run on the runtime's workers.
