@@ -5,10 +5,9 @@ use std::task::{Context, Poll};
 
 use futures_util::future::BoxFuture;
 use prost::bytes::{Buf as _, BufMut as _, Bytes};
-use quorate_api::ApiError;
 use quorate_ingest::push::{self, Format, otlp};
+use quorate_intake::{Options, Received};
 use quorate_proto::DEFAULT_TENANT;
-use quorate_runtime::off_worker;
 use tonic::body::Body;
 use tonic::codec::{Codec, CompressionEncoding, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::server::{Grpc, NamedService};
@@ -19,8 +18,6 @@ use super::Frontend;
 use super::caller::caller;
 
 pub(super) const SERVICE: &str = "opentelemetry.proto.collector.metrics.v1.MetricsService";
-/// Messages of at least this size are decoded where nobody waits.
-const LARGE_MESSAGE_BYTES: usize = 256 << 10;
 
 /// The service. [`Admission`](super::Admission) lets only its method `Export` through.
 #[derive(Clone)]
@@ -67,22 +64,26 @@ impl Service<http::Request<Body>> for OtlpService {
 async fn export(frontend: &Frontend, request: Request<Bytes>) -> Result<Response<Vec<u8>>, Status> {
     let _inside = frontend.gate.enter()?;
     let caller = caller(&request, frontend.write_timeout)?;
-    let api = &frontend.apis()?.write;
-    let (mut batch, message) = (api.batch()?, request.into_inner());
-    let mut charge = frontend.bytes_in_flight.charge(message.len() as u64)?;
-    let context = push::Context {
-        now_ms: frontend.clock.now_ms(),
-        limits: &api.decode_limits(&caller.tenant),
-        naming: &frontend.naming,
-        parameters: &[],
+    let (api, message) = (&*frontend.apis()?.write, request.into_inner());
+    let request = quorate_intake::Request {
+        protocol: Format::Otlp.protocol(),
+        caller: &caller,
+        charge: frontend.bytes_in_flight.charge(message.len() as u64)?,
+        options: Options {
+            encoded_bytes: message.len(),
+            ..Options::default()
+        },
     };
-    let decode = || Format::Otlp.decode(&message, &context, &mut batch);
-    let decoded = off_worker(message.len() >= LARGE_MESSAGE_BYTES, decode).map_err(ApiError::from)?;
-    frontend
-        .metrics
-        .count_skipped(Format::Otlp.protocol(), decoded.skipped);
-    charge.grow_by_held(batch.retained_bytes())?;
-    let outcome = api.store(Format::Otlp.protocol(), &caller, &batch).await;
+    let received = quorate_intake::receive(api, &frontend.metrics, request, move |limits, batch, _| {
+        let context = push::Context {
+            now_ms: frontend.clock.now_ms(),
+            limits,
+            naming: &frontend.naming,
+            parameters: &[],
+        };
+        Ok(Some(Format::Otlp.decode(&message, &context, batch)?))
+    });
+    let Received { outcome, decoded } = received.await?;
     match outcome.failure {
         Some(failure) => Err(failure.into()),
         None => Ok(Response::new(otlp::response(

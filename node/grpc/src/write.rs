@@ -7,6 +7,7 @@ use prost::Message as _;
 use quorate_access::Standing;
 use quorate_api::{ApiError, Caller, WriteOutcome};
 use quorate_ingest::{Batch, DecodeError, DecodeLimits, MetadataRef};
+use quorate_intake::Options;
 use quorate_proto::v1::write_server::Write;
 use quorate_proto::v1::{Error, Receipt, Rejection, WriteRequest, WriteResponse};
 use quorate_proto::{BACKFILL_HEADER, ErrorCode, RETRY_AFTER_MS};
@@ -126,15 +127,26 @@ async fn answer(
 async fn store(
     frontend: &Frontend,
     caller: Caller,
-    request: &WriteRequest,
+    message: &WriteRequest,
     backfill: bool,
 ) -> Result<WriteOutcome, ApiError> {
-    let api = &frontend.apis()?.write;
-    let mut batch = api.batch()?;
-    let _charge = frontend.bytes_in_flight.charge(request.encoded_len() as u64)?;
-    fill(&mut batch, &api.decode_limits(&caller.tenant), request)?;
-    batch.set_backfill(backfill);
-    Ok(api.store("grpc", &caller, &batch).await)
+    let api = &*frontend.apis()?.write;
+    let request = quorate_intake::Request {
+        protocol: "grpc",
+        caller: &caller,
+        charge: frontend.bytes_in_flight.charge(message.encoded_len() as u64)?,
+        // Tonic has parsed the message already.
+        options: Options {
+            backfill,
+            charge_covers_batch: true,
+            ..Options::default()
+        },
+    };
+    let received = quorate_intake::receive(api, &frontend.metrics, request, |limits, batch, _| {
+        fill(batch, limits, message)?;
+        Ok(None)
+    });
+    Ok(received.await?.outcome)
 }
 
 fn fill(batch: &mut Batch, limits: &DecodeLimits, request: &WriteRequest) -> Result<(), DecodeError> {

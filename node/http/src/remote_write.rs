@@ -5,6 +5,7 @@ use axum::response::Response;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use quorate_api::{ApiError, Charge, WriteReport};
+use quorate_ingest::push::Decoded;
 use quorate_ingest::{Batch, DecodeLimits, decode_snappy_write_request, decode_snappy_write_request_2};
 use quorate_proto::ErrorCode;
 
@@ -34,11 +35,12 @@ impl Decoder for Message {
         limits: &DecodeLimits,
         batch: &mut Batch,
         _: &mut Charge,
-    ) -> Result<(), ApiError> {
+    ) -> Result<Option<Decoded>, ApiError> {
         match self {
-            Message::V1 => Ok(decode_snappy_write_request(body, limits, batch)?),
-            Message::V2 => Ok(decode_snappy_write_request_2(body, limits, batch)?),
+            Message::V1 => decode_snappy_write_request(body, limits, batch)?,
+            Message::V2 => decode_snappy_write_request_2(body, limits, batch)?,
         }
+        Ok(None)
     }
 }
 

@@ -1,4 +1,4 @@
-//! The way in, whatever the protocol: read a body, decode it, have it stored.
+//! What all HTTP write protocols share: reading the body, passing it to the intake, and plain-text responses.
 
 use std::time::Instant;
 
@@ -8,35 +8,34 @@ use axum::response::Response;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
-use quorate_api::{ApiError, Caller, Charge, WriteApi, WriteReport, hold};
+use quorate_api::{ApiError, Caller, Charge, WriteReport};
 use quorate_fault::mutant;
+use quorate_ingest::push::Decoded;
 use quorate_ingest::{Batch, DecodeLimits};
+use quorate_intake::Options;
 use quorate_proto::ErrorCode;
-use quorate_runtime::off_worker;
 
 use super::{App, body, heads, tenant};
-
-/// Bodies of at least this size are decoded where nobody waits: some milliseconds.
-pub(super) const LARGE_BODY_BYTES: usize = 256 << 10;
 
 /// Reads the body of a request that brings samples.
 pub(super) trait Decoder {
     /// The name of its protocol in metrics.
     fn protocol(&self) -> &'static str;
 
-    /// If not, the node tries again itself for as long as a write may take.
+    /// Whether clients resend after a failure. If they don't, the node retries for as long as a write may take.
     fn sender_resends(&self) -> bool {
         true
     }
 
     /// Reads the body, compressed as it came, into a batch. Other memory that this takes is added to `charge`.
+    /// Returns `None` if the protocol never skips values.
     fn decode(
         &mut self,
         body: &[u8],
         limits: &DecodeLimits,
         batch: &mut Batch,
         charge: &mut Charge,
-    ) -> Result<(), ApiError>;
+    ) -> Result<Option<Decoded>, ApiError>;
 }
 
 /// Stores what a request brings. `decoder` follows from its headers. `Ok` means that every sample is
@@ -62,7 +61,7 @@ pub(super) async fn receive(
             return Err(error);
         }
     };
-    let (body, mut charge) = body::read_charged(
+    let (body, charge) = body::read_charged(
         &parts.headers,
         body,
         app.limits.write_body,
@@ -72,29 +71,35 @@ pub(super) async fn receive(
     // The time that a slow uplink takes doesn't count for the write. Otherwise its samples would never get through.
     let deadline = Instant::now() + app.limits.write_timeout;
     let caller = Caller { tenant, deadline };
-    let mut batch = api.batch()?;
-    let limits = api.decode_limits(&caller.tenant);
-    off_worker(body.len() >= LARGE_BODY_BYTES, || {
-        decoder.decode(&body, &limits, &mut batch, &mut charge)
-    })?;
-    drop(body);
-    batch.set_backfill(backfill);
-    charge.grow_by_held(batch.retained_bytes())?;
-    let protocol = decoder.protocol();
-    let until = if decoder.sender_resends() {
-        Instant::now()
-    } else {
-        deadline
+    let request = quorate_intake::Request {
+        protocol: decoder.protocol(),
+        caller: &caller,
+        charge,
+        options: Options {
+            encoded_bytes: body.len(),
+            backfill,
+            retry_until: (!decoder.sender_resends()).then_some(deadline),
+            ..Options::default()
+        },
     };
-    let stored = hold(until, || store(&*api, protocol, &caller, &batch));
-    let resolved = tokio::time::timeout_at(deadline.into(), stored).await;
-    resolved.unwrap_or_else(|_| {
-        let ms = app.limits.write_timeout.as_millis();
-        Err(ApiError::new(
-            ErrorCode::Timeout,
-            format!("the write took more than {ms} ms"),
-        ))
-    })
+    let received = quorate_intake::receive(&*api, &app.metrics, request, move |limits, batch, charge| {
+        decoder.decode(&body, limits, batch, charge)
+    });
+    let Ok(received) = tokio::time::timeout_at(deadline.into(), received).await else {
+        let what = format!(
+            "the write took more than {} ms",
+            app.limits.write_timeout.as_millis()
+        );
+        return Err(ApiError::new(ErrorCode::Timeout, what));
+    };
+    // A response has one status. While a part may still be stored, it has to be the status of that part.
+    let outcome = received?.outcome;
+    let refused = !outcome.report.rejections.is_empty();
+    match outcome.failure {
+        Some(_) if refused && mutant!("drop_400_for_retryable") => Ok(outcome.report),
+        Some(failure) => Err(failure),
+        None => Ok(outcome.report),
+    }
 }
 
 /// The value of a parameter of the URL that is `true` or `false`, if it is there.
@@ -107,22 +112,6 @@ pub(super) fn switch(head: &Parts, name: &str) -> Result<Option<bool>, ApiError>
         })
     });
     parsed.transpose()
-}
-
-/// An answer over HTTP has one status. While a part may still be stored, it is that part's.
-async fn store(
-    api: &dyn WriteApi,
-    protocol: &'static str,
-    caller: &Caller,
-    batch: &Batch,
-) -> Result<WriteReport, ApiError> {
-    let outcome = api.store(protocol, caller, batch).await;
-    let refused = !outcome.report.rejections.is_empty();
-    match outcome.failure {
-        Some(_) if refused && mutant!("drop_400_for_retryable") => Ok(outcome.report),
-        Some(failure) => Err(failure),
-        None => Ok(outcome.report),
-    }
 }
 
 /// What senders are told of a write that failed: why, and when to send it again.

@@ -8,5 +8,5 @@ mod worker;
 
 pub use clock::{Clock, SystemClock};
 pub use rounds::{next_round, until_multiple};
-pub use unpack::{Encoding, MemoryAccount, UnpackError};
+pub use unpack::{Encoding, LARGE_BODY_BYTES, MemoryAccount, UnpackError};
 pub use worker::off_worker;

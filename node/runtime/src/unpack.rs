@@ -7,8 +7,8 @@ use zstd_safe::{DCtx, InBuffer, OutBuffer};
 
 use crate::off_worker;
 
-/// Beyond this size, decompression continues off the async worker.
-const LARGE_BODY_BYTES: usize = 256 << 10;
+/// From this size on, a body takes milliseconds to decompress or decode, so that is done [`off_worker`].
+pub const LARGE_BODY_BYTES: usize = 256 << 10;
 /// How much is unpacked at a time.
 const STEP_BYTES: u64 = 64 << 10;
 

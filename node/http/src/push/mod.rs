@@ -16,10 +16,10 @@ use quorate_api::{ApiError, Charge};
 use quorate_ingest::push::{Context, Decoded, Format};
 use quorate_ingest::{Batch, DecodeLimits};
 use quorate_proto::ErrorCode;
-use quorate_runtime::{Encoding, off_worker};
+use quorate_runtime::{Encoding, LARGE_BODY_BYTES, off_worker};
 
 use self::replies::{Dialect, Reply, WrongLine};
-use super::write::{self, Decoder, LARGE_BODY_BYTES};
+use super::write::{self, Decoder};
 use super::{App, Routes, WRITE};
 
 /// What is sent to a path, and how its senders are answered.
@@ -244,7 +244,7 @@ impl Decoder for Push<'_> {
         limits: &DecodeLimits,
         batch: &mut Batch,
         charge: &mut Charge,
-    ) -> Result<(), ApiError> {
+    ) -> Result<Option<Decoded>, ApiError> {
         let unpacked = self
             .encoding
             .map(|encoding| encoding.unpack(body, limits.max_decompressed_bytes, charge));
@@ -256,6 +256,7 @@ impl Decoder for Push<'_> {
             naming: &self.app.limits.naming,
             parameters: self.parameters,
         };
+        // The intake has only seen the compressed size.
         let is_large = body.len() >= LARGE_BODY_BYTES;
         let decoded = off_worker(is_large, || self.format.decode(body, &context, batch))?;
         self.found.decoded = decoded;
@@ -265,7 +266,6 @@ impl Decoder for Push<'_> {
         if self.is_all_or_nothing {
             off_worker(is_large, || check_all(batch, limits))?;
         }
-        self.app.metrics.count_skipped(self.protocol(), decoded.skipped);
-        Ok(())
+        Ok(Some(decoded))
     }
 }

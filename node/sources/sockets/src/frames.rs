@@ -9,13 +9,13 @@ use quorate_config::SocketProtocol::{self, GraphitePickle, Zabbix};
 use quorate_ingest::push::Format;
 use quorate_ingest::push::zabbix::{Request, item_id};
 use quorate_proto::ErrorCode;
-use quorate_runtime::off_worker;
+use quorate_runtime::{LARGE_BODY_BYTES, off_worker};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::door::{Door, LARGE_BYTES};
+use crate::intake::Intake;
 
 /// As in Graphite.
 const MAX_PICKLE_BYTES: u64 = 1 << 20;
@@ -24,41 +24,43 @@ const MAX_ZABBIX_BYTES: u64 = 64 << 20;
 const COMPRESSED: u8 = 2;
 const LONG_LENGTHS: u8 = 4;
 
-pub(crate) async fn pickles(door: &Door, mut stream: TcpStream) -> io::Result<()> {
+pub(crate) async fn pickles(intake: &Intake, mut stream: TcpStream) -> io::Result<()> {
     // A pickle that doesn't fit beside its tree would wait in vain.
     let fitting_bytes =
-        door.metrics.bytes_in_flight().limit() / (1 + Format::GraphitePickle.tree_bytes(1) as u64);
-    while begins(door, &stream).await? {
-        let length = timeout(door.config.write.read_body_timeout, stream.read_u32()).await??;
+        intake.metrics.bytes_in_flight().limit() / (1 + Format::GraphitePickle.tree_bytes(1) as u64);
+    while begins(intake, &stream).await? {
+        let length = timeout(intake.config.write.read_body_timeout, stream.read_u32()).await??;
         let _charge = room(
-            door,
+            intake,
             GraphitePickle,
             length.into(),
             MAX_PICKLE_BYTES.min(fitting_bytes),
         )
         .await?;
-        let pickle = read(door, &mut stream, length.into()).await?;
-        let _logged = door.take(GraphitePickle, &pickle, door.clock.now_ms()).await;
+        let pickle = read(intake, &mut stream, length.into()).await?;
+        let _logged = intake
+            .receive(GraphitePickle, &pickle, intake.clock.now_ms())
+            .await;
     }
     Ok(())
 }
 
 /// A connection has one request.
-pub(crate) async fn zabbix(door: &Door, mut stream: TcpStream) -> io::Result<()> {
-    if !begins(door, &stream).await? {
+pub(crate) async fn zabbix(intake: &Intake, mut stream: TcpStream) -> io::Result<()> {
+    if !begins(intake, &stream).await? {
         return Ok(());
     }
-    let patience = door.config.write.read_body_timeout;
+    let patience = intake.config.write.read_body_timeout;
     let (length, unpacked) = timeout(patience, zabbix_header(&mut stream)).await??;
     let _charge = room(
-        door,
+        intake,
         Zabbix,
         length.saturating_add(unpacked.unwrap_or(0)),
         MAX_ZABBIX_BYTES,
     )
     .await?;
-    let mut message = read(door, &mut stream, length).await?;
-    let request = off_worker(unpacked.unwrap_or(length) > LARGE_BYTES as u64, || {
+    let mut message = read(intake, &mut stream, length).await?;
+    let request = off_worker(unpacked.unwrap_or(length) > LARGE_BODY_BYTES as u64, || {
         if let Some(length) = unpacked {
             let packed = std::mem::replace(&mut message, vec![0; length as usize]);
             ZlibDecoder::new(&packed[..]).read_exact(&mut message)?;
@@ -67,10 +69,11 @@ pub(crate) async fn zabbix(door: &Door, mut stream: TcpStream) -> io::Result<()>
     })?;
     let answer = match request {
         Ok(Request::Heartbeat) => return Ok(()),
-        Ok(Request::ActiveChecks) => Ok(active_checks(door)),
-        Ok(Request::Data) => values(door, &message).await,
+        Ok(Request::ActiveChecks) => Ok(active_checks(intake)),
+        Ok(Request::Data) => values(intake, &message).await,
         Err(error) => {
-            door.socket_metrics
+            intake
+                .socket_metrics
                 .dropped(Zabbix, ErrorCode::BadData.name(), &error);
             Err(error.into())
         }
@@ -111,16 +114,16 @@ async fn zabbix_header(stream: &mut TcpStream) -> io::Result<(u64, Option<u64>)>
     Ok((length, (flags & COMPRESSED != 0).then_some(unpacked)))
 }
 
-fn active_checks(door: &Door) -> Value {
-    let sockets = &door.config.sockets;
+fn active_checks(intake: &Intake) -> Value {
+    let sockets = &intake.config.sockets;
     let delay = sockets.zabbix_interval.as_secs().to_string();
     let item = |key: &String| json!({"key": key, "itemid": item_id(key), "delay": delay, "timeout": "3s", "lastlogsize": 0, "mtime": 0});
     json!({"response": "success", "data": sockets.zabbix_items.0.iter().map(item).collect::<Vec<_>>()})
 }
 
-async fn values(door: &Door, message: &[u8]) -> Result<Value, ApiError> {
+async fn values(intake: &Intake, message: &[u8]) -> Result<Value, ApiError> {
     let began = Instant::now();
-    let (report, decoded) = door.take(Zabbix, message, door.clock.now_ms()).await?;
+    let (report, decoded) = intake.receive(Zabbix, message, intake.clock.now_ms()).await?;
     let (processed, failed) = (
         report.stored + report.duplicates,
         report.refused_samples() + decoded.skipped,
@@ -133,27 +136,27 @@ async fn values(door: &Door, message: &[u8]) -> Result<Value, ApiError> {
 }
 
 /// Whether another message comes.
-async fn begins(door: &Door, stream: &TcpStream) -> io::Result<bool> {
-    Ok(door.unless_idle(stream.peek(&mut [0])).await.transpose()? == Some(1))
+async fn begins(intake: &Intake, stream: &TcpStream) -> io::Result<bool> {
+    Ok(intake.unless_idle(stream.peek(&mut [0])).await.transpose()? == Some(1))
 }
 
 /// Waits until there is memory for a message.
-async fn room(door: &Door, protocol: SocketProtocol, length: u64, most: u64) -> io::Result<Charge> {
+async fn room(intake: &Intake, protocol: SocketProtocol, length: u64, most: u64) -> io::Result<Charge> {
     if length > most {
         return Err(io::Error::other(format!(
             "expected a message of at most {most} bytes, found {length}"
         )));
     }
-    let charge = || std::future::ready(door.metrics.bytes_in_flight().charge(length));
-    hold(door.hold_until(protocol), charge)
+    let charge = || std::future::ready(intake.metrics.bytes_in_flight().charge(length));
+    hold(intake.hold_until(protocol), charge)
         .await
         .map_err(io::Error::other)
 }
 
-async fn read(door: &Door, stream: &mut TcpStream, length: u64) -> io::Result<Vec<u8>> {
+async fn read(intake: &Intake, stream: &mut TcpStream, length: u64) -> io::Result<Vec<u8>> {
     let mut message = vec![0; length as usize];
     timeout(
-        door.config.write.read_body_timeout,
+        intake.config.write.read_body_timeout,
         stream.read_exact(&mut message),
     )
     .await??;

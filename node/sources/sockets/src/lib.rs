@@ -3,8 +3,8 @@
 //! They have no credentials, so addresses decide who may send. All but Zabbix have no acknowledgement either: while
 //! the cluster can't store, their samples are held and their connections aren't read.
 
-mod door;
 mod frames;
+mod intake;
 mod lines;
 mod metrics;
 mod statsd;
@@ -26,7 +26,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use self::door::Door;
+use self::intake::Intake;
 
 /// How long a stopping node tries to store what it has read.
 const LAST_WRITES: Duration = Duration::from_secs(3);
@@ -82,13 +82,13 @@ impl Sockets {
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let door = Arc::new(Door::new(self.config, write, clock, metrics, stop.clone()));
+            let intake = Arc::new(Intake::new(self.config, write, clock, metrics, stop.clone()));
             let mut readers = JoinSet::new();
             for port in self.ports {
-                door.socket_metrics.listening(port.protocol, port.address);
-                readers.spawn(accept(door.clone(), port.protocol, port.tcp, port.http));
+                intake.socket_metrics.listening(port.protocol, port.address);
+                readers.spawn(accept(intake.clone(), port.protocol, port.tcp, port.http));
                 if let Some(udp) = port.udp {
-                    readers.spawn(lines::datagrams(door.clone(), port.protocol, udp));
+                    readers.spawn(lines::datagrams(intake.clone(), port.protocol, udp));
                 }
             }
             let out_of_time = async {
@@ -96,7 +96,7 @@ impl Sockets {
                 tokio::time::sleep(LAST_WRITES).await;
             };
             tokio::select! {
-                () = statsd::flush_until(&door, readers.join_all()) => {}
+                () = statsd::flush_until(&intake, readers.join_all()) => {}
                 () = out_of_time => tracing::warn!("samples that came by sockets were not stored before the node stopped"),
             }
         })
@@ -130,30 +130,30 @@ impl Port {
 /// Serves the connections of a port. Unlike those of HTTP, idle ones aren't closed to make room: their senders would
 /// notice it only after they have lost samples.
 async fn accept(
-    door: Arc<Door>,
+    intake: Arc<Intake>,
     protocol: SocketProtocol,
     listener: TcpListener,
     http: Option<mpsc::Sender<TcpStream>>,
 ) {
     let mut connections = JoinSet::new();
-    while let Some(accepted) = door.stop.run_until_cancelled(listener.accept()).await {
+    while let Some(accepted) = intake.stop.run_until_cancelled(listener.accept()).await {
         while connections.try_join_next().is_some() {}
-        let Some((stream, from)) = door.admit(protocol, accepted).await else {
+        let Some((stream, from)) = intake.admit(protocol, accepted).await else {
             continue;
         };
-        let Ok(place) = door.places.clone().try_acquire_owned() else {
-            door.socket_metrics.dropped(
+        let Ok(permit) = intake.connection_permits.clone().try_acquire_owned() else {
+            intake.socket_metrics.dropped(
                 protocol,
                 "too_many_connections",
                 format_args!("{from} is beyond sockets.max_connections"),
             );
             continue;
         };
-        let (door, http) = (door.clone(), http.clone());
+        let (intake, http) = (intake.clone(), http.clone());
         connections.spawn(async move {
             if let Some(http) = http {
                 let mut first = [0];
-                if door.unless_idle(stream.peek(&mut first)).await.is_none() {
+                if intake.unless_idle(stream.peek(&mut first)).await.is_none() {
                     return;
                 }
                 // A method, or a handshake of TLS. OpenTSDB's commands are in lower case.
@@ -162,18 +162,19 @@ async fn accept(
                     return;
                 }
             }
-            door.socket_metrics.connections.inc();
+            intake.socket_metrics.connections.inc();
             let ended = match protocol {
-                SocketProtocol::GraphitePickle => frames::pickles(&door, stream).await,
-                SocketProtocol::Zabbix => frames::zabbix(&door, stream).await,
-                _ => lines::connection(&door, protocol, stream).await,
+                SocketProtocol::GraphitePickle => frames::pickles(&intake, stream).await,
+                SocketProtocol::Zabbix => frames::zabbix(&intake, stream).await,
+                _ => lines::connection(&intake, protocol, stream).await,
             };
             if let Err(error) = ended {
-                door.socket_metrics
+                intake
+                    .socket_metrics
                     .dropped(protocol, "broken_connection", format_args!("{from}: {error}"));
             }
-            drop(place);
-            door.socket_metrics.connections.dec();
+            drop(permit);
+            intake.socket_metrics.connections.dec();
         });
     }
     drop(listener);

@@ -6,28 +6,29 @@ use std::time::Duration;
 
 use quorate_config::SocketProtocol;
 use quorate_metrics::VERSION;
+use quorate_runtime::LARGE_BODY_BYTES;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
-use crate::door::{Door, LARGE_BYTES, Taken};
+use crate::intake::{Intake, Outcome};
 
 /// Lines are stored when there are so many bytes, or the first has waited so long. No line can be longer.
-pub(crate) const BATCH_BYTES: usize = LARGE_BYTES;
+pub(crate) const BATCH_BYTES: usize = LARGE_BODY_BYTES;
 const LINGER: Duration = Duration::from_millis(100);
 /// Batches of datagrams that may wait for the cluster, of each port: at least 10 s, at most 32 MiB.
 const WAITING_BATCHES: usize = 100;
 const MAX_DATAGRAM_BYTES: usize = 64 << 10;
 
 pub(crate) async fn connection(
-    door: &Door,
+    intake: &Intake,
     protocol: SocketProtocol,
     mut stream: TcpStream,
 ) -> io::Result<()> {
     let (mut buffer, mut in_long_line) = (Vec::new(), false);
     loop {
-        let goes_on = fill(door, &mut stream, &mut buffer).await;
+        let goes_on = fill(intake, &mut stream, &mut buffer).await;
         // Any page can make a browser send lines to a port, as the body of a request.
         if buffer.starts_with(b"POST /") {
             return Err(io::Error::other(
@@ -42,13 +43,14 @@ pub(crate) async fn connection(
         let is_full = buffer.len() == BATCH_BYTES;
         if let Some(end) = buffer.iter().rposition(|byte| *byte == b'\n') {
             let lines = &buffer[..end];
-            let taken = door.take(protocol, lines, door.clock.now_ms()).await;
+            let outcome = intake.receive(protocol, lines, intake.clock.now_ms()).await;
             if protocol == SocketProtocol::OpenTsdb {
-                answer_opentsdb(&stream, lines, taken);
+                answer_opentsdb(&stream, lines, outcome);
             }
             buffer.drain(..=end);
         } else if is_full {
-            door.socket_metrics
+            intake
+                .socket_metrics
                 .dropped(protocol, "too_large", "a line has more than 256 KiB");
             in_long_line = true;
             buffer.clear();
@@ -68,10 +70,10 @@ pub(crate) async fn connection(
 }
 
 /// Reads a batch. Says whether more may come.
-async fn fill(door: &Door, stream: &mut TcpStream, buffer: &mut Vec<u8>) -> io::Result<bool> {
+async fn fill(intake: &Intake, stream: &mut TcpStream, buffer: &mut Vec<u8>) -> io::Result<bool> {
     let mut stream = stream.take((BATCH_BYTES - buffer.len()) as u64);
     if matches!(
-        door.unless_idle(stream.read_buf(buffer)).await.transpose()?,
+        intake.unless_idle(stream.read_buf(buffer)).await.transpose()?,
         None | Some(0)
     ) {
         return Ok(false);
@@ -83,8 +85,8 @@ async fn fill(door: &Door, stream: &mut TcpStream, buffer: &mut Vec<u8>) -> io::
 }
 
 /// OpenTSDB is silent while all is well.
-fn answer_opentsdb(stream: &TcpStream, lines: &[u8], taken: Taken) {
-    let trouble = taken.map_or_else(|error| Some(error.to_string()), |(report, _)| report.refusals());
+fn answer_opentsdb(stream: &TcpStream, lines: &[u8], outcome: Outcome) {
+    let trouble = outcome.map_or_else(|error| Some(error.to_string()), |(report, _)| report.refusals());
     let mut answer = trouble.map(|why| format!("put: {why}\n")).unwrap_or_default();
     if lines
         .split(|byte| *byte == b'\n')
@@ -98,26 +100,26 @@ fn answer_opentsdb(stream: &TcpStream, lines: &[u8], taken: Taken) {
     }
 }
 
-pub(crate) async fn datagrams(door: Arc<Door>, protocol: SocketProtocol, socket: UdpSocket) {
-    let (door, (batches, mut waiting)) = (&*door, mpsc::channel(WAITING_BATCHES));
+pub(crate) async fn datagrams(intake: Arc<Intake>, protocol: SocketProtocol, socket: UdpSocket) {
+    let (intake, (batches, mut waiting)) = (&*intake, mpsc::channel(WAITING_BATCHES));
     let receive = async move {
         let mut datagram = vec![0; MAX_DATAGRAM_BYTES];
-        while door.stop.run_until_cancelled(socket.readable()).await.is_some() {
+        while intake.stop.run_until_cancelled(socket.readable()).await.is_some() {
             let (mut lines, due) = (Vec::new(), Instant::now() + LINGER);
             while lines.len() < BATCH_BYTES
                 && let Ok(came) = timeout_at(due, socket.recv_from(&mut datagram)).await
             {
-                if let Some((length, _)) = door.admit(protocol, came).await {
+                if let Some((length, _)) = intake.admit(protocol, came).await {
                     lines.extend_from_slice(&datagram[..length]);
                     lines.push(b'\n');
                 }
             }
             if !lines.is_empty()
                 && batches
-                    .try_send((lines.into_boxed_slice(), door.clock.now_ms()))
+                    .try_send((lines.into_boxed_slice(), intake.clock.now_ms()))
                     .is_err()
             {
-                door.socket_metrics.dropped(
+                intake.socket_metrics.dropped(
                     protocol,
                     "overloaded",
                     "datagrams come faster than they are stored",
@@ -127,7 +129,7 @@ pub(crate) async fn datagrams(door: Arc<Door>, protocol: SocketProtocol, socket:
     };
     let store = async {
         while let Some((lines, now_ms)) = waiting.recv().await {
-            let _logged = door.take(protocol, &lines, now_ms).await;
+            let _logged = intake.receive(protocol, &lines, now_ms).await;
         }
     };
     tokio::join!(receive, store);

@@ -4,14 +4,14 @@ use quorate_config::SocketProtocol;
 use quorate_ingest::push::statsd;
 use quorate_runtime::off_worker;
 
-use crate::door::Door;
+use crate::intake::Intake;
 
 /// Of one write. With the longest labels they are within the default limits of a request.
 const SERIES_AT_ONCE: usize = 4_000;
 
 /// Flushes at each interval, and once more when the `readers` have ended.
-pub(crate) async fn flush_until(door: &Door, readers: impl Future) {
-    let config = &door.config.sockets;
+pub(crate) async fn flush_until(intake: &Intake, readers: impl Future) {
+    let config = &intake.config.sockets;
     if config.statsd_listen.is_none() {
         readers.await;
         return;
@@ -23,14 +23,14 @@ pub(crate) async fn flush_until(door: &Door, readers: impl Future) {
         is_last = tokio::time::timeout(config.statsd_flush_interval, readers.as_mut())
             .await
             .is_ok();
-        let now_ms = door.clock.now_ms();
-        time_ms = own_time_ms(door.config.node_id, now_ms).max(time_ms + 1_000);
+        let now_ms = intake.clock.now_ms();
+        time_ms = own_time_ms(intake.config.node_id, now_ms).max(time_ms + 1_000);
         let flushed = off_worker(true, || {
-            door.statsd.lock().flush(now_ms.saturating_sub(forget_ms))
+            intake.statsd.lock().flush(now_ms.saturating_sub(forget_ms))
         });
         for some in flushed.chunks(SERIES_AT_ONCE) {
-            let _logged = door
-                .store(SocketProtocol::Statsd, time_ms, |context, batch| {
+            let _logged = intake
+                .store(SocketProtocol::Statsd, time_ms, 0, |context, batch| {
                     Ok(statsd::fill(some, context, batch)?)
                 })
                 .await;

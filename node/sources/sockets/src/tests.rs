@@ -188,7 +188,7 @@ async fn connections_are_bounded_and_an_idle_one_blocks_no_other() {
 async fn other_addresses_are_turned_away() {
     let config = Arc::new(Config::default());
     let metrics = Metrics::new(&config);
-    let door = Door::new(
+    let intake = Intake::new(
         config,
         Arc::new(Fake::default()),
         Arc::new(SystemClock),
@@ -196,7 +196,7 @@ async fn other_addresses_are_turned_away() {
         CancellationToken::new(),
     );
     let stranger = Ok(((), "192.0.2.1:5".parse().unwrap()));
-    assert_eq!(door.admit(SocketProtocol::Statsd, stranger).await, None);
+    assert_eq!(intake.admit(SocketProtocol::Statsd, stranger).await, None);
     assert!(
         metrics
             .render()

@@ -13,7 +13,7 @@ use quorate_series::Matcher;
 use serde::Serialize;
 
 use super::status::wanted_receivers;
-use super::{LARGE_BODY_BYTES, answer, bad, done};
+use super::{SLOW_TO_PARSE_BYTES, answer, bad, done};
 use crate::App;
 use crate::alerts::Asked;
 use crate::alerts::filters::{ReceiverPattern, includes, matchers};
@@ -199,7 +199,7 @@ fn show_groups(filter: &Filter, alerts: &[ToldAlert], now_ms: i64) -> Result<Str
 pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> Response {
     let put = async {
         let asked = Asked::read(&app, request).await?;
-        let is_large = asked.body.len() > LARGE_BODY_BYTES;
+        let is_large = asked.body.len() > SLOW_TO_PARSE_BYTES;
         let posted = off_worker(is_large, || read_alerts(&asked.body, app.clock.now_ms()));
         let posted = posted.map_err(|error| bad(error.to_string()))?;
         if !posted.alerts.is_empty() {

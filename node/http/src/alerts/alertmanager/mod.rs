@@ -12,7 +12,7 @@ use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 
 /// A body of this size takes a millisecond or more to read.
-const LARGE_BODY_BYTES: usize = 64 << 10;
+const SLOW_TO_PARSE_BYTES: usize = 64 << 10;
 
 /// Answers with JSON as Alertmanager does.
 fn answer(result: Result<String, ApiError>) -> Response {

@@ -12,7 +12,7 @@ use quorate_runtime::off_worker;
 use serde::Serialize;
 use serde_json::json;
 
-use super::{LARGE_BODY_BYTES, answer, bad, done};
+use super::{SLOW_TO_PARSE_BYTES, answer, bad, done};
 use crate::App;
 use crate::admission::PAGE_HEADER;
 use crate::alerts::filters::{includes, matchers};
@@ -120,7 +120,9 @@ pub(in crate::alerts) async fn one(
 pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> Response {
     let put = async {
         let asked = Asked::read(&app, request).await?;
-        let posted = off_worker(asked.body.len() > LARGE_BODY_BYTES, || read_silence(&asked.body));
+        let posted = off_worker(asked.body.len() > SLOW_TO_PARSE_BYTES, || {
+            read_silence(&asked.body)
+        });
         let PostedSilence { id, mut silence } = posted.map_err(|error| bad(error.to_string()))?;
         // The page doesn't know whose credential it sends.
         if asked.head.headers.contains_key(PAGE_HEADER) && &*asked.grant.who != Grant::ANYBODY {

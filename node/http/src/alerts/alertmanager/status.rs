@@ -12,7 +12,7 @@ use quorate_yaml::{Diagnostics, Fields, Node};
 use serde::Serialize;
 use serde_json::json;
 
-use super::{LARGE_BODY_BYTES, answer};
+use super::{SLOW_TO_PARSE_BYTES, answer};
 use crate::alerts::filters::matchers;
 use crate::alerts::{Asked, json};
 use crate::params::Params;
@@ -26,7 +26,7 @@ pub(in crate::alerts) async fn status(State(app): State<App>, request: Request) 
     let status = async {
         let asked = Asked::read(&app, request).await?;
         let text = asked.config(&app).await?.unwrap_or_default().text;
-        let masked = off_worker(text.len() > LARGE_BODY_BYTES, || mask_secrets(&text));
+        let masked = off_worker(text.len() > SLOW_TO_PARSE_BYTES, || mask_secrets(&text));
         json::text(&json!({
             "cluster": {"name": "quorate", "status": "ready", "peers": []},
             // `amtool config routes` reads this text, and older ones insist that a webhook's URL is one.
@@ -84,7 +84,7 @@ pub(super) async fn wanted_receivers(
 
 async fn matching(app: &App, asked: &Asked, wanted: &[Matcher]) -> Result<Vec<Receiver>, ApiError> {
     let text = asked.config(app).await?.unwrap_or_default().text;
-    let mut receivers = off_worker(text.len() > LARGE_BODY_BYTES, || read_receivers(&text));
+    let mut receivers = off_worker(text.len() > SLOW_TO_PARSE_BYTES, || read_receivers(&text));
     receivers.retain(|receiver| {
         let value = |name: &str| receiver.labels.get(name).map_or("", String::as_str);
         wanted

@@ -1,4 +1,4 @@
-//! What all ports share: who may send, and the way from bytes to stored samples.
+//! What all ports share: the check of a client's address, and the call of the node's intake with retries.
 
 use std::io;
 use std::net::SocketAddr;
@@ -11,45 +11,44 @@ use quorate_config::{Config, SocketProtocol};
 use quorate_ingest::Batch;
 use quorate_ingest::push::statsd::Gathered;
 use quorate_ingest::push::{Context, Decoded, Format, Naming};
+use quorate_intake::{Options, Received, Request};
 use quorate_metrics::Metrics;
-use quorate_runtime::{Clock, off_worker};
+use quorate_runtime::Clock;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::metrics::{SocketMetrics, name};
 
-/// More bytes than these are decoded where nobody waits.
-pub(crate) const LARGE_BYTES: usize = 256 << 10;
 /// Pause after a socket has failed, for want of files perhaps.
 const FAILURE_PAUSE: Duration = Duration::from_millis(100);
 
-/// What became of bytes that were sent.
-pub(crate) type Taken = Result<(WriteReport, Decoded), ApiError>;
+/// The result of storing what a client has sent.
+pub(crate) type Outcome = Result<(WriteReport, Decoded), ApiError>;
 
-pub(crate) struct Door {
+pub(crate) struct Intake {
     pub(crate) config: Arc<Config>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) socket_metrics: SocketMetrics,
     /// One for each connection.
-    pub(crate) places: Arc<Semaphore>,
+    pub(crate) connection_permits: Arc<Semaphore>,
     pub(crate) statsd: Mutex<Gathered>,
     pub(crate) stop: CancellationToken,
     write: Arc<dyn WriteApi>,
     naming: Naming,
 }
 
-impl Door {
+impl Intake {
     pub(crate) fn new(
         config: Arc<Config>,
         write: Arc<dyn WriteApi>,
         clock: Arc<dyn Clock>,
         metrics: Arc<Metrics>,
         stop: CancellationToken,
-    ) -> Door {
-        Door {
+    ) -> Intake {
+        Intake {
             socket_metrics: SocketMetrics::new(&metrics),
-            places: Arc::new(Semaphore::new(config.sockets.max_connections as usize)),
+            connection_permits: Arc::new(Semaphore::new(config.sockets.max_connections as usize)),
             statsd: Mutex::new(Gathered::new(config.sockets.statsd_max_bytes.bytes())),
             naming: config.naming(),
             config,
@@ -97,8 +96,8 @@ impl Door {
         Instant::now() + patience
     }
 
-    /// Takes whole lines, or one message, that came at `now_ms`.
-    pub(crate) async fn take(&self, protocol: SocketProtocol, bytes: &[u8], now_ms: i64) -> Taken {
+    /// Stores whole lines, or one message, that arrived at `now_ms`.
+    pub(crate) async fn receive(&self, protocol: SocketProtocol, bytes: &[u8], now_ms: i64) -> Outcome {
         let decode = |context: &Context<'_>, batch: &mut Batch| {
             let format = match protocol {
                 SocketProtocol::Graphite => Format::Graphite,
@@ -112,60 +111,58 @@ impl Door {
                 .metrics
                 .bytes_in_flight()
                 .charge(format.tree_bytes(bytes.len()) as u64)?;
-            Ok(off_worker(bytes.len() > LARGE_BYTES, || {
-                format.decode(bytes, context, batch)
-            })?)
+            Ok(format.decode(bytes, context, batch)?)
         };
-        self.store(protocol, now_ms, decode).await
+        self.store(protocol, now_ms, bytes.len(), decode).await
     }
 
-    /// Stores what `decode` puts into a batch, and tells the operator of what is not stored.
+    /// Stores what `decode` puts into a batch from `encoded_bytes` of input. Logs and counts what is not stored.
     pub(crate) async fn store(
         &self,
         protocol: SocketProtocol,
         now_ms: i64,
+        encoded_bytes: usize,
         decode: impl Fn(&Context<'_>, &mut Batch) -> Result<Decoded, ApiError>,
-    ) -> Taken {
-        let tenant = self.config.sockets.tenant.as_str();
-        // Each try decodes again, so that only the bytes wait. They give the same samples at the same times.
+    ) -> Outcome {
+        // Each attempt decodes again, so that only the bytes wait. They give the same samples at the same times.
         let attempt = || async {
-            let mut batch = self.write.batch()?;
-            let limits = &self.write.decode_limits(tenant);
-            let decoded = decode(
-                &Context {
-                    now_ms,
-                    limits,
-                    naming: &self.naming,
-                    parameters: &[],
-                },
-                &mut batch,
-            )?;
             let caller = Caller {
-                tenant: tenant.into(),
+                tenant: self.config.sockets.tenant.as_str().into(),
                 deadline: Instant::now() + self.config.write.request_timeout,
             };
-            if batch.is_empty() {
-                // Only refusals are counted. This must not fail: lines of StatsD would be gathered twice.
-                return Ok((
-                    self.write.store(name(protocol), &caller, &batch).await.report,
-                    decoded,
-                ));
-            }
-            let mut charge = self.metrics.bytes_in_flight().charge(0)?;
-            charge.grow_by_held(batch.retained_bytes())?;
-            let outcome = self.write.store(name(protocol), &caller, &batch).await;
+            let request = Request {
+                protocol: name(protocol),
+                caller: &caller,
+                charge: self.metrics.bytes_in_flight().charge(0)?,
+                // A retry would aggregate lines of StatsD twice.
+                options: Options {
+                    encoded_bytes,
+                    empty_batch_succeeds: true,
+                    ..Options::default()
+                },
+            };
+            let received =
+                quorate_intake::receive(&*self.write, &self.metrics, request, |limits, batch, _| {
+                    let context = Context {
+                        now_ms,
+                        limits,
+                        naming: &self.naming,
+                        parameters: &[],
+                    };
+                    decode(&context, batch).map(Some)
+                });
+            let Received { outcome, decoded } = received.await?;
             outcome.failure.map_or(Ok((outcome.report, decoded)), Err)
         };
-        let taken = hold(self.hold_until(protocol), attempt).await;
-        match &taken {
-            Ok((report, decoded)) => {
-                self.metrics.count_skipped(name(protocol), decoded.skipped);
+        let outcome = hold(self.hold_until(protocol), attempt).await;
+        match &outcome {
+            Ok((report, _)) => {
                 if let Some(why) = report.refusals() {
                     self.socket_metrics.log(protocol, "rejected", why);
                 }
             }
             Err(error) => self.socket_metrics.dropped(protocol, error.code.name(), error),
         }
-        taken
+        outcome
     }
 }
