@@ -8,8 +8,9 @@ use http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode};
 use quorate_api::{ApiError, LimitValue, Need};
 use quorate_proto::ErrorCode;
 
+use super::app::{App, grant};
 use super::formats::{Format, Wanted};
-use super::{App, admission, body, grant, query};
+use super::{admission, body, query};
 
 /// The Prometheus whose API this is. Grafana switches features by it.
 const BUILD_INFO: &str = concat!(
@@ -65,13 +66,6 @@ pub(super) const FRONT_PAGE: &str = "This is a node of Quorate. It answers Prome
 pub(super) async fn build_info() -> Response {
     query::constant(BUILD_INFO)
 }
-
-/// What Prometheus answers where it has nothing to tell, by path.
-pub(super) const EMPTY: [(&str, &str); 3] = [
-    ("/api/v1/targets/metadata", "[]"),
-    ("/api/v1/notifications", "[]"),
-    ("/api/v1/status/walreplay", "{\"min\":0,\"max\":0,\"current\":0}"),
-];
 
 /// Every key of the configuration and its value. Limits are those in force for the tenant, or for all, as soon as the
 /// node knows them: the configuration only gives a new cluster its first ones.
@@ -152,7 +146,7 @@ fn preflight() -> Response {
 }
 
 /// Nothing lives at this path. In Prometheus's words, and as text: clients take errors as JSON for other statuses.
-pub(super) async fn nothing_here(State(app): State<App>, mut request: Request) -> Response {
+pub(super) async fn not_found(State(app): State<App>, mut request: Request) -> Response {
     if request.method() == Method::OPTIONS && request.uri().path().starts_with("/api/v1/") {
         return preflight();
     }

@@ -8,7 +8,8 @@ use quorate_access::Presented;
 use quorate_api::{ApiError, Grant, Need, Role};
 use quorate_proto::ErrorCode;
 
-use super::{App, body, query, write};
+use super::app::App;
+use super::{body, query, write};
 
 /// The page of this node sends it with every request. Pages of other origins can't: it isn't among the headers that
 /// browsers are told to allow them.

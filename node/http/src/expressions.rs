@@ -9,8 +9,9 @@ use quorate_query::parse::{MAX_PRETTY_HEIGHT, prettify};
 use quorate_query::parse_with;
 use serde_json::Value;
 
+use super::app::App;
 use super::params::invalid;
-use super::{App, ast, query};
+use super::{ast, query};
 
 /// The expression, written as Prometheus writes it.
 pub(super) async fn format(State(app): State<App>, request: Request) -> Response {

@@ -10,10 +10,11 @@ use quorate_proto::ErrorCode;
 use quorate_series::number::{push_timestamp, push_value};
 use quorate_series::{Metadata, SeriesExemplars};
 
+use super::app::App;
 use super::json::{Data, push_comma, push_labels, push_string};
 use super::params::{MAX_TIME_MS, MIN_TIME_MS, Params};
+use super::query;
 use super::query::{Asked, Reply};
-use super::{App, query};
 
 pub(super) async fn exemplars(State(app): State<App>, request: Request) -> Response {
     query::answer(&app, request, async |app, asked: Asked| {

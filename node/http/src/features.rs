@@ -5,7 +5,8 @@ use axum::response::Response;
 use quorate_query::parse::functions::FUNCTIONS;
 use serde_json::{Map, Value, json};
 
-use super::{App, query};
+use super::app::App;
+use super::query;
 
 pub(super) async fn features(State(app): State<App>) -> Response {
     let on = app.limits.features;

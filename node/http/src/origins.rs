@@ -1,13 +1,8 @@
 //! Which pages may read answers in a browser.
 
-use axum::extract::{Request, State};
-use axum::middleware::Next;
-use axum::response::Response;
-use http::HeaderValue;
-use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, ORIGIN, VARY};
+use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, VARY};
+use http::{HeaderMap, HeaderValue};
 use quorate_series::GoRegex;
-
-use super::App;
 
 /// The origins that the configuration allows.
 #[derive(Debug)]
@@ -35,38 +30,31 @@ impl Origins {
             }
         }
     }
-}
 
-/// Adds the headers that browsers ask for. There are no cookies to steal.
-pub(super) async fn allow(State(app): State<App>, request: Request, next: Next) -> Response {
-    let origin = request.headers().get(ORIGIN).cloned();
-    let mut response = next.run(request).await;
-    let headers = response.headers_mut();
-    if let Some(web) = &app.web {
-        headers.extend(web.headers());
+    /// Adds the CORS headers to a response. There are no cookies that another origin could abuse.
+    pub(super) fn add_headers(&self, origin: Option<&HeaderValue>, headers: &mut HeaderMap) {
+        headers.append(VARY, HeaderValue::from_static("Origin"));
+        let allowed = match (origin, self) {
+            (Some(origin), origins) => origins.answer(origin),
+            (None, Origins::All) => Some(HeaderValue::from_static("*")),
+            (None, Origins::Matching(_)) => None,
+        };
+        let Some(allowed) = allowed else { return };
+        headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, allowed);
+        for (name, value) in [
+            ("access-control-allow-methods", "GET, POST, OPTIONS"),
+            (
+                "access-control-allow-headers",
+                "Accept, Authorization, Content-Type, Origin, X-Scope-OrgID",
+            ),
+            (
+                "access-control-expose-headers",
+                "Date, Quorate-Read-Level, Quorate-Read-Report",
+            ),
+        ] {
+            headers.insert(name, HeaderValue::from_static(value));
+        }
     }
-    headers.append(VARY, HeaderValue::from_static("Origin"));
-    let allowed = match (&origin, &*app.limits.origins) {
-        (Some(origin), origins) => origins.answer(origin),
-        (None, Origins::All) => Some(HeaderValue::from_static("*")),
-        (None, Origins::Matching(_)) => None,
-    };
-    let Some(allowed) = allowed else { return response };
-    headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, allowed);
-    for (name, value) in [
-        ("access-control-allow-methods", "GET, POST, OPTIONS"),
-        (
-            "access-control-allow-headers",
-            "Accept, Authorization, Content-Type, Origin, X-Scope-OrgID",
-        ),
-        (
-            "access-control-expose-headers",
-            "Date, Quorate-Read-Level, Quorate-Read-Report",
-        ),
-    ] {
-        headers.insert(name, HeaderValue::from_static(value));
-    }
-    response
 }
 
 #[cfg(test)]

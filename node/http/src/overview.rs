@@ -7,7 +7,8 @@ use quorate_metrics::VERSION;
 use quorate_proto::ErrorCode;
 use serde_json::{Value, json};
 
-use super::{App, query};
+use super::app::App;
+use super::query;
 
 pub(super) async fn cluster(State(app): State<App>) -> Response {
     let api = match app.backend.apis() {

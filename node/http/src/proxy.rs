@@ -2,7 +2,7 @@
 
 use quorate_config::Config;
 
-use super::heads::escaped;
+use super::long_uri::escaped;
 
 #[derive(Debug)]
 pub(super) struct Proxy {

@@ -20,11 +20,12 @@ use quorate_proto::ErrorCode;
 use quorate_query::value::Value;
 use quorate_series::Matcher;
 
+use super::app::{App, grant, tenant};
 use super::escape::unescape_label_name;
 use super::json::{self, Data, Success};
 use super::params::{MAX_TIME_MS, MIN_TIME_MS, Params, invalid};
 use super::write::add_retry_after;
-use super::{App, body, heads, tenant};
+use super::{body, long_uri};
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const TRUNCATED: &str = "results truncated due to limit";
@@ -202,7 +203,7 @@ pub(super) async fn label_values(
 
 /// Deletes series, in Prometheus's form.
 pub(super) async fn delete_series(State(app): State<App>, request: Request) -> Response {
-    let grant = super::grant(request.extensions()).cloned();
+    let grant = grant(request.extensions()).cloned();
     let deleted = async {
         let (asked, _) = ask(&app, request).await?;
         let Asked { apis, caller, params } = asked;
@@ -221,7 +222,7 @@ pub(super) async fn delete_series(State(app): State<App>, request: Request) -> R
 
 /// Removes deleted samples from all disks. The answer has no content, as in Prometheus, unless there are warnings.
 pub(super) async fn clean_tombstones(State(app): State<App>, request: Request) -> Response {
-    let (grant, arrived) = (super::grant(request.extensions()).cloned(), Instant::now());
+    let (grant, arrived) = (grant(request.extensions()).cloned(), Instant::now());
     let cleaned = async {
         let (
             Asked {
@@ -313,7 +314,7 @@ pub(super) async fn params(app: &App, request: Request) -> Result<Params, ApiErr
 }
 
 async fn read_params(app: &App, parts: &http::request::Parts, body: Body) -> Result<Params, ApiError> {
-    let url_query = heads::query(parts);
+    let url_query = long_uri::query(parts);
     let mut charges = vec![
         app.metrics
             .read_bytes_in_flight()

@@ -9,7 +9,7 @@ use quorate_ingest::push::Decoded;
 use quorate_ingest::{Batch, DecodeLimits, decode_snappy_write_request, decode_snappy_write_request_2};
 use quorate_proto::ErrorCode;
 
-use super::App;
+use super::app::App;
 use super::write::{self, Decoder, plain, refused};
 
 /// The message that a request holds.

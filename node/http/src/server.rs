@@ -26,9 +26,10 @@ use tokio::time::{Instant, Sleep};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::heads::{self, HeadLimits};
+use super::app::App;
+use super::long_uri::{self, HeadLimits};
 use super::proxy::Proxy;
-use super::{App, admin, body, query, write};
+use super::{admin, body, query, write};
 
 /// How long a client may take nothing of a response.
 const WRITE_STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -114,7 +115,7 @@ async fn connection(
         .header_read_timeout(header_timeout)
         .max_buf_size(buffer_bytes)
         .serve_connection(
-            TokioIo::new(heads::fit(io, head_limits)),
+            TokioIo::new(long_uri::fit(io, head_limits)),
             service_fn(|request| answer(&place, remote.clone(), &router, request)),
         );
     let outcome = tokio::select! {
@@ -138,7 +139,7 @@ async fn connection(
     let timed_out = outcome.is_err_and(|error| error.is_timeout());
     let stream = connection.into_parts().io.into_inner();
     tokio::select! {
-        () = heads::close(stream, timed_out.then_some(header_timeout)) => {}
+        () = long_uri::close(stream, timed_out.then_some(header_timeout)) => {}
         () = place.closing().cancelled() => {}
     }
 }

@@ -8,8 +8,9 @@ use quorate_api::{ApiError, Cardinality, Counts, HeadStats};
 use quorate_proto::ErrorCode;
 use serde_json::{Value, json};
 
+use super::app::{App, grant};
 use super::params::Params;
-use super::{App, grant, heads, query};
+use super::{long_uri, query};
 
 const DEFAULT_LIMIT: usize = 10;
 /// Prometheus's bound.
@@ -25,7 +26,7 @@ pub(super) async fn tsdb(State(app): State<App>, request: Request) -> Response {
 }
 
 async fn counted(app: &App, head: &Parts) -> Result<String, ApiError> {
-    let limit = limit(heads::query(head))?;
+    let limit = limit(long_uri::query(head))?;
     let grant = grant(&head.extensions)?;
     let mut counted = app
         .backend
@@ -44,7 +45,7 @@ async fn counted(app: &App, head: &Parts) -> Result<String, ApiError> {
 pub(super) async fn cardinality(State(app): State<App>, request: Request) -> Response {
     let (head, _) = request.into_parts();
     let found = async {
-        let limit = limit(heads::query(&head))?;
+        let limit = limit(long_uri::query(&head))?;
         let grant = grant(&head.extensions)?;
         let mut found = app
             .backend

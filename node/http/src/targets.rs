@@ -9,8 +9,9 @@ use quorate_runtime::off_worker;
 use quorate_series::show_time_ms;
 use serde_json::{Map, Value, json};
 
+use super::app::{App, tenant};
 use super::params::Params;
-use super::{App, heads, query, tenant};
+use super::{long_uri, query};
 
 /// Go's time for "never".
 const NEVER: &str = "0001-01-01T00:00:00Z";
@@ -27,7 +28,7 @@ pub(super) async fn pools(State(app): State<App>, request: Request) -> Response 
 pub(super) async fn targets(State(app): State<App>, request: Request) -> Response {
     let (head, _) = request.into_parts();
     let answer = async {
-        let params = Params::new(&[], heads::query(&head))?;
+        let params = Params::new(&[], long_uri::query(&head))?;
         let state = params.get("state").unwrap_or_default().to_ascii_lowercase();
         let mut all = app
             .backend

@@ -1,9 +1,7 @@
 //! `/tenants/NAME/…`, where the links in a tenant's notifications begin. It redirects to the page with that tenant.
 
-use axum::Router;
 use axum::extract::{Path, Request};
 use axum::response::{IntoResponse as _, Response};
-use axum::routing::get;
 use http::StatusCode;
 use http::header::LOCATION;
 use http::request::Parts;
@@ -12,22 +10,16 @@ use quorate_proto::ErrorCode;
 use serde::Deserialize;
 
 use super::ui::VIEWS;
-use super::{App, heads, paths, query};
+use super::{long_uri, paths, query};
 
 #[derive(Deserialize)]
-struct Link {
+pub(super) struct Link {
     tenant: String,
     #[serde(default)]
     view: String,
 }
 
-pub(super) fn routes() -> Router<App> {
-    Router::new()
-        .route("/tenants/{tenant}", get(redirect))
-        .route("/tenants/{tenant}/{*view}", get(redirect))
-}
-
-async fn redirect(Path(link): Path<Link>, request: Request) -> Response {
+pub(super) async fn redirect(Path(link): Path<Link>, request: Request) -> Response {
     let (head, _) = request.into_parts();
     match location(&link, &head) {
         Ok(location) => (StatusCode::FOUND, [(LOCATION, location)]).into_response(),
@@ -44,7 +36,7 @@ fn location(Link { tenant, view }: &Link, head: &Parts) -> Result<String, ApiErr
         return Err(ApiError::new(ErrorCode::NotFound, what));
     }
     let view = paths::relative(&head.extensions, &head.uri, view);
-    let others = form_urlencoded::parse(heads::query(head)).filter(|(name, _)| name != "tenant");
+    let others = form_urlencoded::parse(long_uri::query(head)).filter(|(name, _)| name != "tenant");
     let query = form_urlencoded::Serializer::new(String::new())
         .extend_pairs(others)
         .append_pair("tenant", tenant)

@@ -10,17 +10,21 @@ mod prefix;
 mod pushes;
 mod queries;
 mod raw;
+mod reference;
 mod ui;
 mod writes;
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_access::Tls;
+use quorate_access::{AccessControl, Tls};
 use quorate_api::*;
-use quorate_config::ByteSize;
+use quorate_config::{ByteSize, Config};
+use quorate_metrics::Metrics;
 use quorate_proto::ErrorCode;
+use quorate_runtime::Clock;
 use tokio_util::sync::CancellationToken;
 
 use super::*;

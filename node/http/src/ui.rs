@@ -17,7 +17,8 @@ use http::header::{
 use http::{HeaderMap, HeaderValue, StatusCode};
 use quorate_runtime::off_worker;
 
-use super::{App, body};
+use super::app::App;
+use super::body;
 
 /// Allows only the web UI's own scripts and styles, and requests only to this node, so a label value can't run code.
 const POLICY: HeaderValue = HeaderValue::from_static(

@@ -15,7 +15,8 @@ use quorate_ingest::{Batch, DecodeLimits};
 use quorate_intake::Options;
 use quorate_proto::ErrorCode;
 
-use super::{App, body, heads, tenant};
+use super::app::{App, tenant};
+use super::{body, long_uri};
 
 /// Reads the body of a request that brings samples.
 pub(super) trait Decoder {
@@ -104,7 +105,7 @@ pub(super) async fn receive(
 
 /// The value of a parameter of the URL that is `true` or `false`, if it is there.
 pub(super) fn switch(head: &Parts, name: &str) -> Result<Option<bool>, ApiError> {
-    let given = form_urlencoded::parse(heads::query(head)).find(|(given, _)| given == name);
+    let given = form_urlencoded::parse(long_uri::query(head)).find(|(given, _)| given == name);
     let parsed = given.map(|(_, value)| {
         value.to_ascii_lowercase().parse().map_err(|_| {
             let what = format!("expected {name}=true or false, found `{value:.100}`");

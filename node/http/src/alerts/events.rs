@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::filters::{ReceiverPattern, Search};
 use super::json::{self, List, Time};
 use super::{Asked, success, unexpected};
-use crate::App;
+use crate::app::App;
 use crate::params::{Params, invalid};
 
 const KINDS: [EventKind; 5] = [
@@ -32,7 +32,7 @@ struct EventJson<'a> {
 }
 
 /// The newest first.
-pub(super) async fn events(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn events(State(app): State<App>, request: Request) -> Response {
     let events = async {
         let asked = Asked::read(&app, request).await?;
         let params = asked.params()?;

@@ -17,14 +17,14 @@ use serde::{Serialize, Serializer};
 
 use super::json::{self, LabelSet, Time, exponent};
 use super::{Asked, success};
-use crate::App;
+use crate::app::App;
 use crate::params::{Params, invalid};
 
-pub(super) async fn rules(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn rules(State(app): State<App>, request: Request) -> Response {
     success(watched(&app, request, show_rules).await)
 }
 
-pub(super) async fn alerts(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn alerts(State(app): State<App>, request: Request) -> Response {
     success(watched(&app, request, show_alerts).await)
 }
 

@@ -11,7 +11,8 @@ use quorate_query::parse::quote;
 use quorate_ruler_api::{LoadedGroup, RulerRequest, RulerResponse};
 
 use super::{Answered, Asked, not_found, unexpected};
-use crate::{App, query};
+use crate::app::App;
+use crate::query;
 
 fn answer(result: Answered) -> Response {
     result.unwrap_or_else(|error| query::failure(&error))
@@ -43,7 +44,7 @@ fn show(groups: &[LoadedGroup]) -> String {
     if out.is_empty() { "{}\n".to_owned() } else { out }
 }
 
-pub(in crate::alerts) async fn all(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn all(State(app): State<App>, request: Request) -> Response {
     let shown = async {
         let asked = Asked::read(&app, request).await?;
         Ok(yaml(show(&groups(&app, &asked).await?)))
@@ -51,7 +52,7 @@ pub(in crate::alerts) async fn all(State(app): State<App>, request: Request) -> 
     answer(shown.await)
 }
 
-pub(in crate::alerts) async fn namespace(
+pub(crate) async fn namespace(
     State(app): State<App>,
     Path(namespace): Path<String>,
     request: Request,
@@ -68,7 +69,7 @@ pub(in crate::alerts) async fn namespace(
     answer(shown.await)
 }
 
-pub(in crate::alerts) async fn group(
+pub(crate) async fn group(
     State(app): State<App>,
     Path((namespace, name)): Path<(String, String)>,
     request: Request,
@@ -87,11 +88,7 @@ pub(in crate::alerts) async fn group(
 }
 
 /// Takes one group, or a whole rule file, which replaces the namespace.
-pub(in crate::alerts) async fn put(
-    State(app): State<App>,
-    Path(namespace): Path<String>,
-    request: Request,
-) -> Response {
+pub(crate) async fn put(State(app): State<App>, Path(namespace): Path<String>, request: Request) -> Response {
     let put = async {
         let asked = Asked::read(&app, request).await?;
         let text = asked.text()?;
@@ -124,7 +121,7 @@ pub(in crate::alerts) async fn put(
     answer(put.await)
 }
 
-pub(in crate::alerts) async fn delete_namespace(
+pub(crate) async fn delete_namespace(
     State(app): State<App>,
     Path(namespace): Path<String>,
     request: Request,
@@ -132,7 +129,7 @@ pub(in crate::alerts) async fn delete_namespace(
     answer(keep(&app, namespace, request, |_| false).await)
 }
 
-pub(in crate::alerts) async fn delete_group(
+pub(crate) async fn delete_group(
     State(app): State<App>,
     Path((namespace, name)): Path<(String, String)>,
     request: Request,

@@ -17,7 +17,7 @@ use serde::Serialize;
 use super::filters::{ReceiverPattern, Search, matchers};
 use super::json::{self, DeliveryJson, LabelSet, Time, exponent};
 use super::{Asked, success};
-use crate::App;
+use crate::app::App;
 use crate::params::{Params, invalid};
 
 /// How many alerts and failing rules are listed without `limit_alerts`.
@@ -25,7 +25,7 @@ const DEFAULT_LISTED: usize = 100;
 /// The highest `limit_alerts`.
 const MAX_LISTED: usize = 1_000;
 
-pub(super) async fn summary(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn summary(State(app): State<App>, request: Request) -> Response {
     let summary = async {
         let asked = Asked::read(&app, request).await?;
         let params = asked.params()?;

@@ -1,32 +1,23 @@
 //! `GET /federate`: the newest sample of each selected series, in Prometheus's text format or, for clients that
 //! prefer it, as protobuf messages.
 
+mod newest;
 mod protobuf;
 mod text;
-
-use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
 use http::HeaderValue;
 use http::header::CONTENT_ENCODING;
 use quorate_api::parsing::parse_matches;
-use quorate_api::{ApiError, RawParams, RawSeries};
-use quorate_series::STALE_NAN_BITS;
-use quorate_series::{Histogram, Labels};
+use quorate_api::{ApiError, RawParams};
 
+use self::newest::{Newest, name_of, newest};
+use super::app::App;
+use super::body;
 use super::formats::{Format, Wanted};
 use super::query;
 use super::write::refused;
-use super::{App, body};
-
-/// The newest sample of a series.
-struct Newest {
-    labels: Labels,
-    time_ms: i64,
-    value: f64,
-    histogram: Option<Arc<Histogram>>,
-}
 
 pub(super) async fn federate(State(app): State<App>, request: Request) -> Response {
     let gzip = body::takes_gzip(request.headers());
@@ -76,26 +67,4 @@ async fn latest(app: &App, request: Request) -> Result<Vec<Newest>, ApiError> {
     let mut found: Vec<Newest> = answer.value.into_iter().filter_map(newest).collect();
     found.sort_by(|a, b| (name_of(&a.labels), &a.labels).cmp(&(name_of(&b.labels), &b.labels)));
     Ok(found)
-}
-
-fn newest(mut series: RawSeries) -> Option<Newest> {
-    let (time_ms, value) = (*series.samples.timestamps.last()?, *series.samples.values.last()?);
-    let last = series.samples.len() - 1;
-    let histogram = series
-        .samples
-        .histograms
-        .pop()
-        .filter(|(index, _)| *index == last);
-    // Of a histogram, the value is its sum.
-    let says_something = value.to_bits() != STALE_NAN_BITS && !name_of(&series.labels).is_empty();
-    says_something.then(|| Newest {
-        labels: series.labels,
-        time_ms,
-        value,
-        histogram: histogram.map(|(_, histogram)| histogram),
-    })
-}
-
-fn name_of(labels: &Labels) -> &str {
-    labels.get("__name__").unwrap_or_default()
 }

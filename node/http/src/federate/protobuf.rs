@@ -3,7 +3,7 @@
 use prost::Message;
 use quorate_series::{CounterResetHint, Histogram, histogram::Span};
 
-use super::{Newest, name_of};
+use super::newest::{Newest, name_of};
 use crate::escape::Escaping;
 
 const UNTYPED: i32 = 3;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::{Newest, name_of};
+use super::newest::{Newest, name_of};
 use crate::escape::{Escaping, is_plain};
 
 /// Numbers of one metric.

@@ -2,15 +2,12 @@
 
 use std::time::Instant;
 
-use axum::extract::{FromRequestParts as _, Path, Request, State};
+use axum::extract::{Request, State};
 use axum::response::Response;
-use axum::routing::{get, put};
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http::request::Parts;
 use http::{Method, StatusCode};
-use quorate_api::{ApiError, Caller, GroupPush, GroupingKey, PushedGroup, WriteReport};
+use quorate_api::{ApiError, Caller, GroupPush, PushedGroup, WriteReport};
 use quorate_config::duration;
 use quorate_ingest::ExpositionFormat;
 use quorate_proto::ErrorCode;
@@ -18,22 +15,13 @@ use quorate_runtime::{Encoding, off_worker};
 use quorate_series::show_time_ms;
 use serde_json::{Value, json};
 
+use super::grouping_key::key_in_path;
 use super::{encoding, parameters};
+use crate::app::{App, tenant};
 use crate::write::{plain, refused};
-use crate::{App, READ, Routes, WRITE, body, query, tenant};
+use crate::{body, query};
 
-pub(super) fn routes(app: &App) -> Routes {
-    let changes = || app.observed("pushgateway", WRITE, put(change).post(change).delete(change));
-    Routes::new()
-        .route("/metrics/job/{*key}", changes())
-        .route("/metrics/job@base64/{*key}", changes())
-        .route(
-            "/api/v1/metrics",
-            app.observed("pushgateway_groups", READ, get(list)),
-        )
-}
-
-async fn change(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn change(State(app): State<App>, request: Request) -> Response {
     // Clients take no other status for a success, not even 204.
     let done = match *request.method() {
         Method::DELETE => StatusCode::ACCEPTED,
@@ -56,7 +44,6 @@ async fn receive(app: &App, request: Request) -> Result<WriteReport, ApiError> {
         app.metrics.bytes_in_flight(),
     )
     .await?;
-    let bad = |what: String| ApiError::new(ErrorCode::BadData, what);
     let key = key_in_path(&mut head).await?;
     let apis = app.backend.apis()?;
     let caller = Caller {
@@ -78,49 +65,9 @@ async fn receive(app: &App, request: Request) -> Result<WriteReport, ApiError> {
         body: unpacked.as_deref().unwrap_or(&body),
         format: page_format(&head),
         keeps_others: head.method == Method::POST,
-        ttl_ms: ttl_ms(&head).map_err(bad)?,
+        ttl_ms: ttl_ms(&head)?,
     };
     apis.pushgateway.change(&caller, key, Some(push)).await
-}
-
-/// The labels in a path that ends with `/metrics/job/…`.
-pub(super) async fn key_in_path(head: &mut Parts) -> Result<GroupingKey, ApiError> {
-    let bad = |what: String| ApiError::new(ErrorCode::BadData, what);
-    let rest = Path::<String>::from_request_parts(head, &())
-        .await
-        .map_err(|_| bad("the path is not UTF-8".into()))?;
-    let mut parts = head.uri.path().split('/').skip_while(|part| *part != "metrics");
-    grouping_key(&format!("{}/{}", parts.nth(1).unwrap_or_default(), rest.0)).map_err(bad)
-}
-
-/// Of `job/JOB/NAME/VALUE…`.
-fn grouping_key(path: &str) -> Result<GroupingKey, String> {
-    let (mut key, mut parts) = (GroupingKey::new(), path.split('/'));
-    while let Some(name) = parts.next() {
-        let value = parts.next().ok_or_else(|| format!("the path has no value for `{name:.100}`; write one that is empty or has a slash as NAME@base64/VALUE"))?;
-        let (name, value) = match name.strip_suffix("@base64") {
-            None => (name, value.to_owned()),
-            Some(name) => {
-                let bytes = URL_SAFE_NO_PAD.decode(value.trim_end_matches('=')).ok();
-                let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
-                (
-                    name,
-                    text.ok_or_else(|| format!("the value of `{name:.100}` is not UTF-8 in base64url"))?,
-                )
-            }
-        };
-        if name.is_empty() || name.starts_with("__") {
-            return Err(format!("a label in the path can't be named `{name:.100}`"));
-        }
-        if name == "job" && value.is_empty() {
-            return Err("the job needs a name".into());
-        }
-        // As in the Pushgateway: the first job counts, and the last of any other label.
-        if name != "job" || key.is_empty() {
-            key.insert(name.into(), value);
-        }
-    }
-    Ok(key)
 }
 
 /// Text unless the header says otherwise: curl calls it a form.
@@ -139,16 +86,20 @@ fn page_format(head: &Parts) -> ExpositionFormat {
     }
 }
 
-fn ttl_ms(head: &Parts) -> Result<Option<i64>, String> {
+fn ttl_ms(head: &Parts) -> Result<Option<i64>, ApiError> {
     let Some((_, text)) = parameters(&head.uri).into_iter().find(|(name, _)| name == "ttl") else {
         return Ok(None);
     };
     let ms = duration::parse(&text).and_then(|ttl| i64::try_from(ttl.as_millis()).ok());
-    ms.map(Some)
-        .ok_or_else(|| format!("expected a ttl like 90m or 2d, found `{text:.100}`"))
+    ms.map(Some).ok_or_else(|| {
+        ApiError::new(
+            ErrorCode::BadData,
+            format!("expected a ttl like 90m or 2d, found `{text:.100}`"),
+        )
+    })
 }
 
-async fn list(State(app): State<App>, head: Parts) -> Response {
+pub(crate) async fn list(State(app): State<App>, head: Parts) -> Response {
     let groups = async {
         app.backend
             .apis()?

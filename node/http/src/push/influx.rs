@@ -1,18 +1,18 @@
 //! What clients of InfluxDB ask before they write. A write needs no organization, bucket or database here, so
 //! whichever a client asks for is there, and creating one changes nothing.
 
+use axum::Json;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
-use axum::{Json, Router};
 use http::request::Parts;
 use http::{StatusCode, Uri};
-use quorate_api::{ApiError, Charge, Need};
+use quorate_api::{ApiError, Charge};
 use serde_json::{Value, json};
 
 use super::parameters;
 use super::replies::INFLUX_VERSION;
-use crate::{App, Routes, WRITE, body, write};
+use crate::app::App;
+use crate::{body, write};
 
 /// Clients check that an id has 16 hexadecimal digits, not all of them 0.
 const ID: &str = "0000000000000001";
@@ -20,29 +20,11 @@ const ID: &str = "0000000000000001";
 const MAX_STATEMENTS: usize = 20;
 const NO_INFLUXQL: &str = "Quorate answers no InfluxQL; ask in PromQL at /api/v1/query";
 
-pub(super) fn routes(app: &App) -> Routes {
-    let mut probes = Router::new();
-    let mut of_senders = Router::new();
-    for prefix in ["", "/influx"] {
-        probes = probes
-            .route(
-                &format!("{prefix}/ping"),
-                get((StatusCode::NO_CONTENT, [INFLUX_VERSION])),
-            )
-            .route(&format!("{prefix}/health"), get(health));
-        for (path, answer) in [
-            ("query", get(query).post(query)),
-            ("api/v2/orgs", get(organizations)),
-            ("api/v2/buckets", get(buckets).post(create_bucket)),
-        ] {
-            of_senders = of_senders.route(&format!("{prefix}/{path}"), answer);
-        }
-    }
-    app.observe(probes, "greeting", Need::Nothing)
-        .merge(app.observe(of_senders, "greeting", WRITE))
+pub(crate) async fn ping() -> Response {
+    (StatusCode::NO_CONTENT, [INFLUX_VERSION]).into_response()
 }
 
-async fn health(State(app): State<App>) -> Response {
+pub(crate) async fn health(State(app): State<App>) -> Response {
     let (status, word) = if app.backend.pending().is_empty() {
         (StatusCode::OK, "pass")
     } else {
@@ -56,7 +38,7 @@ async fn health(State(app): State<App>) -> Response {
 }
 
 /// Telegraf creates its database first, and others look whether it is there.
-async fn query(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn query(State(app): State<App>, request: Request) -> Response {
     let (head, form, _charge) = match read(&app, request).await {
         Ok(read) => read,
         Err(error) => return write::refused(&error),
@@ -113,7 +95,7 @@ fn statements(text: &str) -> impl Iterator<Item = &str> {
     parts.filter(|part| !part.trim().is_empty())
 }
 
-async fn organizations(uri: Uri) -> Response {
+pub(crate) async fn organizations(uri: Uri) -> Response {
     let name = parameter(&uri, "org").unwrap_or_else(|| "quorate".into());
     let id = parameter(&uri, "orgID").unwrap_or_else(|| ID.into());
     answer(
@@ -122,14 +104,14 @@ async fn organizations(uri: Uri) -> Response {
     )
 }
 
-async fn buckets(State(app): State<App>, uri: Uri) -> Response {
+pub(crate) async fn buckets(State(app): State<App>, uri: Uri) -> Response {
     let asked = parameter(&uri, "name").map(|name| vec![name]);
     let names = asked.as_ref().unwrap_or(&app.limits.naming.influx_databases);
     let buckets: Vec<_> = names.iter().map(|name| bucket(name)).collect();
     answer(StatusCode::OK, json!({"buckets": buckets}))
 }
 
-async fn create_bucket(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn create_bucket(State(app): State<App>, request: Request) -> Response {
     #[derive(serde::Deserialize)]
     struct Wanted {
         name: String,

@@ -1,14 +1,13 @@
 //! The routes that agents push to, beside remote write. `docs/reference/protocols.md` is their manual.
 
-mod datadog;
-mod groups;
-mod influx;
-mod replies;
+pub(crate) mod datadog;
+mod grouping_key;
+pub(crate) mod groups;
+pub(crate) mod influx;
+pub(crate) mod replies;
 
-use axum::extract::{Request, State};
-use axum::middleware::map_request;
+use axum::extract::Request;
 use axum::response::Response;
-use axum::routing::post;
 use http::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Uri};
@@ -19,65 +18,20 @@ use quorate_proto::ErrorCode;
 use quorate_runtime::{Encoding, LARGE_BODY_BYTES, off_worker};
 
 use self::replies::{Dialect, Reply, WrongLine};
+use super::app::App;
 use super::write::{self, Decoder};
-use super::{App, Routes, WRITE};
 
-/// What is sent to a path, and how its senders are answered.
-pub(super) const ROUTES: &[(&str, Format, Dialect)] = &[
-    ("/v1/metrics", Format::Otlp, Dialect::Otlp),
-    ("/api/v1/otlp/v1/metrics", Format::Otlp, Dialect::Otlp),
-    ("/opentelemetry/v1/metrics", Format::Otlp, Dialect::Otlp),
-    ("/write", Format::Influx, Dialect::Influx1),
-    ("/influx/write", Format::Influx, Dialect::Influx1),
-    ("/api/v2/write", Format::Influx, Dialect::Influx2),
-    ("/influx/api/v2/write", Format::Influx, Dialect::Influx2),
-    ("/api/v3/write_lp", Format::Influx3, Dialect::Influx3),
-    ("/influx/api/v3/write_lp", Format::Influx3, Dialect::Influx3),
-    ("/api/put", Format::OpenTsdbJson, Dialect::OpenTsdb),
-    ("/api/v1/import", Format::JsonLines, Dialect::Plain),
-    ("/api/v1/import/prometheus", Format::Text, Dialect::Plain),
-    (
-        "/api/v1/import/prometheus/metrics/job/{*key}",
-        Format::Text,
-        Dialect::Plain200,
-    ),
-    (
-        "/api/v1/import/prometheus/metrics/job@base64/{*key}",
-        Format::Text,
-        Dialect::Plain200,
-    ),
-    ("/api/v1/import/csv", Format::Csv, Dialect::Plain),
-    ("/api/v1/import/graphite", Format::Graphite, Dialect::Plain),
-    ("/api/v1/import/events", Format::Events, Dialect::Plain),
-    ("/api/v1/import/xml", Format::Xml, Dialect::Plain),
-    ("/api/v1/import/collectd", Format::Collectd, Dialect::Plain200),
-    ("/datadog/api/v1/series", Format::DatadogJson, Dialect::Datadog),
-    ("/datadog/api/v2/series", Format::Datadog, Dialect::Datadog),
-    // Version 1 needs the prefix: `/api/v1/series` is Prometheus's.
-    ("/api/v2/series", Format::Datadog, Dialect::Datadog),
-    (
-        "/zabbixconnector/api/v1/history",
-        Format::ZabbixConnector,
-        Dialect::Zabbix,
-    ),
-];
-
-impl App {
-    pub(super) fn push_routes(&self) -> Routes {
-        let mut routes = datadog::routes(self).merge(influx::routes(self));
-        for &(path, format, dialect) in ROUTES {
-            let handler = move |State(app): State<App>, request| push(app, (path, format, dialect), request);
-            routes = routes.route(
-                path,
-                self.observed(format.protocol(), WRITE, post(handler).put(handler)),
-            );
-        }
-        Routes(routes.finish().route_layer(map_request(find_token))).merge(groups::routes(self))
-    }
+/// What a route accepts, and how it responds.
+#[derive(Clone, Copy)]
+pub(crate) struct Endpoint {
+    pub(crate) format: Format,
+    pub(crate) dialect: Dialect,
+    /// Whether the path ends with labels for all series.
+    pub(crate) has_grouping_key: bool,
 }
 
 /// Clients of InfluxDB and Datadog have their own places for a token. Puts it where access control looks.
-async fn find_token(mut request: Request) -> Request {
+pub(crate) async fn find_token(mut request: Request) -> Request {
     let header = |name: &str| request.headers().get(name)?.to_str().ok();
     let in_url = || {
         parameters(request.uri())
@@ -102,15 +56,20 @@ fn parameters(uri: &Uri) -> Vec<(String, String)> {
         .collect()
 }
 
-async fn push(app: App, (path, format, dialect): (&str, Format, Dialect), request: Request) -> Response {
+pub(crate) async fn push(app: App, endpoint: Endpoint, request: Request) -> Response {
+    let Endpoint {
+        format,
+        dialect,
+        has_grouping_key,
+    } = endpoint;
     let (mut head, body) = request.into_parts();
-    let mut parameters: Vec<_> = form_urlencoded::parse(crate::heads::query(&head))
+    let mut parameters: Vec<_> = form_urlencoded::parse(crate::long_uri::query(&head))
         .into_owned()
         .collect();
     let format = by_content_type(format, &head.headers);
     let is_json = format != Ok(Format::Otlp);
     let mut found = Found::default();
-    let labelled = if path.ends_with("{*key}") {
+    let labelled = if has_grouping_key {
         add_labels_of_path(&mut head, &mut parameters).await
     } else {
         Ok(())
@@ -147,7 +106,7 @@ async fn add_labels_of_path(
     head: &mut Parts,
     parameters: &mut Vec<(String, String)>,
 ) -> Result<(), ApiError> {
-    for (name, value) in groups::key_in_path(head).await? {
+    for (name, value) in grouping_key::key_in_path(head).await? {
         if name.contains('=') {
             let what = format!("expected /NAME/VALUE in the path, found `{name:.100}`");
             return Err(ApiError::new(ErrorCode::BadData, what));

@@ -19,9 +19,10 @@ use quorate_query::parse::MAX_REGEX_BYTES;
 use quorate_series::{MatchOp, Matcher, SampleColumns};
 use quorate_tsdb_chunks::encode::{histogram, xor};
 
+use super::app::App;
+use super::body;
 use super::query::{self, Asked};
 use super::write::refused;
-use super::{App, body};
 use messages::{
     Chunk, ChunkedReadResponse, ChunkedSeries, FLOAT_HISTOGRAM, Label, LabelMatcher, Query, QueryResult,
     ReadRequest, ReadResponse, SAMPLES, STREAMED_XOR_CHUNKS, Sample, TimeSeries, XOR,

@@ -182,7 +182,7 @@ fn no_route_is_open_unless_the_table_says_so() {
     // Links to a tenant only redirect to the page.
     let page = [
         paths(&crate::ui::routes("")),
-        paths(&crate::tenant_links::routes()),
+        vec!["/tenants/tenant".to_owned(), "/tenants/tenant/view".to_owned()],
     ]
     .concat();
     let mut all = paths(&server.app.routes());

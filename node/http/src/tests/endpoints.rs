@@ -1,5 +1,7 @@
 //! The endpoints besides queries and writes.
 
+use quorate_query::Features;
+
 use super::*;
 
 fn json(reply: &Reply) -> serde_json::Value {

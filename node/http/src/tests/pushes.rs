@@ -97,7 +97,8 @@ const JSON: (&str, &str) = ("content-type", "application/json");
 
 /// Each route, with what its path needs.
 fn routes() -> impl Iterator<Item = (String, &'static Sender)> {
-    crate::push::ROUTES.iter().map(|(path, ..)| {
+    let routes = crate::routes::push::samples().routes.into_iter();
+    routes.flat_map(|route| route.paths).map(|path| {
         let path = path
             .replace("{*key}", "YQ")
             .replace("/csv", "/csv?format=1:metric:a");

@@ -14,10 +14,10 @@ use serde::Serialize;
 
 use super::status::wanted_receivers;
 use super::{SLOW_TO_PARSE_BYTES, answer, bad, done};
-use crate::App;
 use crate::alerts::Asked;
 use crate::alerts::filters::{ReceiverPattern, includes, matchers};
 use crate::alerts::json::{self, DeliveryJson, LabelSet, List, Time};
+use crate::app::App;
 
 /// An alert of a rule ends when the rule says so, but clients want a time: it is this far ahead.
 const UNTIL_FURTHER_NOTICE_MS: i64 = 300_000;
@@ -149,7 +149,7 @@ async fn list(
     })
 }
 
-pub(in crate::alerts) async fn alerts(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn alerts(State(app): State<App>, request: Request) -> Response {
     let show = |_: &Filter, mut alerts: Vec<ToldAlert>, now_ms| {
         alerts.sort_by_cached_key(|told| told.alert.fingerprint());
         json::text(&List(alerts.iter().map(|told| show_alert(told, &[], now_ms))))
@@ -157,7 +157,7 @@ pub(in crate::alerts) async fn alerts(State(app): State<App>, request: Request) 
     answer(list(&app, request, show).await)
 }
 
-pub(in crate::alerts) async fn groups(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn groups(State(app): State<App>, request: Request) -> Response {
     let show = |filter: &Filter, alerts: Vec<ToldAlert>, now_ms| show_groups(filter, &alerts, now_ms);
     answer(list(&app, request, show).await)
 }
@@ -196,7 +196,7 @@ fn show_groups(filter: &Filter, alerts: &[ToldAlert], now_ms: i64) -> Result<Str
     )))
 }
 
-pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
     let put = async {
         let asked = Asked::read(&app, request).await?;
         let is_large = asked.body.len() > SLOW_TO_PARSE_BYTES;

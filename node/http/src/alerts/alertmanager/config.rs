@@ -14,7 +14,8 @@ use serde_json::{Value, json};
 
 use super::bad;
 use crate::alerts::{Answered, Asked, not_found, unexpected};
-use crate::{App, query};
+use crate::app::App;
+use crate::query;
 
 /// Grafana takes a 404 for an empty configuration only if it has the words in brackets, which are Mimir's.
 const NO_CONFIG: &str = "there is no notification configuration (alertmanager storage object not found)";
@@ -23,7 +24,7 @@ const NO_CONFIG: &str = "there is no notification configuration (alertmanager st
 const MAX_WARNINGS: usize = 100;
 
 /// The configuration and its templates, as Grafana and mimirtool exchange them.
-pub(in crate::alerts) async fn show(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn show(State(app): State<App>, request: Request) -> Response {
     let shown = async {
         let asked = Asked::read(&app, request).await?;
         let source = asked.config(&app).await?;
@@ -41,7 +42,7 @@ fn answer_yaml(result: Answered) -> Response {
     result.unwrap_or_else(|error| query::failure(&error))
 }
 
-pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
     let put = async {
         let asked = Asked::read(&app, request).await?;
         let read = Diagnostics::gather(asked.text()?, |root, diagnostics| {
@@ -99,7 +100,7 @@ fn warnings(source: &NotifySource) -> Vec<String> {
     shown
 }
 
-pub(in crate::alerts) async fn delete(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn delete(State(app): State<App>, request: Request) -> Response {
     let deleted = async {
         let asked = Asked::read(&app, request).await?;
         let what = "delete the notification configuration".to_owned();
@@ -110,11 +111,7 @@ pub(in crate::alerts) async fn delete(State(app): State<App>, request: Request) 
     answer_yaml(deleted.await)
 }
 
-pub(in crate::alerts) async fn test(
-    State(app): State<App>,
-    Path(receiver): Path<String>,
-    request: Request,
-) -> Response {
+pub(crate) async fn test(State(app): State<App>, Path(receiver): Path<String>, request: Request) -> Response {
     let tested = async {
         let asked = Asked::read(&app, request).await?;
         let what = format!("send a test to receiver {receiver:?}");

@@ -1,9 +1,9 @@
 //! Alertmanager's API, version 2, and its configuration as Mimir's API has it.
 
-pub(super) mod alerts;
-pub(super) mod config;
-pub(super) mod silences;
-pub(super) mod status;
+pub(crate) mod alerts;
+pub(crate) mod config;
+pub(crate) mod silences;
+pub(crate) mod status;
 
 use axum::response::{IntoResponse as _, Response};
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};

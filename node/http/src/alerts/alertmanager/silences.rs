@@ -13,11 +13,11 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::{SLOW_TO_PARSE_BYTES, answer, bad, done};
-use crate::App;
 use crate::admission::PAGE_HEADER;
 use crate::alerts::filters::{includes, matchers};
 use crate::alerts::json::{self, List, Time};
 use crate::alerts::{Asked, not_found, unexpected};
+use crate::app::App;
 use crate::params::Params;
 
 #[derive(Serialize)]
@@ -63,7 +63,7 @@ async fn stored(app: &App, asked: &Asked) -> Result<BTreeMap<String, Silence>, A
     }
 }
 
-pub(in crate::alerts) async fn all(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn all(State(app): State<App>, request: Request) -> Response {
     let all = async {
         let asked = Asked::read(&app, request).await?;
         let (params, now_ms) = (asked.params()?, app.clock.now_ms());
@@ -101,11 +101,7 @@ fn show_all(params: &Params, silences: &BTreeMap<String, Silence>, now_ms: i64) 
     ))
 }
 
-pub(in crate::alerts) async fn one(
-    State(app): State<App>,
-    Path(id): Path<String>,
-    request: Request,
-) -> Response {
+pub(crate) async fn one(State(app): State<App>, Path(id): Path<String>, request: Request) -> Response {
     let one = async {
         let asked = Asked::read(&app, request).await?;
         let all = stored(&app, &asked).await?;
@@ -117,7 +113,7 @@ pub(in crate::alerts) async fn one(
     answer(one.await)
 }
 
-pub(in crate::alerts) async fn put(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
     let put = async {
         let asked = Asked::read(&app, request).await?;
         let posted = off_worker(asked.body.len() > SLOW_TO_PARSE_BYTES, || {
@@ -158,11 +154,7 @@ fn words(silence: &Silence) -> String {
     format!("{} until {}", matchers.join(","), show_time(silence.ends_at_ms))
 }
 
-pub(in crate::alerts) async fn expire(
-    State(app): State<App>,
-    Path(id): Path<String>,
-    request: Request,
-) -> Response {
+pub(crate) async fn expire(State(app): State<App>, Path(id): Path<String>, request: Request) -> Response {
     let expired = async {
         let asked = Asked::read(&app, request).await?;
         let what = format!("end silence {id}");

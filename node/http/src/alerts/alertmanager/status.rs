@@ -15,14 +15,15 @@ use serde_json::json;
 use super::{SLOW_TO_PARSE_BYTES, answer};
 use crate::alerts::filters::matchers;
 use crate::alerts::{Asked, json};
+use crate::app::App;
 use crate::params::Params;
-use crate::{App, query};
+use crate::query;
 
 /// The newest Alertmanager whose API is here in full. 0.32 added annotations of silences, which nodes don't store.
 const VERSION: &str = "0.31.1";
 const REVISION: &str = concat!("quorate-", env!("CARGO_PKG_VERSION"));
 
-pub(in crate::alerts) async fn status(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn status(State(app): State<App>, request: Request) -> Response {
     let status = async {
         let asked = Asked::read(&app, request).await?;
         let text = asked.config(&app).await?.unwrap_or_default().text;
@@ -42,7 +43,7 @@ pub(in crate::alerts) async fn status(State(app): State<App>, request: Request) 
 }
 
 /// Grafana offers to write a tenant's first configuration only if `application` has this value.
-pub(in crate::alerts) async fn build_info() -> Response {
+pub(crate) async fn build_info() -> Response {
     let info = json!({
         "application": "Grafana Mimir", "version": VERSION, "revision": REVISION, "branch": "", "goVersion": "",
         "features": {"alertmanager_config_api": "true"},
@@ -57,7 +58,7 @@ struct Receiver {
     labels: BTreeMap<String, String>,
 }
 
-pub(in crate::alerts) async fn receivers(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn receivers(State(app): State<App>, request: Request) -> Response {
     let receivers = async {
         let asked = Asked::read(&app, request).await?;
         let wanted = matchers(&asked.params()?, "receiver_matchers")?;

@@ -10,7 +10,7 @@
 //! To know where heads begin, the bodies between them are followed by their lengths. Whatever is in order and short, which
 //! is nearly everything, is read straight into hyper's buffer.
 
-mod farewell;
+mod closing;
 mod malformed;
 
 use std::io;
@@ -23,8 +23,8 @@ use http::request::Parts;
 use quorate_api::{BytesInFlight, Charge};
 use tokio::io::{AsyncRead, AsyncWrite, Join, ReadBuf, ReadHalf, WriteHalf};
 
-pub(super) use malformed::{Flaw, escaped};
 use malformed::{Framing, Line, MAX_TARGET_BYTES};
+pub(super) use malformed::{HeadError, escaped};
 
 /// Heads up to this size aren't charged to anything.
 const FREE_BYTES: usize = 64 << 10;
@@ -67,11 +67,11 @@ pub(super) async fn close<S: AsyncRead + AsyncWrite + Unpin>(stream: Fitted<S>, 
     let (heads, write) = stream.into_inner();
     let answer = match (heads.next, timed_out) {
         (Next::Head, _) if heads.held.is_empty() => return,
-        (Next::Head | Next::Refused(_), Some(timeout)) => farewell::timed_out(timeout),
-        (Next::Http2, _) => farewell::no_http2(),
+        (Next::Head | Next::Refused(_), Some(timeout)) => closing::timed_out(timeout),
+        (Next::Http2, _) => closing::no_http2(),
         _ => Vec::new(),
     };
-    farewell::close(heads.stream.unsplit(write), &answer).await;
+    closing::close(heads.stream.unsplit(write), &answer).await;
 }
 
 /// The query of a request's address.
@@ -89,7 +89,7 @@ enum Next {
     /// Whatever follows a refused head. Hyper closes the connection before it reads that.
     Unknown,
     /// The rest of a head that is refused.
-    Refused(Flaw),
+    Refused(HeadError),
     Http2,
 }
 
@@ -169,43 +169,43 @@ impl<S> Heads<S> {
 
     /// Looks at the held head again. Whether something is ready now.
     fn look(&mut self) -> bool {
-        if let Next::Refused(flaw) = self.next {
+        if let Next::Refused(error) = self.next {
             if empty_line(&self.held, 0).is_none() {
                 // The client reads no answer before it has sent all of it.
                 let keep = self.held.len().min(2);
                 self.held = BytesMut::from(&self.held[self.held.len() - keep..]);
                 return false;
             }
-            self.refuse(flaw);
+            self.refuse(error);
             return true;
         }
         match self.take_head() {
             Ok(is_ready) => is_ready,
-            Err(flaw @ (Flaw::TooLarge | Flaw::NoRoom)) => {
-                (self.next, self.charge) = (Next::Refused(flaw), None);
+            Err(error @ (HeadError::TooLarge | HeadError::NoRoom)) => {
+                (self.next, self.charge) = (Next::Refused(error), None);
                 self.look()
             }
-            Err(Flaw::Version) if self.held.starts_with(b"PRI * HTTP/2.0") => {
+            Err(HeadError::Version) if self.held.starts_with(b"PRI * HTTP/2.0") => {
                 // Hyper stops at it without an answer, and leaves the connection open for ours.
                 (self.next, self.ready) = (Next::Http2, HTTP2_PREFACE.into());
                 self.held.clear();
                 true
             }
-            Err(flaw) => {
-                self.refuse(flaw);
+            Err(error) => {
+                self.refuse(error);
                 true
             }
         }
     }
 
     /// Makes the held head ready, if it is complete.
-    fn take_head(&mut self) -> Result<bool, Flaw> {
+    fn take_head(&mut self) -> Result<bool, HeadError> {
         // Empty lines before a request mean nothing.
         let empty = self.held.iter().take_while(|byte| matches!(byte, b'\r' | b'\n'));
         self.held.advance(empty.count());
         // Who speaks another protocol may never send an empty line.
         if self.held.first() == Some(&TLS_HANDSHAKE) {
-            return Err(Flaw::Encrypted);
+            return Err(HeadError::Encrypted);
         }
         let from = std::mem::replace(&mut self.searched, self.held.len().saturating_sub(2));
         if !self.has_line
@@ -216,13 +216,13 @@ impl<S> Heads<S> {
         }
         let end = empty_line(&self.held, from);
         if end.unwrap_or(self.held.len()) > self.limits.max_bytes {
-            return Err(Flaw::TooLarge);
+            return Err(HeadError::TooLarge);
         }
         let Some(end) = end else {
-            return self.charge_held().then_some(false).ok_or(Flaw::NoRoom);
+            return self.charge_held().then_some(false).ok_or(HeadError::NoRoom);
         };
         let head = with_fit_target(&self.held.split_to(end))?;
-        let (_, framing) = malformed::check(&head)?.ok_or(Flaw::Header)?;
+        let (_, framing) = malformed::check(&head)?.ok_or(HeadError::Header)?;
         (self.next, self.ready) = (framing.into(), head);
         (self.searched, self.has_line, self.charge) = (0, false, None);
         let mut held = std::mem::take(&mut self.held);
@@ -234,11 +234,11 @@ impl<S> Heads<S> {
         Ok(true)
     }
 
-    fn refuse(&mut self, flaw: Flaw) {
+    fn refuse(&mut self, error: HeadError) {
         (self.next, self.held, self.charge) = (Next::Unknown, BytesMut::new(), None);
         let request = format!(
             "GET {} HTTP/1.1\r\nhost: -\r\nconnection: close\r\n\r\n",
-            flaw.path()
+            error.path()
         );
         self.ready.extend_from_slice(request.as_bytes());
     }
@@ -324,8 +324,8 @@ fn empty_line(bytes: &[u8], from: usize) -> Option<usize> {
 }
 
 /// The head with an address that hyper takes: escaped, and without its query if it is too long with it.
-fn with_fit_target(head: &[u8]) -> Result<BytesMut, Flaw> {
-    let end = memchr::memchr(b'\n', head).ok_or(Flaw::NotHttp)?;
+fn with_fit_target(head: &[u8]) -> Result<BytesMut, HeadError> {
+    let end = memchr::memchr(b'\n', head).ok_or(HeadError::NotHttp)?;
     let line = Line::read(&head[..end])?;
     let (mut target, mut long_query) = (escaped(line.target), Vec::new());
     if target.len() > MAX_TARGET_BYTES

@@ -13,7 +13,7 @@ const MAX_HEADERS: usize = 100;
 
 /// Why the head of a request is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Flaw {
+pub(crate) enum HeadError {
     TooLarge,
     NoRoom,
     Encrypted,
@@ -28,80 +28,82 @@ pub(crate) enum Flaw {
     Coding,
 }
 
-impl Flaw {
-    pub(crate) const ALL: [Flaw; 12] = [
-        Flaw::TooLarge,
-        Flaw::NoRoom,
-        Flaw::Encrypted,
-        Flaw::NotHttp,
-        Flaw::Version,
-        Flaw::Blank,
-        Flaw::Target,
-        Flaw::LongPath,
-        Flaw::Header,
-        Flaw::ManyHeaders,
-        Flaw::Length,
-        Flaw::Coding,
+impl HeadError {
+    pub(crate) const ALL: [HeadError; 12] = [
+        HeadError::TooLarge,
+        HeadError::NoRoom,
+        HeadError::Encrypted,
+        HeadError::NotHttp,
+        HeadError::Version,
+        HeadError::Blank,
+        HeadError::Target,
+        HeadError::LongPath,
+        HeadError::Header,
+        HeadError::ManyHeaders,
+        HeadError::Length,
+        HeadError::Coding,
     ];
 
     /// The route that answers in place of the request. This way the answer comes after those to earlier requests.
     pub(crate) fn path(self) -> &'static str {
         match self {
-            Flaw::TooLarge => "/-/refused/head-too-large",
-            Flaw::NoRoom => "/-/refused/no-room-for-head",
-            Flaw::Encrypted => "/-/refused/encrypted",
-            Flaw::NotHttp => "/-/refused/not-http",
-            Flaw::Version => "/-/refused/version",
-            Flaw::Blank => "/-/refused/blank",
-            Flaw::Target => "/-/refused/target",
-            Flaw::LongPath => "/-/refused/long-path",
-            Flaw::Header => "/-/refused/header",
-            Flaw::ManyHeaders => "/-/refused/many-headers",
-            Flaw::Length => "/-/refused/length",
-            Flaw::Coding => "/-/refused/coding",
+            HeadError::TooLarge => "/-/refused/head-too-large",
+            HeadError::NoRoom => "/-/refused/no-room-for-head",
+            HeadError::Encrypted => "/-/refused/encrypted",
+            HeadError::NotHttp => "/-/refused/not-http",
+            HeadError::Version => "/-/refused/version",
+            HeadError::Blank => "/-/refused/blank",
+            HeadError::Target => "/-/refused/target",
+            HeadError::LongPath => "/-/refused/long-path",
+            HeadError::Header => "/-/refused/header",
+            HeadError::ManyHeaders => "/-/refused/many-headers",
+            HeadError::Length => "/-/refused/length",
+            HeadError::Coding => "/-/refused/coding",
         }
     }
 
     /// Says what is wrong and what to do. It repeats nothing of the request, which may hold a credential.
-    pub(crate) fn answer(self, max_head_bytes: usize, budget_bytes: u64) -> Response {
+    pub(crate) fn response(self, max_head_bytes: usize, budget_bytes: u64) -> Response {
         let text = match self {
-            Flaw::TooLarge => &format!(
+            HeadError::TooLarge => &format!(
                 "the address and the headers of the request have more than the {max_head_bytes} bytes that \
                  http_max_header_bytes allows; send parameters as a form, with POST"
             ),
-            Flaw::NoRoom => &format!(
+            HeadError::NoRoom => &format!(
                 "requests hold the {budget_bytes} bytes that read.max_bytes_in_flight allows; try again"
             ),
-            Flaw::Encrypted => "this port speaks no TLS; use http://, or give the node certificates",
-            Flaw::NotHttp => "this port speaks HTTP; expected a first line such as `GET /-/ready HTTP/1.1`",
-            Flaw::Version => "this port speaks HTTP/1.1 and HTTP/1.0; use one of them",
-            Flaw::Blank => {
+            HeadError::Encrypted => "this port speaks no TLS; use http://, or give the node certificates",
+            HeadError::NotHttp => {
+                "this port speaks HTTP; expected a first line such as `GET /-/ready HTTP/1.1`"
+            }
+            HeadError::Version => "this port speaks HTTP/1.1 and HTTP/1.0; use one of them",
+            HeadError::Blank => {
                 "the address has a blank or a control character; write a blank as %20, or let the client encode \
                  parameters: curl URL --data-urlencode 'query=up == 0'"
             }
-            Flaw::Target => "the address is neither a path that begins with / nor a URL",
-            Flaw::LongPath => &format!(
+            HeadError::Target => "the address is neither a path that begins with / nor a URL",
+            HeadError::LongPath => &format!(
                 "the path has more than {MAX_TARGET_BYTES} bytes; send parameters after a ?, or as a form with POST"
             ),
-            Flaw::Header => {
+            HeadError::Header => {
                 "a header is malformed; expected `Name: value` on one line, without blanks in the name and without \
                  control characters. Look for a line break in a token"
             }
-            Flaw::ManyHeaders => &format!("the request has more than {MAX_HEADERS} headers; send fewer"),
-            Flaw::Length => "expected one number of bytes in the header Content-Length",
-            Flaw::Coding => {
+            HeadError::ManyHeaders => &format!("the request has more than {MAX_HEADERS} headers; send fewer"),
+            HeadError::Length => "expected one number of bytes in the header Content-Length",
+            HeadError::Coding => {
                 "the header Transfer-Encoding needs HTTP/1.1 and the value chunked; name a compression in \
                  Content-Encoding"
             }
         };
         let status = match self {
-            Flaw::TooLarge | Flaw::ManyHeaders => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
-            Flaw::NoRoom => StatusCode::SERVICE_UNAVAILABLE,
-            Flaw::Version => StatusCode::HTTP_VERSION_NOT_SUPPORTED,
-            Flaw::LongPath => StatusCode::URI_TOO_LONG,
+            HeadError::TooLarge | HeadError::ManyHeaders => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
+            HeadError::NoRoom => StatusCode::SERVICE_UNAVAILABLE,
+            HeadError::Version => StatusCode::HTTP_VERSION_NOT_SUPPORTED,
+            HeadError::LongPath => StatusCode::URI_TOO_LONG,
             _ => StatusCode::BAD_REQUEST,
         };
-        let retry = (self == Flaw::NoRoom).then_some([(RETRY_AFTER, HeaderValue::from_static("1"))]);
+        let retry = (self == HeadError::NoRoom).then_some([(RETRY_AFTER, HeaderValue::from_static("1"))]);
         (status, retry, format!("{text}\n")).into_response()
     }
 }
@@ -115,17 +117,19 @@ pub(super) struct Line<'a> {
 
 impl Line<'_> {
     /// Reads a line without its line feed. The target may have any bytes but blanks and control characters, as in Go.
-    pub(super) fn read(line: &[u8]) -> Result<Line<'_>, Flaw> {
+    pub(super) fn read(line: &[u8]) -> Result<Line<'_>, HeadError> {
         let line = line.strip_suffix(b"\r").unwrap_or(line);
         let blanks = memchr::memchr(b' ', line).zip(memchr::memrchr(b' ', line));
-        let (first, last) = blanks.filter(|(first, last)| first < last).ok_or(Flaw::NotHttp)?;
+        let (first, last) = blanks
+            .filter(|(first, last)| first < last)
+            .ok_or(HeadError::NotHttp)?;
         let (method, target, version) = (&line[..first], &line[first + 1..last], &line[last + 1..]);
         if Method::from_bytes(method).is_err() || !version.starts_with(b"HTTP/") {
-            Err(Flaw::NotHttp)
+            Err(HeadError::NotHttp)
         } else if !matches!(version, b"HTTP/1.1" | b"HTTP/1.0") {
-            Err(Flaw::Version)
+            Err(HeadError::Version)
         } else if target.iter().any(|byte| *byte == b' ' || byte.is_ascii_control()) {
-            Err(Flaw::Blank)
+            Err(HeadError::Blank)
         } else {
             Ok(Line {
                 method,
@@ -164,37 +168,37 @@ pub(super) enum Framing {
 
 /// The length of the head at the start of `bytes` and the framing of its body, if hyper takes the head as it is.
 /// `None` if it isn't complete. This has hyper's parser and repeats the checks that hyper makes after it.
-pub(super) fn check(bytes: &[u8]) -> Result<Option<(usize, Framing)>, Flaw> {
+pub(super) fn check(bytes: &[u8]) -> Result<Option<(usize, Framing)>, HeadError> {
     let mut headers = [const { MaybeUninit::uninit() }; MAX_HEADERS];
     let mut request = httparse::Request::new(&mut []);
     let end = match request.parse_with_uninit_headers(bytes, &mut headers) {
         Ok(httparse::Status::Complete(end)) => end,
         Ok(httparse::Status::Partial) => return Ok(None),
-        Err(httparse::Error::TooManyHeaders) => return Err(Flaw::ManyHeaders),
-        Err(_) if request.version.is_some() => return Err(Flaw::Header),
-        Err(_) => return Err(Flaw::Target),
+        Err(httparse::Error::TooManyHeaders) => return Err(HeadError::ManyHeaders),
+        Err(_) if request.version.is_some() => return Err(HeadError::Header),
+        Err(_) => return Err(HeadError::Target),
     };
-    Method::from_bytes(request.method.unwrap_or_default().as_bytes()).map_err(|_| Flaw::NotHttp)?;
+    Method::from_bytes(request.method.unwrap_or_default().as_bytes()).map_err(|_| HeadError::NotHttp)?;
     let target = request.path.unwrap_or_default();
     if target.len() > MAX_TARGET_BYTES {
-        return Err(Flaw::LongPath);
+        return Err(HeadError::LongPath);
     }
     if target.bytes().any(needs_escape) || (!target.starts_with('/') && Uri::try_from(target).is_err()) {
-        return Err(Flaw::Target);
+        return Err(HeadError::Target);
     }
     Ok(Some((end, framing(&request)?)))
 }
 
-fn framing(request: &httparse::Request<'_, '_>) -> Result<Framing, Flaw> {
+fn framing(request: &httparse::Request<'_, '_>) -> Result<Framing, HeadError> {
     let (mut length, mut coding) = (None, None);
     for header in &*request.headers {
         if header.name.len() > MAX_TARGET_BYTES {
-            return Err(Flaw::Header);
+            return Err(HeadError::Header);
         } else if header.name.eq_ignore_ascii_case("transfer-encoding") {
             coding = Some(header.value);
         } else if header.name.eq_ignore_ascii_case("content-length") && coding.is_none() {
             let found = number(header.value).filter(|found| length.is_none_or(|before| before == *found));
-            length = Some(found.ok_or(Flaw::Length)?);
+            length = Some(found.ok_or(HeadError::Length)?);
         }
     }
     // It counts more than a length.
@@ -205,7 +209,7 @@ fn framing(request: &httparse::Request<'_, '_>) -> Result<Framing, Flaw> {
     let is_chunked = coding.is_ascii() && last.trim_ascii().eq_ignore_ascii_case(b"chunked");
     (is_chunked && request.version == Some(1))
         .then_some(Framing::Chunked)
-        .ok_or(Flaw::Coding)
+        .ok_or(HeadError::Coding)
 }
 
 /// Digits alone, below 2^63 as in Go.

@@ -47,20 +47,20 @@ fn a_long_query_becomes_a_header() {
 
 #[test]
 fn what_is_too_large_is_sent_on_to_be_refused() {
-    let refused = |flaw: Flaw| {
+    let refused = |error: HeadError| {
         format!(
             "GET {} HTTP/1.1\r\nhost: -\r\nconnection: close\r\n\r\n",
-            flaw.path()
+            error.path()
         )
     };
     let sent = long_get(&"q".repeat(200_000));
     let pieces: Vec<&[u8]> = sent.as_bytes().chunks(7_000).collect();
-    assert_eq!(passed_on(&pieces, 100_000, 1 << 20), refused(Flaw::TooLarge));
+    assert_eq!(passed_on(&pieces, 100_000, 1 << 20), refused(HeadError::TooLarge));
     assert_eq!(
         passed_on(&[sent.as_bytes()], 100_000, 1 << 20),
-        refused(Flaw::TooLarge)
+        refused(HeadError::TooLarge)
     );
-    assert_eq!(passed_on(&pieces, 1 << 20, 100_000), refused(Flaw::NoRoom));
+    assert_eq!(passed_on(&pieces, 1 << 20, 100_000), refused(HeadError::NoRoom));
     assert!(passed_on(&pieces, 1 << 20, 200_000).contains(QUERY_HEADER));
 }
 

@@ -1,0 +1,9854 @@
+# Generated from node/http/src/routes. To update it, run the tests of node/http with QUORATE_BLESS=1.
+openapi: "3.1.0"
+info:
+  description: Every node serves all routes. `x-role` is the role that an operation needs.
+  license:
+    identifier: Apache-2.0
+    name: Apache-2.0
+  title: Quorate HTTP API
+  version: "1"
+servers:
+- url: http://127.0.0.1:7400
+tags:
+- description: >-
+    These routes follow Prometheus's API. [PromQL](promql.md) describes the
+    language. A sample is a Unix timestamp in seconds and its value as a string.
+  name: Queries
+- description: These routes follow Prometheus's API.
+  name: Series and labels
+- description: Another Prometheus can read from Quorate through these routes.
+  name: Remote read and federation
+- description: >-
+    A success means that the samples are on disk on a majority of their replicas.
+    After 400, the samples that the response doesn't name as refused are stored. After
+    503, send the request again.
+  name: Remote write
+- description: >-
+    These routes follow the Pushgateway's API.
+    [Protocols](protocols.md#pushgateway) lists the differences.
+  name: Pushgateway
+- description: "[Protocols](protocols.md) describes each format and how its series are named. A body may be compressed with `gzip`, `deflate` or `zstd`."
+  name: Other write protocols
+- description: >-
+    Clients call these routes before they write, or beside their writes. None of
+    them stores anything.
+  name: Probes of InfluxDB and Datadog clients
+- description: "`/api/v1/rules` and `/api/v1/alerts` follow Prometheus's API. The other two are Quorate's own."
+  name: Rules and alerts
+- description: These routes follow the API of Mimir's ruler, which Grafana and `mimirtool` use.
+  name: Rule configuration
+- description: >-
+    These routes follow version 2 of Alertmanager's API. Give `amtool` or
+    Prometheus the URL `http://NODE:7400/alertmanager`.
+  name: Alertmanager
+- description: These routes follow version 2 of Alertmanager's API.
+  name: Silences
+- description: >-
+    Each tenant has one configuration, in Alertmanager's format. Grafana and
+    `mimirtool` edit it as in Mimir.
+  name: Notification configuration
+- description: These routes follow Prometheus's API, and cover the whole cluster.
+  name: Targets
+- description: The routes below `/api/v1/admin` return 503 unless `enable_admin_api` is set.
+  name: Storage
+- description: "`/api/v1/status/cluster` is Quorate's own. The other routes follow Prometheus's API."
+  name: Status
+- description: Use `/-/healthy` as a liveness probe and `/-/ready` as a readiness probe.
+  name: Health, metrics and the web UI
+paths:
+  /:
+    get:
+      description: >-
+        The views of the web UI, such as `/explore`, and its files are directly below
+        `/`.
+      operationId: get
+      responses:
+        "200":
+          content:
+            text/html: {}
+            text/plain: {}
+          description: The body holds the web UI, or one line if `Accept` lacks HTML.
+      security: []
+      summary: Open the web UI
+      tags:
+      - Health, metrics and the web UI
+      x-role: none
+  /-/healthy:
+    get:
+      operationId: get_healthy
+      responses:
+        "200":
+          content:
+            text/plain: {}
+          description: The body holds one line.
+      security: []
+      summary: Check that the process runs
+      tags:
+      - Health, metrics and the web UI
+      x-role: none
+  /-/ready:
+    get:
+      description: >-
+        A node that is not ready returns 503, with a line for each thing that it waits
+        for.
+      operationId: get_ready
+      responses:
+        "200":
+          content:
+            text/plain: {}
+          description: The body holds one line.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security: []
+      summary: Check that the node can serve requests
+      tags:
+      - Health, metrics and the web UI
+      x-role: none
+  "/-/refused/{reason}":
+    get:
+      description: >-
+        Clients don't call this route. The node redirects a request here internally if
+        it can't parse its head.
+      operationId: get_refused_reason
+      parameters:
+      - description: What is wrong, such as `not-http`.
+        in: path
+        name: reason
+        required: true
+        schema:
+          type: string
+      responses:
+        "400":
+          content:
+            text/plain: {}
+          description: The body holds one line.
+        "414":
+          $ref: "#/components/responses/Text414"
+        "431":
+          $ref: "#/components/responses/Text431"
+        "503":
+          $ref: "#/components/responses/Text503"
+        "505":
+          $ref: "#/components/responses/Text505"
+      security: []
+      summary: Explain a malformed request
+      tags:
+      - Health, metrics and the web UI
+      x-role: none
+  /alertmanager/-/healthy:
+    get:
+      operationId: get_alertmanager_healthy
+      responses:
+        "200":
+          content:
+            text/plain: {}
+          description: The body holds one line.
+      security: []
+      summary: Check that the process runs
+      tags:
+      - Health, metrics and the web UI
+      x-role: none
+  /alertmanager/-/ready:
+    get:
+      description: >-
+        A node that is not ready returns 503, with a line for each thing that it waits
+        for.
+      operationId: get_alertmanager_ready
+      responses:
+        "200":
+          content:
+            text/plain: {}
+          description: The body holds one line.
+        "503":
+          $ref: "#/components/responses/Text503"
+      security: []
+      summary: Check that the node can serve requests
+      tags:
+      - Health, metrics and the web UI
+      x-role: none
+  /alertmanager/alertmanager/api/v2/alerts:
+    get:
+      description: >-
+        The field `deliveries` is Quorate's own. It shows the state of each
+        notification.
+      operationId: get_alertmanager_alertmanager_api_v2_alerts
+      parameters:
+      - description: A label matcher, such as `severity="page"`. All must match.
+        in: query
+        name: filter
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: The name of a receiver, or a regular expression for it.
+        in: query
+        name: receiver
+        required: false
+        schema:
+          type: string
+      - description: A matcher for the labels of receivers, which include `name`.
+        in: query
+        name: receiver_matchers
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "`false` leaves out alerts that are neither silenced nor inhibited."
+        in: query
+        name: active
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out silenced alerts."
+        in: query
+        name: silenced
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out inhibited alerts."
+        in: query
+        name: inhibited
+        required: false
+        schema:
+          type: boolean
+      - description: "Has no effect: an alert is routed as soon as it is accepted."
+        in: query
+        name: unprocessed
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/RoutedAlert"
+                type: array
+          description: List routed alerts
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List routed alerts
+      tags:
+      - Alertmanager
+      x-role: read@TENANT
+    post:
+      description: If some alerts are invalid, the status is 400 and the valid ones are accepted.
+      operationId: post_alertmanager_alertmanager_api_v2_alerts
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              items:
+                $ref: "#/components/schemas/PostedAlert"
+              type: array
+        description: Send alerts
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/JsonString413"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Send alerts
+      tags:
+      - Alertmanager
+      x-role: write@TENANT
+  /alertmanager/alertmanager/api/v2/alerts/groups:
+    get:
+      operationId: get_alertmanager_alertmanager_api_v2_alerts_groups
+      parameters:
+      - description: A label matcher, such as `severity="page"`. All must match.
+        in: query
+        name: filter
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: The name of a receiver, or a regular expression for it.
+        in: query
+        name: receiver
+        required: false
+        schema:
+          type: string
+      - description: A matcher for the labels of receivers, which include `name`.
+        in: query
+        name: receiver_matchers
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "`false` leaves out alerts that are neither silenced nor inhibited."
+        in: query
+        name: active
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out silenced alerts."
+        in: query
+        name: silenced
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out inhibited alerts."
+        in: query
+        name: inhibited
+        required: false
+        schema:
+          type: boolean
+      - description: "Has no effect: an alert is routed as soon as it is accepted."
+        in: query
+        name: unprocessed
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out groups that a time interval mutes."
+        in: query
+        name: muted
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/AlertGroup"
+                type: array
+          description: List alerts by notification group
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List alerts by notification group
+      tags:
+      - Alertmanager
+      x-role: read@TENANT
+  /alertmanager/alertmanager/api/v2/receivers:
+    get:
+      operationId: get_alertmanager_alertmanager_api_v2_receivers
+      parameters:
+      - description: A matcher for the labels of receivers, which include `name`.
+        in: query
+        name: receiver_matchers
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  properties:
+                    labels:
+                      additionalProperties:
+                        type: string
+                      type: object
+                    name:
+                      type: string
+                  required:
+                  - name
+                  - labels
+                  type: object
+                type: array
+          description: List receivers
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List receivers
+      tags:
+      - Alertmanager
+      x-role: read@TENANT
+  "/alertmanager/alertmanager/api/v2/silence/{id}":
+    delete:
+      operationId: delete_alertmanager_alertmanager_api_v2_silence_id
+      parameters:
+      - description: The id of the silence.
+        in: path
+        name: id
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/JsonString404"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Expire a silence
+      tags:
+      - Silences
+      x-role: rules@TENANT
+    get:
+      operationId: get_alertmanager_alertmanager_api_v2_silence_id
+      parameters:
+      - description: The id of the silence.
+        in: path
+        name: id
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Silence"
+          description: Get a silence
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/JsonString404"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get a silence
+      tags:
+      - Silences
+      x-role: read@TENANT
+  /alertmanager/alertmanager/api/v2/silences:
+    get:
+      operationId: get_alertmanager_alertmanager_api_v2_silences
+      parameters:
+      - description: Return only silences that have exactly this matcher.
+        in: query
+        name: filter
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "`false` leaves out active silences."
+        in: query
+        name: active
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out silences that have not started."
+        in: query
+        name: pending
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out expired silences."
+        in: query
+        name: expired
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/Silence"
+                type: array
+          description: List silences
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List silences
+      tags:
+      - Silences
+      x-role: read@TENANT
+    post:
+      description: With `id`, the request updates that silence.
+      operationId: post_alertmanager_alertmanager_api_v2_silences
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PostedSilence"
+        description: Create or update a silence
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  silenceID:
+                    type: string
+                required:
+                - silenceID
+                type: object
+          description: Create or update a silence
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/JsonString404"
+        "413":
+          $ref: "#/components/responses/JsonString413"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Create or update a silence
+      tags:
+      - Silences
+      x-role: rules@TENANT
+  /alertmanager/alertmanager/api/v2/status:
+    get:
+      description: "`config.original` is the notification configuration with its secrets masked."
+      operationId: get_alertmanager_alertmanager_api_v2_status
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AlertmanagerStatus"
+          description: Get the Alertmanager status
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the Alertmanager status
+      tags:
+      - Alertmanager
+      x-role: read@TENANT
+  /alertmanager/api/v1/alerts:
+    delete:
+      operationId: delete_alertmanager_api_v1_alerts
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete the notification configuration
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete the notification configuration
+      tags:
+      - Notification configuration
+      x-role: rules@TENANT
+    get:
+      description: Secrets read `<secret>`.
+      operationId: get_alertmanager_api_v1_alerts
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: >-
+            The body holds the configuration as a string in `alertmanager_config`, and
+            templates by name in `template_files`.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the notification configuration
+      tags:
+      - Notification configuration
+      x-role: rules@TENANT
+    post:
+      description: "`warnings` names the keys that have no effect. A key that names a file of the nodes needs `admin@*`."
+      operationId: post_alertmanager_api_v1_alerts
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/yaml: {}
+        description: >-
+          The body holds the configuration as a string in `alertmanager_config`, and
+          templates by name in `template_files`.
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Set the notification configuration
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Set the notification configuration
+      tags:
+      - Notification configuration
+      x-role: rules@TENANT
+  /alertmanager/api/v1/status/buildinfo:
+    get:
+      operationId: get_alertmanager_api_v1_status_buildinfo
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    additionalProperties: {}
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Tell Grafana that the configuration can be edited
+        "401":
+          $ref: "#/components/responses/Json401"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Tell Grafana that the configuration can be edited
+      tags:
+      - Notification configuration
+      x-role: any
+  /alertmanager/api/v2/alerts:
+    get:
+      description: >-
+        The field `deliveries` is Quorate's own. It shows the state of each
+        notification.
+      operationId: get_alertmanager_api_v2_alerts
+      parameters:
+      - description: A label matcher, such as `severity="page"`. All must match.
+        in: query
+        name: filter
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: The name of a receiver, or a regular expression for it.
+        in: query
+        name: receiver
+        required: false
+        schema:
+          type: string
+      - description: A matcher for the labels of receivers, which include `name`.
+        in: query
+        name: receiver_matchers
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "`false` leaves out alerts that are neither silenced nor inhibited."
+        in: query
+        name: active
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out silenced alerts."
+        in: query
+        name: silenced
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out inhibited alerts."
+        in: query
+        name: inhibited
+        required: false
+        schema:
+          type: boolean
+      - description: "Has no effect: an alert is routed as soon as it is accepted."
+        in: query
+        name: unprocessed
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/RoutedAlert"
+                type: array
+          description: List routed alerts
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List routed alerts
+      tags:
+      - Alertmanager
+      x-role: read@TENANT
+    post:
+      description: If some alerts are invalid, the status is 400 and the valid ones are accepted.
+      operationId: post_alertmanager_api_v2_alerts
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              items:
+                $ref: "#/components/schemas/PostedAlert"
+              type: array
+        description: Send alerts
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/JsonString413"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Send alerts
+      tags:
+      - Alertmanager
+      x-role: write@TENANT
+  /alertmanager/api/v2/alerts/groups:
+    get:
+      operationId: get_alertmanager_api_v2_alerts_groups
+      parameters:
+      - description: A label matcher, such as `severity="page"`. All must match.
+        in: query
+        name: filter
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: The name of a receiver, or a regular expression for it.
+        in: query
+        name: receiver
+        required: false
+        schema:
+          type: string
+      - description: A matcher for the labels of receivers, which include `name`.
+        in: query
+        name: receiver_matchers
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "`false` leaves out alerts that are neither silenced nor inhibited."
+        in: query
+        name: active
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out silenced alerts."
+        in: query
+        name: silenced
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out inhibited alerts."
+        in: query
+        name: inhibited
+        required: false
+        schema:
+          type: boolean
+      - description: "Has no effect: an alert is routed as soon as it is accepted."
+        in: query
+        name: unprocessed
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out groups that a time interval mutes."
+        in: query
+        name: muted
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/AlertGroup"
+                type: array
+          description: List alerts by notification group
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List alerts by notification group
+      tags:
+      - Alertmanager
+      x-role: read@TENANT
+  /alertmanager/api/v2/receivers:
+    get:
+      operationId: get_alertmanager_api_v2_receivers
+      parameters:
+      - description: A matcher for the labels of receivers, which include `name`.
+        in: query
+        name: receiver_matchers
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  properties:
+                    labels:
+                      additionalProperties:
+                        type: string
+                      type: object
+                    name:
+                      type: string
+                  required:
+                  - name
+                  - labels
+                  type: object
+                type: array
+          description: List receivers
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List receivers
+      tags:
+      - Alertmanager
+      x-role: read@TENANT
+  "/alertmanager/api/v2/silence/{id}":
+    delete:
+      operationId: delete_alertmanager_api_v2_silence_id
+      parameters:
+      - description: The id of the silence.
+        in: path
+        name: id
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/JsonString404"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Expire a silence
+      tags:
+      - Silences
+      x-role: rules@TENANT
+    get:
+      operationId: get_alertmanager_api_v2_silence_id
+      parameters:
+      - description: The id of the silence.
+        in: path
+        name: id
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Silence"
+          description: Get a silence
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/JsonString404"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get a silence
+      tags:
+      - Silences
+      x-role: read@TENANT
+  /alertmanager/api/v2/silences:
+    get:
+      operationId: get_alertmanager_api_v2_silences
+      parameters:
+      - description: Return only silences that have exactly this matcher.
+        in: query
+        name: filter
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "`false` leaves out active silences."
+        in: query
+        name: active
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out silences that have not started."
+        in: query
+        name: pending
+        required: false
+        schema:
+          type: boolean
+      - description: "`false` leaves out expired silences."
+        in: query
+        name: expired
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items:
+                  $ref: "#/components/schemas/Silence"
+                type: array
+          description: List silences
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List silences
+      tags:
+      - Silences
+      x-role: read@TENANT
+    post:
+      description: With `id`, the request updates that silence.
+      operationId: post_alertmanager_api_v2_silences
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PostedSilence"
+        description: Create or update a silence
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  silenceID:
+                    type: string
+                required:
+                - silenceID
+                type: object
+          description: Create or update a silence
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/JsonString404"
+        "413":
+          $ref: "#/components/responses/JsonString413"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Create or update a silence
+      tags:
+      - Silences
+      x-role: rules@TENANT
+  /alertmanager/api/v2/status:
+    get:
+      description: "`config.original` is the notification configuration with its secrets masked."
+      operationId: get_alertmanager_api_v2_status
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AlertmanagerStatus"
+          description: Get the Alertmanager status
+        "400":
+          $ref: "#/components/responses/JsonString400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/JsonString503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the Alertmanager status
+      tags:
+      - Alertmanager
+      x-role: read@TENANT
+  /api/beta/sketches:
+    post:
+      description: Send distributions to `sockets.statsd_listen` instead.
+      operationId: post_api_beta_sketches
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          content:
+            application/json:
+              schema:
+                properties:
+                  errors:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - errors
+                type: object
+          description: Refuse Datadog's sketches
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Refuse Datadog's sketches
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /api/put:
+    post:
+      operationId: post_api_put
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: If present, return 200 with the counts `success` and `failed`.
+        in: query
+        name: summary
+        required: false
+        schema:
+          type: string
+      - description: The same as `summary`.
+        in: query
+        name: details
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+        description: The body holds a data point or a list of them.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTSDB data points
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_api_put
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: If present, return 200 with the counts `success` and `failed`.
+        in: query
+        name: summary
+        required: false
+        schema:
+          type: string
+      - description: The same as `summary`.
+        in: query
+        name: details
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+        description: The body holds a data point or a list of them.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTSDB data points
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /api/v1/admin/tsdb/clean_tombstones:
+    post:
+      description: >-
+        If a node or a shard did not take part, the status is 200 and `warnings` names
+        it.
+      operationId: post_api_v1_admin_tsdb_clean_tombstones
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                timeout:
+                  description: "The longest duration to wait. Default and maximum: one hour."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Remove deleted samples from all disks
+      tags:
+      - Storage
+      x-role: admin@TENANT
+    put:
+      description: >-
+        If a node or a shard did not take part, the status is 200 and `warnings` names
+        it.
+      operationId: put_api_v1_admin_tsdb_clean_tombstones
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                timeout:
+                  description: "The longest duration to wait. Default and maximum: one hour."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Remove deleted samples from all disks
+      tags:
+      - Storage
+      x-role: admin@TENANT
+  /api/v1/admin/tsdb/delete_series:
+    post:
+      operationId: post_api_v1_admin_tsdb_delete_series
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The latest timestamp. Default: no bound."
+                  type: string
+                "match[]":
+                  description: A series selector, such as `up{job="node"}`.
+                  items:
+                    type: string
+                  type: array
+                start:
+                  description: "The earliest timestamp. Default: no bound."
+                  type: string
+                timeout:
+                  description: "The longest duration to wait. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - match[]
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete series
+      tags:
+      - Storage
+      x-role: admin@TENANT
+    put:
+      operationId: put_api_v1_admin_tsdb_delete_series
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The latest timestamp. Default: no bound."
+                  type: string
+                "match[]":
+                  description: A series selector, such as `up{job="node"}`.
+                  items:
+                    type: string
+                  type: array
+                start:
+                  description: "The earliest timestamp. Default: no bound."
+                  type: string
+                timeout:
+                  description: "The longest duration to wait. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - match[]
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete series
+      tags:
+      - Storage
+      x-role: admin@TENANT
+  /api/v1/alert_events:
+    get:
+      description: The newest event comes first.
+      operationId: get_api_v1_alert_events
+      parameters:
+      - description: "The earliest timestamp. Default: no bound."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The latest timestamp. Default: no bound."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: Return only events of these kinds.
+        in: query
+        name: kind
+        required: false
+        schema:
+          items:
+            enum:
+            - fired
+            - resolved
+            - notified
+            - failed
+            - quiet
+            type: string
+          type: array
+      - description: The name of a receiver, or a regular expression for it.
+        in: query
+        name: receiver
+        required: false
+        schema:
+          type: string
+      - description: A text to find, regardless of case and quotes.
+        in: query
+        name: search
+        required: false
+        schema:
+          type: string
+      - description: The maximum number of results. 0, the default, returns all.
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      $ref: "#/components/schemas/AlertEvent"
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the history of alerts and notifications
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the history of alerts and notifications
+      tags:
+      - Rules and alerts
+      x-role: read@TENANT
+  "/api/v1/alert_receivers/{receiver}/test":
+    post:
+      operationId: post_api_v1_alert_receivers_receiver_test
+      parameters:
+      - description: The name of the receiver.
+        in: path
+        name: receiver
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      properties:
+                        delivered:
+                          type: boolean
+                        error:
+                          anyOf:
+                          - type: string
+                          - type: "null"
+                        integration:
+                          type: string
+                      required:
+                      - integration
+                      - delivered
+                      - error
+                      type: object
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Send a test notification
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Send a test notification
+      tags:
+      - Notification configuration
+      x-role: rules@TENANT
+  /api/v1/alert_summary:
+    get:
+      description: "`counts` covers all alerts and rules. `matched` is the number of alerts that pass the filters."
+      operationId: get_api_v1_alert_summary
+      parameters:
+      - description: A label matcher, such as `severity="page"`. All must match.
+        in: query
+        name: filter
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: The name of a receiver, or a regular expression for it.
+        in: query
+        name: receiver
+        required: false
+        schema:
+          type: string
+      - description: A text to find, regardless of case and quotes.
+        in: query
+        name: search
+        required: false
+        schema:
+          type: string
+      - description: "How many alerts and failing rules to list. Default: 100. Maximum: 1,000."
+        in: query
+        name: limit_alerts
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/AlertSummary"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Count alerts and list the most urgent ones
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Count alerts and list the most urgent ones
+      tags:
+      - Rules and alerts
+      x-role: read@TENANT
+  /api/v1/alertmanagers:
+    get:
+      description: "`warnings` names failed requests and dropped alerts."
+      operationId: get_api_v1_alertmanagers
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    properties:
+                      activeAlertmanagers:
+                        items:
+                          properties:
+                            url:
+                              type: string
+                          required:
+                          - url
+                          type: object
+                        type: array
+                      droppedAlertmanagers:
+                        items:
+                          properties:
+                            url:
+                              type: string
+                          required:
+                          - url
+                          type: object
+                        type: array
+                    required:
+                    - activeAlertmanagers
+                    - droppedAlertmanagers
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the external Alertmanagers
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the external Alertmanagers
+      tags:
+      - Targets
+      x-role: read@TENANT
+  /api/v1/alerts:
+    get:
+      operationId: get_api_v1_alerts
+      parameters:
+      - description: >-
+          The maximum length of each list of alerts. Firing alerts come first, and
+          `totals` counts all.
+        in: query
+        name: limit_alerts
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    properties:
+                      alerts:
+                        items:
+                          $ref: "#/components/schemas/RuleAlert"
+                        type: array
+                      totals:
+                        properties:
+                          firing:
+                            type: integer
+                          pending:
+                            type: integer
+                        required:
+                        - firing
+                        - pending
+                        type: object
+                    required:
+                    - alerts
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List pending and firing alerts
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List pending and firing alerts
+      tags:
+      - Rules and alerts
+      x-role: read@TENANT
+  /api/v1/check_run:
+    post:
+      operationId: post_api_v1_check_run
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  status:
+                    type: string
+                required:
+                - status
+                type: object
+          description: Discard Datadog's service checks, events and host metadata
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Discard Datadog's service checks, events and host metadata
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /api/v1/features:
+    get:
+      operationId: get_api_v1_features
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    additionalProperties:
+                      additionalProperties:
+                        type: boolean
+                      type: object
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the enabled features of the API and PromQL
+        "401":
+          $ref: "#/components/responses/Json401"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the enabled features of the API and PromQL
+      tags:
+      - Status
+      x-role: any
+  /api/v1/format_query:
+    get:
+      operationId: get_api_v1_format_query
+      parameters:
+      - description: A PromQL expression.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: string
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Format an expression
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Format an expression
+      tags:
+      - Queries
+      x-role: any
+    post:
+      operationId: post_api_v1_format_query
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                query:
+                  description: A PromQL expression.
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: string
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Format an expression
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Format an expression
+      tags:
+      - Queries
+      x-role: any
+  /api/v1/import:
+    post:
+      operationId: post_api_v1_import
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+        description: The body holds a series on each line, as VictoriaMetrics exports it.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import JSON lines
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v1_import
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+        description: The body holds a series on each line, as VictoriaMetrics exports it.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import JSON lines
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /api/v1/import/collectd:
+    post:
+      operationId: post_api_v1_import_collectd
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          text/plain: {}
+        description: The body holds value lists in JSON, or `PUTVAL` lines.
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store the values of collectd
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v1_import_collectd
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          text/plain: {}
+        description: The body holds value lists in JSON, or `PUTVAL` lines.
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store the values of collectd
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /api/v1/import/csv:
+    post:
+      operationId: post_api_v1_import_csv
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The columns, separated by commas: `N:metric:NAME`, `N:label:NAME` or `N:time:FORMAT`."
+        in: query
+        name: format
+        required: true
+        schema:
+          type: string
+      - description: "What separates cells. Default: detected."
+        in: query
+        name: delimiter
+        required: false
+        schema:
+          enum:
+          - comma
+          - semicolon
+          - tab
+          - pipe
+          type: string
+      - description: The decimal separator.
+        in: query
+        name: decimal
+        required: false
+        schema:
+          enum:
+          - point
+          - comma
+          type: string
+      - description: "The Unix time in milliseconds of samples without one. Default: now."
+        in: query
+        name: timestamp
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/csv: {}
+        description: The body holds rows in UTF-8.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import CSV
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v1_import_csv
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The columns, separated by commas: `N:metric:NAME`, `N:label:NAME` or `N:time:FORMAT`."
+        in: query
+        name: format
+        required: true
+        schema:
+          type: string
+      - description: "What separates cells. Default: detected."
+        in: query
+        name: delimiter
+        required: false
+        schema:
+          enum:
+          - comma
+          - semicolon
+          - tab
+          - pipe
+          type: string
+      - description: The decimal separator.
+        in: query
+        name: decimal
+        required: false
+        schema:
+          enum:
+          - point
+          - comma
+          type: string
+      - description: "The Unix time in milliseconds of samples without one. Default: now."
+        in: query
+        name: timestamp
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/csv: {}
+        description: The body holds rows in UTF-8.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import CSV
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /api/v1/import/events:
+    post:
+      operationId: post_api_v1_import_events
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: The prefix of the metric names.
+        in: query
+        name: name
+        required: false
+        schema:
+          type: string
+      - description: The fields that become labels, separated by commas.
+        in: query
+        name: labels
+        required: false
+        schema:
+          type: string
+      - description: "The fields that become samples. Default: all numbers and booleans."
+        in: query
+        name: values
+        required: false
+        schema:
+          type: string
+      - description: "The field with the timestamp. Default: `@timestamp`, `time`, `timestamp` or `date`."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+        description: The body holds objects, as a list or one on each line.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import the numbers in JSON events
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v1_import_events
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: The prefix of the metric names.
+        in: query
+        name: name
+        required: false
+        schema:
+          type: string
+      - description: The fields that become labels, separated by commas.
+        in: query
+        name: labels
+        required: false
+        schema:
+          type: string
+      - description: "The fields that become samples. Default: all numbers and booleans."
+        in: query
+        name: values
+        required: false
+        schema:
+          type: string
+      - description: "The field with the timestamp. Default: `@timestamp`, `time`, `timestamp` or `date`."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+        description: The body holds objects, as a list or one on each line.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import the numbers in JSON events
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /api/v1/import/graphite:
+    post:
+      operationId: post_api_v1_import_graphite
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds Graphite's plaintext protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import Graphite lines
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v1_import_graphite
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds Graphite's plaintext protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import Graphite lines
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /api/v1/import/prometheus:
+    post:
+      operationId: post_api_v1_import_prometheus
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The Unix time in milliseconds of samples without one. Default: now."
+        in: query
+        name: timestamp
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds Prometheus's text format.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import Prometheus's text format
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v1_import_prometheus
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The Unix time in milliseconds of samples without one. Default: now."
+        in: query
+        name: timestamp
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds Prometheus's text format.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import Prometheus's text format
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  "/api/v1/import/prometheus/metrics/job/{key}":
+    post:
+      description: Unlike a group of the Pushgateway, the samples are stored only once.
+      operationId: post_api_v1_import_prometheus_metrics_job_key
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: >-
+          The job, followed by any pairs `/NAME/VALUE`. After `job@base64` or
+          `NAME@base64`, the value is in base64url.
+        in: path
+        name: key
+        required: true
+        schema:
+          type: string
+      - description: "The Unix time in milliseconds of samples without one. Default: now."
+        in: query
+        name: timestamp
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds Prometheus's text format.
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import the text format with labels from the path
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      description: Unlike a group of the Pushgateway, the samples are stored only once.
+      operationId: put_api_v1_import_prometheus_metrics_job_key
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: >-
+          The job, followed by any pairs `/NAME/VALUE`. After `job@base64` or
+          `NAME@base64`, the value is in base64url.
+        in: path
+        name: key
+        required: true
+        schema:
+          type: string
+      - description: "The Unix time in milliseconds of samples without one. Default: now."
+        in: query
+        name: timestamp
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds Prometheus's text format.
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import the text format with labels from the path
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  "/api/v1/import/prometheus/metrics/job@base64/{key}":
+    post:
+      description: Unlike a group of the Pushgateway, the samples are stored only once.
+      operationId: post_api_v1_import_prometheus_metrics_job_base64_key
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: >-
+          The job, followed by any pairs `/NAME/VALUE`. After `job@base64` or
+          `NAME@base64`, the value is in base64url.
+        in: path
+        name: key
+        required: true
+        schema:
+          type: string
+      - description: "The Unix time in milliseconds of samples without one. Default: now."
+        in: query
+        name: timestamp
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds Prometheus's text format.
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import the text format with labels from the path
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      description: Unlike a group of the Pushgateway, the samples are stored only once.
+      operationId: put_api_v1_import_prometheus_metrics_job_base64_key
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: >-
+          The job, followed by any pairs `/NAME/VALUE`. After `job@base64` or
+          `NAME@base64`, the value is in base64url.
+        in: path
+        name: key
+        required: true
+        schema:
+          type: string
+      - description: "The Unix time in milliseconds of samples without one. Default: now."
+        in: query
+        name: timestamp
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds Prometheus's text format.
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import the text format with labels from the path
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /api/v1/import/xml:
+    post:
+      operationId: post_api_v1_import_xml
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/xml: {}
+        description: The body holds an element `metrics`.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import XML
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v1_import_xml
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/xml: {}
+        description: The body holds an element `metrics`.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Import XML
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  "/api/v1/label/{name}/values":
+    get:
+      operationId: get_api_v1_label_name_values
+      parameters:
+      - description: "The label. It may be escaped: `U__http_2e_status` is `http.status`."
+        in: path
+        name: name
+        required: true
+        schema:
+          type: string
+      - description: Look only at the series that match one of these selectors.
+        in: query
+        name: match[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "The earliest timestamp. Default: no bound."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The latest timestamp. Default: no bound."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: The maximum number of results. 0, the default, returns all.
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the values of a label
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the values of a label
+      tags:
+      - Series and labels
+      x-role: read@TENANT
+  /api/v1/labels:
+    get:
+      operationId: get_api_v1_labels
+      parameters:
+      - description: Look only at the series that match one of these selectors.
+        in: query
+        name: match[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "The earliest timestamp. Default: no bound."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The latest timestamp. Default: no bound."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: The maximum number of results. 0, the default, returns all.
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List label names
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List label names
+      tags:
+      - Series and labels
+      x-role: read@TENANT
+    post:
+      operationId: post_api_v1_labels
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The latest timestamp. Default: no bound."
+                  type: string
+                limit:
+                  description: The maximum number of results. 0, the default, returns all.
+                  type: integer
+                "match[]":
+                  description: Look only at the series that match one of these selectors.
+                  items:
+                    type: string
+                  type: array
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing.
+                  type: boolean
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                start:
+                  description: "The earliest timestamp. Default: no bound."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required: []
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      type: string
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List label names
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List label names
+      tags:
+      - Series and labels
+      x-role: read@TENANT
+  /api/v1/metadata:
+    get:
+      operationId: get_api_v1_metadata
+      parameters:
+      - description: Return only this metric family.
+        in: query
+        name: metric
+        required: false
+        schema:
+          type: string
+      - description: "The maximum number of metric families. Default: all."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "Has no effect: a metric family has one entry."
+        in: query
+        name: limit_per_metric
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    additionalProperties:
+                      items:
+                        $ref: "#/components/schemas/Metadata"
+                      type: array
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the type, unit and help of metrics
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the type, unit and help of metrics
+      tags:
+      - Series and labels
+      x-role: read@TENANT
+    post:
+      operationId: post_api_v1_metadata
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  status:
+                    type: string
+                required:
+                - status
+                type: object
+          description: Discard Datadog's service checks, events and host metadata
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Discard Datadog's service checks, events and host metadata
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /api/v1/metrics:
+    get:
+      description: A group has `labels`, `last_push_successful` and a field for each metric.
+      operationId: get_api_v1_metrics
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      additionalProperties: {}
+                      type: object
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the pushed groups
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the pushed groups
+      tags:
+      - Pushgateway
+      x-role: read@TENANT
+  /api/v1/notifications:
+    get:
+      description: The list is always empty. The route exists for clients of Prometheus.
+      operationId: get_api_v1_notifications
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items: {}
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the server's notices
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the server's notices
+      tags:
+      - Status
+      x-role: read@TENANT
+  /api/v1/otlp/v1/metrics:
+    post:
+      operationId: post_api_v1_otlp_v1_metrics
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportMetricsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportMetricsServiceResponse`, with refused points in
+            `partial_success`.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry metrics
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v1_otlp_v1_metrics
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportMetricsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportMetricsServiceResponse`, with refused points in
+            `partial_success`.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry metrics
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /api/v1/parse_query:
+    get:
+      operationId: get_api_v1_parse_query
+      parameters:
+      - description: A PromQL expression.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    additionalProperties: {}
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Return the syntax tree of an expression
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Return the syntax tree of an expression
+      tags:
+      - Queries
+      x-role: any
+    post:
+      operationId: post_api_v1_parse_query
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                query:
+                  description: A PromQL expression.
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    additionalProperties: {}
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Return the syntax tree of an expression
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Return the syntax tree of an expression
+      tags:
+      - Queries
+      x-role: any
+  /api/v1/push:
+    post:
+      description: >-
+        Responses to version 2.0 report what was stored in the headers
+        `X-Prometheus-Remote-Write-Samples-Written`, `…-Histograms-Written` and `…-Exemplars-Written`.
+      operationId: post_api_v1_push
+      parameters:
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-protobuf: {}
+          application/x-protobuf;proto=io.prometheus.write.v2.Request: {}
+        description: The body holds a message of remote write 1.0 or 2.0 in snappy.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "415":
+          $ref: "#/components/responses/Text415"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Store samples by remote write
+      tags:
+      - Remote write
+      x-role: write@TENANT
+  /api/v1/query:
+    get:
+      operationId: get_api_v1_query
+      parameters:
+      - description: A PromQL expression.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The timestamp of the evaluation. Default: now."
+        in: query
+        name: time
+        required: false
+        schema:
+          type: string
+      - description: The maximum number of results. 0, the default, returns all.
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The duration that a selector looks back for a sample. Default: `read.lookback`."
+        in: query
+        name: lookback_delta
+        required: false
+        schema:
+          type: string
+      - description: Any value adds timings and sample counts to the result.
+        in: query
+        name: stats
+        required: false
+        schema:
+          type: string
+      - description: "`false` evaluates everything on the node that receives the query."
+        in: query
+        name: push_down
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/QueryResult"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Evaluate an instant query
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Evaluate an instant query
+      tags:
+      - Queries
+      x-role: read@TENANT
+    post:
+      operationId: post_api_v1_query
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                limit:
+                  description: The maximum number of results. 0, the default, returns all.
+                  type: integer
+                lookback_delta:
+                  description: "The duration that a selector looks back for a sample. Default: `read.lookback`."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing.
+                  type: boolean
+                push_down:
+                  description: "`false` evaluates everything on the node that receives the query."
+                  type: boolean
+                query:
+                  description: A PromQL expression.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                stats:
+                  description: Any value adds timings and sample counts to the result.
+                  type: string
+                time:
+                  description: "The timestamp of the evaluation. Default: now."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/QueryResult"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Evaluate an instant query
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Evaluate an instant query
+      tags:
+      - Queries
+      x-role: read@TENANT
+  /api/v1/query_exemplars:
+    get:
+      description: An expression without a selector returns 204.
+      operationId: get_api_v1_query_exemplars
+      parameters:
+      - description: A PromQL expression.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: "The earliest timestamp. Default: no bound."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The latest timestamp. Default: no bound."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      $ref: "#/components/schemas/SeriesExemplars"
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Find the exemplars of a query's selectors
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Find the exemplars of a query's selectors
+      tags:
+      - Queries
+      x-role: read@TENANT
+    post:
+      description: An expression without a selector returns 204.
+      operationId: post_api_v1_query_exemplars
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The latest timestamp. Default: no bound."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing.
+                  type: boolean
+                query:
+                  description: A PromQL expression.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                start:
+                  description: "The earliest timestamp. Default: no bound."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      $ref: "#/components/schemas/SeriesExemplars"
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Find the exemplars of a query's selectors
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Find the exemplars of a query's selectors
+      tags:
+      - Queries
+      x-role: read@TENANT
+  /api/v1/query_range:
+    get:
+      description: The range may have at most 11,000 steps.
+      operationId: get_api_v1_query_range
+      parameters:
+      - description: A PromQL expression.
+        in: query
+        name: query
+        required: true
+        schema:
+          type: string
+      - description: The timestamp of the first step.
+        in: query
+        name: start
+        required: true
+        schema:
+          type: string
+      - description: The timestamp after which there is no step.
+        in: query
+        name: end
+        required: true
+        schema:
+          type: string
+      - description: The duration between two steps.
+        in: query
+        name: step
+        required: true
+        schema:
+          type: string
+      - description: "Bypass the query cache. The header `Cache-Control: no-store` does the same."
+        in: query
+        name: nocache
+        required: false
+        schema:
+          type: boolean
+      - description: The maximum number of results. 0, the default, returns all.
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - description: "The duration that a selector looks back for a sample. Default: `read.lookback`."
+        in: query
+        name: lookback_delta
+        required: false
+        schema:
+          type: string
+      - description: Any value adds timings and sample counts to the result.
+        in: query
+        name: stats
+        required: false
+        schema:
+          type: string
+      - description: "`false` evaluates everything on the node that receives the query."
+        in: query
+        name: push_down
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/QueryResult"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Evaluate a range query
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Evaluate a range query
+      tags:
+      - Queries
+      x-role: read@TENANT
+    post:
+      description: The range may have at most 11,000 steps.
+      operationId: post_api_v1_query_range
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: The timestamp after which there is no step.
+                  type: string
+                limit:
+                  description: The maximum number of results. 0, the default, returns all.
+                  type: integer
+                lookback_delta:
+                  description: "The duration that a selector looks back for a sample. Default: `read.lookback`."
+                  type: string
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                nocache:
+                  description: "Bypass the query cache. The header `Cache-Control: no-store` does the same."
+                  type: boolean
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing.
+                  type: boolean
+                push_down:
+                  description: "`false` evaluates everything on the node that receives the query."
+                  type: boolean
+                query:
+                  description: A PromQL expression.
+                  type: string
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                start:
+                  description: The timestamp of the first step.
+                  type: string
+                stats:
+                  description: Any value adds timings and sample counts to the result.
+                  type: string
+                step:
+                  description: The duration between two steps.
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - query
+              - start
+              - end
+              - step
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/QueryResult"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Evaluate a range query
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Evaluate a range query
+      tags:
+      - Queries
+      x-role: read@TENANT
+  /api/v1/read:
+    post:
+      description: A request may hold at most 100 queries.
+      operationId: post_api_v1_read
+      parameters:
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-protobuf: {}
+        description: The body holds a `prometheus.ReadRequest` in snappy.
+        required: true
+      responses:
+        "200":
+          content:
+            application/x-protobuf: {}
+            application/x-streamed-protobuf: {}
+          description: >-
+            The body holds a `prometheus.ReadResponse` in snappy, or a stream of
+            `prometheus.ChunkedReadResponse`.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Read samples by remote read
+      tags:
+      - Remote read and federation
+      x-role: read@TENANT
+  /api/v1/receive:
+    post:
+      description: >-
+        Responses to version 2.0 report what was stored in the headers
+        `X-Prometheus-Remote-Write-Samples-Written`, `…-Histograms-Written` and `…-Exemplars-Written`.
+      operationId: post_api_v1_receive
+      parameters:
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-protobuf: {}
+          application/x-protobuf;proto=io.prometheus.write.v2.Request: {}
+        description: The body holds a message of remote write 1.0 or 2.0 in snappy.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "415":
+          $ref: "#/components/responses/Text415"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Store samples by remote write
+      tags:
+      - Remote write
+      x-role: write@TENANT
+  /api/v1/rules:
+    get:
+      operationId: get_api_v1_rules
+      parameters:
+      - description: Return only alerting rules, or only recording rules.
+        in: query
+        name: type
+        required: false
+        schema:
+          enum:
+          - alert
+          - record
+          type: string
+      - description: Return only rules with these names.
+        in: query
+        name: rule_name[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Return only groups with these names.
+        in: query
+        name: rule_group[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Return only groups in these namespaces.
+        in: query
+        name: file[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Return only rules whose labels match one of these selectors.
+        in: query
+        name: match[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Leave out the alerts of each rule.
+        in: query
+        name: exclude_alerts
+        required: false
+        schema:
+          type: boolean
+      - description: >-
+          The maximum length of each list of alerts. Firing alerts come first, and
+          `totals` counts all.
+        in: query
+        name: limit_alerts
+        required: false
+        schema:
+          type: integer
+      - description: The maximum number of groups in a response.
+        in: query
+        name: group_limit
+        required: false
+        schema:
+          type: integer
+      - description: The `groupNextToken` of the previous response. It needs `group_limit`.
+        in: query
+        name: group_next_token
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    properties:
+                      groupNextToken:
+                        type: string
+                      groups:
+                        items:
+                          $ref: "#/components/schemas/RuleGroup"
+                        type: array
+                    required:
+                    - groups
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List rules with their state
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List rules with their state
+      tags:
+      - Rules and alerts
+      x-role: read@TENANT
+  /api/v1/scrape_pools:
+    get:
+      operationId: get_api_v1_scrape_pools
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    properties:
+                      scrapePools:
+                        items:
+                          type: string
+                        type: array
+                    required:
+                    - scrapePools
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List scrape jobs
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List scrape jobs
+      tags:
+      - Targets
+      x-role: read@TENANT
+  /api/v1/series:
+    get:
+      operationId: get_api_v1_series
+      parameters:
+      - description: A series selector, such as `up{job="node"}`.
+        in: query
+        name: match[]
+        required: true
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "The earliest timestamp. Default: no bound."
+        in: query
+        name: start
+        required: false
+        schema:
+          type: string
+      - description: "The latest timestamp. Default: no bound."
+        in: query
+        name: end
+        required: false
+        schema:
+          type: string
+      - description: The maximum number of results. 0, the default, returns all.
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      additionalProperties:
+                        type: string
+                      type: object
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Find series by selectors
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Find series by selectors
+      tags:
+      - Series and labels
+      x-role: read@TENANT
+    post:
+      operationId: post_api_v1_series
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                end:
+                  description: "The latest timestamp. Default: no bound."
+                  type: string
+                limit:
+                  description: The maximum number of results. 0, the default, returns all.
+                  type: integer
+                "match[]":
+                  description: A series selector, such as `up{job="node"}`.
+                  items:
+                    type: string
+                  type: array
+                max_staleness:
+                  description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+                  type: string
+                partial_response:
+                  description: >-
+                    Leave out the shards that can't be read and name them in `warnings`, instead of
+                    failing.
+                  type: boolean
+                read:
+                  description: "The read level: how fresh the data must be. The configuration sets the default."
+                  enum:
+                  - linearizable
+                  - bounded
+                  - local
+                  type: string
+                start:
+                  description: "The earliest timestamp. Default: no bound."
+                  type: string
+                timeout:
+                  description: "The longest duration of the request. Default and maximum: `read.timeout`."
+                  type: string
+              required:
+              - match[]
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items:
+                      additionalProperties:
+                        type: string
+                      type: object
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Find series by selectors
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "422":
+          $ref: "#/components/responses/Json422"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Find series by selectors
+      tags:
+      - Series and labels
+      x-role: read@TENANT
+  /api/v1/status/buildinfo:
+    get:
+      description: "`version` is the Prometheus version whose API the node implements. `revision` has Quorate's version."
+      operationId: get_api_v1_status_buildinfo
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    additionalProperties: {}
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the version
+        "401":
+          $ref: "#/components/responses/Json401"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the version
+      tags:
+      - Status
+      x-role: any
+  /api/v1/status/cardinality:
+    get:
+      description: >-
+        The figures cover the replicas on this node, and may take seconds. Once there
+        is a second tenant, the totals of all tenants need the role `read@*`. Without it
+        they are 0, and `hasTotals` is false.
+      operationId: get_api_v1_status_cardinality
+      parameters:
+      - description: "The length of each list, from 1 to 10,000. Default: 10."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/Cardinality"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Analyze cardinality, churn, memory and disk
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Analyze cardinality, churn, memory and disk
+      tags:
+      - Storage
+      x-role: read@TENANT
+  /api/v1/status/cluster:
+    get:
+      description: >-
+        The route works without a majority. For a node that does not respond, `silent`
+        gives the reason. A node that is starting returns only `node`, `version` and
+        `waitsFor`.
+      operationId: get_api_v1_status_cluster
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/Cluster"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the state of all nodes and replicas
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the state of all nodes and replicas
+      tags:
+      - Status
+      x-role: read@*
+  /api/v1/status/config:
+    get:
+      operationId: get_api_v1_status_config
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    properties:
+                      yaml:
+                        type: string
+                    required:
+                    - yaml
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the node's configuration as YAML
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the node's configuration as YAML
+      tags:
+      - Status
+      x-role: read@*
+  /api/v1/status/flags:
+    get:
+      operationId: get_api_v1_status_flags
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    additionalProperties:
+                      type: string
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the node's configuration as flags
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the node's configuration as flags
+      tags:
+      - Status
+      x-role: read@*
+  /api/v1/status/runtimeinfo:
+    get:
+      operationId: get_api_v1_status_runtimeinfo
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    additionalProperties: {}
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the start time, host name and retention
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the start time, host name and retention
+      tags:
+      - Status
+      x-role: read@*
+  /api/v1/status/tsdb:
+    get:
+      description: >-
+        The figures cover the replicas on this node. `chunkCount` is 0 without the role
+        `read@*`.
+      operationId: get_api_v1_status_tsdb
+      parameters:
+      - description: "The length of each list, from 1 to 10,000. Default: 10."
+        in: query
+        name: limit
+        required: false
+        schema:
+          type: integer
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    $ref: "#/components/schemas/TsdbStatus"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the metrics and labels with the most series
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the metrics and labels with the most series
+      tags:
+      - Storage
+      x-role: read@TENANT
+  /api/v1/status/walreplay:
+    get:
+      description: The values are always 0. `/-/ready` says what a starting node waits for.
+      operationId: get_api_v1_status_walreplay
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    additionalProperties:
+                      type: integer
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Get the progress of the WAL replay
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the progress of the WAL replay
+      tags:
+      - Status
+      x-role: read@TENANT
+  /api/v1/targets:
+    get:
+      description: "`node` is the node that scraped the target last. `warnings` names problems of discovery and of nodes."
+      operationId: get_api_v1_targets
+      parameters:
+      - description: "Which targets to return. Default: `any`."
+        in: query
+        name: state
+        required: false
+        schema:
+          enum:
+          - active
+          - dropped
+          - any
+          type: string
+      - description: Return only the targets of this job.
+        in: query
+        name: scrapePool
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    properties:
+                      activeTargets:
+                        items:
+                          $ref: "#/components/schemas/Target"
+                        type: array
+                      droppedTargetCounts:
+                        additionalProperties:
+                          type: integer
+                        type: object
+                      droppedTargets:
+                        items:
+                          properties:
+                            discoveredLabels:
+                              additionalProperties:
+                                type: string
+                              type: object
+                            scrapePool:
+                              type: string
+                          required:
+                          - discoveredLabels
+                          - scrapePool
+                          type: object
+                        type: array
+                    required:
+                    - activeTargets
+                    - droppedTargets
+                    - droppedTargetCounts
+                    type: object
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List scrape targets
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List scrape targets
+      tags:
+      - Targets
+      x-role: read@TENANT
+  /api/v1/targets/metadata:
+    get:
+      description: The list is always empty. Use `/api/v1/metadata`.
+      operationId: get_api_v1_targets_metadata
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    items: {}
+                    type: array
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: List the metadata of targets
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: List the metadata of targets
+      tags:
+      - Targets
+      x-role: read@TENANT
+  /api/v1/validate:
+    get:
+      operationId: get_api_v1_validate
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  valid:
+                    type: boolean
+                required:
+                - valid
+                type: object
+          description: Confirm the API key of a Datadog agent
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm the API key of a Datadog agent
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /api/v1/write:
+    post:
+      description: >-
+        Responses to version 2.0 report what was stored in the headers
+        `X-Prometheus-Remote-Write-Samples-Written`, `…-Histograms-Written` and `…-Exemplars-Written`.
+      operationId: post_api_v1_write
+      parameters:
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-protobuf: {}
+          application/x-protobuf;proto=io.prometheus.write.v2.Request: {}
+        description: The body holds a message of remote write 1.0 or 2.0 in snappy.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "415":
+          $ref: "#/components/responses/Text415"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Store samples by remote write
+      tags:
+      - Remote write
+      x-role: write@TENANT
+  /api/v2/buckets:
+    get:
+      operationId: get_api_v2_buckets
+      parameters:
+      - description: "Its name. Default: those in `write.influx_databases`."
+        in: query
+        name: name
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  buckets:
+                    items:
+                      $ref: "#/components/schemas/InfluxBucket"
+                    type: array
+                required:
+                - buckets
+                type: object
+          description: Return the requested InfluxDB bucket
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Return the requested InfluxDB bucket
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+    post:
+      operationId: post_api_v2_buckets
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                name:
+                  type: string
+              required:
+              - name
+              type: object
+        description: Confirm a new InfluxDB bucket without creating it
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/InfluxBucket"
+          description: Confirm a new InfluxDB bucket without creating it
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a new InfluxDB bucket without creating it
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /api/v2/orgs:
+    get:
+      operationId: get_api_v2_orgs
+      parameters:
+      - description: Its name.
+        in: query
+        name: org
+        required: false
+        schema:
+          type: string
+      - description: Its id.
+        in: query
+        name: orgID
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  orgs:
+                    items:
+                      properties:
+                        id:
+                          type: string
+                        name:
+                          type: string
+                        status:
+                          type: string
+                      required:
+                      - id
+                      - name
+                      - status
+                      type: object
+                    type: array
+                required:
+                - orgs
+                type: object
+          description: Return the requested InfluxDB organization
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Return the requested InfluxDB organization
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /api/v2/series:
+    post:
+      operationId: post_api_v2_series
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds Datadog's series, version 2.
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  errors:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    type: string
+                required:
+                - status
+                - errors
+                type: object
+          description: Store Datadog series, version 2
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store Datadog series, version 2
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v2_series
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds Datadog's series, version 2.
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  errors:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    type: string
+                required:
+                - status
+                - errors
+                type: object
+          description: Store Datadog series, version 2
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store Datadog series, version 2
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /api/v2/write:
+    post:
+      operationId: post_api_v2_write
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The unit of timestamps: `ns`, `us`, `ms`, `s`, `m`, `h` or `auto`, the default."
+        in: query
+        name: precision
+        required: false
+        schema:
+          type: string
+      - description: The value of the label `db`.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds InfluxDB's line protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store lines as InfluxDB 2
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v2_write
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The unit of timestamps: `ns`, `us`, `ms`, `s`, `m`, `h` or `auto`, the default."
+        in: query
+        name: precision
+        required: false
+        schema:
+          type: string
+      - description: The value of the label `db`.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds InfluxDB's line protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store lines as InfluxDB 2
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /api/v3/write_lp:
+    post:
+      operationId: post_api_v3_write_lp
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The unit of timestamps: `ns`, `us`, `ms`, `s`, `m`, `h` or `auto`, the default."
+        in: query
+        name: precision
+        required: false
+        schema:
+          type: string
+      - description: The value of the label `db`.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - description: "`false` stores nothing if a line is invalid."
+        in: query
+        name: accept_partial
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds InfluxDB's line protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store lines as InfluxDB 3
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_api_v3_write_lp
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The unit of timestamps: `ns`, `us`, `ms`, `s`, `m`, `h` or `auto`, the default."
+        in: query
+        name: precision
+        required: false
+        schema:
+          type: string
+      - description: The value of the label `db`.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - description: "`false` stores nothing if a line is invalid."
+        in: query
+        name: accept_partial
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds InfluxDB's line protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store lines as InfluxDB 3
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /config/v1/rules:
+    get:
+      operationId: get_config_v1_rules
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds a list of rule groups for each namespace.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get all rule groups
+      tags:
+      - Rule configuration
+      x-role: read@TENANT
+  "/config/v1/rules/{namespace}":
+    delete:
+      operationId: delete_config_v1_rules_namespace
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete a namespace
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete a namespace
+      tags:
+      - Rule configuration
+      x-role: rules@TENANT
+    get:
+      operationId: get_config_v1_rules_namespace
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds a list of rule groups for each namespace.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the rule groups of a namespace
+      tags:
+      - Rule configuration
+      x-role: read@TENANT
+    post:
+      operationId: post_config_v1_rules_namespace
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/yaml: {}
+        description: >-
+          The body holds one rule group, or a rule file with `groups` that replaces the
+          whole namespace.
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Set a rule group, or replace a namespace
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Set a rule group, or replace a namespace
+      tags:
+      - Rule configuration
+      x-role: rules@TENANT
+  "/config/v1/rules/{namespace}/{group}":
+    delete:
+      operationId: delete_config_v1_rules_namespace_group
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - description: The name of the rule group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete a rule group
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete a rule group
+      tags:
+      - Rule configuration
+      x-role: rules@TENANT
+    get:
+      operationId: get_config_v1_rules_namespace_group
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - description: The name of the rule group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds the rule group.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get a rule group
+      tags:
+      - Rule configuration
+      x-role: read@TENANT
+  /datadog/api/beta/sketches:
+    post:
+      description: Send distributions to `sockets.statsd_listen` instead.
+      operationId: post_datadog_api_beta_sketches
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "400":
+          content:
+            application/json:
+              schema:
+                properties:
+                  errors:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - errors
+                type: object
+          description: Refuse Datadog's sketches
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Refuse Datadog's sketches
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /datadog/api/v1/check_run:
+    post:
+      operationId: post_datadog_api_v1_check_run
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  status:
+                    type: string
+                required:
+                - status
+                type: object
+          description: Discard Datadog's service checks, events and host metadata
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Discard Datadog's service checks, events and host metadata
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /datadog/api/v1/metadata:
+    post:
+      operationId: post_datadog_api_v1_metadata
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  status:
+                    type: string
+                required:
+                - status
+                type: object
+          description: Discard Datadog's service checks, events and host metadata
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Discard Datadog's service checks, events and host metadata
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /datadog/api/v1/series:
+    post:
+      operationId: post_datadog_api_v1_series
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+        description: The body holds Datadog's series, version 1.
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  errors:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    type: string
+                required:
+                - status
+                - errors
+                type: object
+          description: Store Datadog series, version 1
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store Datadog series, version 1
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_datadog_api_v1_series
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+        description: The body holds Datadog's series, version 1.
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  errors:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    type: string
+                required:
+                - status
+                - errors
+                type: object
+          description: Store Datadog series, version 1
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store Datadog series, version 1
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /datadog/api/v1/validate:
+    get:
+      operationId: get_datadog_api_v1_validate
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  valid:
+                    type: boolean
+                required:
+                - valid
+                type: object
+          description: Confirm the API key of a Datadog agent
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm the API key of a Datadog agent
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /datadog/api/v2/series:
+    post:
+      operationId: post_datadog_api_v2_series
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds Datadog's series, version 2.
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  errors:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    type: string
+                required:
+                - status
+                - errors
+                type: object
+          description: Store Datadog series, version 2
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store Datadog series, version 2
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_datadog_api_v2_series
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds Datadog's series, version 2.
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  errors:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    type: string
+                required:
+                - status
+                - errors
+                type: object
+          description: Store Datadog series, version 2
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store Datadog series, version 2
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /datadog/intake:
+    post:
+      operationId: post_datadog_intake
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  status:
+                    type: string
+                required:
+                - status
+                type: object
+          description: Discard Datadog's service checks, events and host metadata
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Discard Datadog's service checks, events and host metadata
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /federate:
+    get:
+      description: >-
+        As in Prometheus, the text format leaves native histograms out. Names that
+        Prometheus 2 can't read get underscores, unless `Accept` names another `escaping`.
+      operationId: get_federate
+      parameters:
+      - description: A series selector. Without one, the response is empty.
+        in: query
+        name: match[]
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: "The duration that a selector looks back for a sample. Default: `read.lookback`."
+        in: query
+        name: lookback_delta
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/timeout"
+      - $ref: "#/components/parameters/read"
+      - $ref: "#/components/parameters/max_staleness"
+      - $ref: "#/components/parameters/partial_response"
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/vnd.google.protobuf: {}
+            text/plain: {}
+          description: The body holds the exposition format that `Accept` prefers.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "422":
+          $ref: "#/components/responses/Text422"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Return the newest sample of each series
+      tags:
+      - Remote read and federation
+      x-role: read@TENANT
+  /health:
+    get:
+      operationId: get_health
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  checks:
+                    items: {}
+                    type: array
+                  name:
+                    type: string
+                  status:
+                    enum:
+                    - pass
+                    - fail
+                    type: string
+                required:
+                - name
+                - status
+                - checks
+                type: object
+          description: Report readiness as InfluxDB does
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security: []
+      summary: Report readiness as InfluxDB does
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: none
+  /influx/api/v2/buckets:
+    get:
+      operationId: get_influx_api_v2_buckets
+      parameters:
+      - description: "Its name. Default: those in `write.influx_databases`."
+        in: query
+        name: name
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  buckets:
+                    items:
+                      $ref: "#/components/schemas/InfluxBucket"
+                    type: array
+                required:
+                - buckets
+                type: object
+          description: Return the requested InfluxDB bucket
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Return the requested InfluxDB bucket
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+    post:
+      operationId: post_influx_api_v2_buckets
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                name:
+                  type: string
+              required:
+              - name
+              type: object
+        description: Confirm a new InfluxDB bucket without creating it
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/InfluxBucket"
+          description: Confirm a new InfluxDB bucket without creating it
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Confirm a new InfluxDB bucket without creating it
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /influx/api/v2/orgs:
+    get:
+      operationId: get_influx_api_v2_orgs
+      parameters:
+      - description: Its name.
+        in: query
+        name: org
+        required: false
+        schema:
+          type: string
+      - description: Its id.
+        in: query
+        name: orgID
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  orgs:
+                    items:
+                      properties:
+                        id:
+                          type: string
+                        name:
+                          type: string
+                        status:
+                          type: string
+                      required:
+                      - id
+                      - name
+                      - status
+                      type: object
+                    type: array
+                required:
+                - orgs
+                type: object
+          description: Return the requested InfluxDB organization
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Return the requested InfluxDB organization
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /influx/api/v2/write:
+    post:
+      operationId: post_influx_api_v2_write
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The unit of timestamps: `ns`, `us`, `ms`, `s`, `m`, `h` or `auto`, the default."
+        in: query
+        name: precision
+        required: false
+        schema:
+          type: string
+      - description: The value of the label `db`.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds InfluxDB's line protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store lines as InfluxDB 2
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_influx_api_v2_write
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The unit of timestamps: `ns`, `us`, `ms`, `s`, `m`, `h` or `auto`, the default."
+        in: query
+        name: precision
+        required: false
+        schema:
+          type: string
+      - description: The value of the label `db`.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds InfluxDB's line protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store lines as InfluxDB 2
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /influx/api/v3/write_lp:
+    post:
+      operationId: post_influx_api_v3_write_lp
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The unit of timestamps: `ns`, `us`, `ms`, `s`, `m`, `h` or `auto`, the default."
+        in: query
+        name: precision
+        required: false
+        schema:
+          type: string
+      - description: The value of the label `db`.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - description: "`false` stores nothing if a line is invalid."
+        in: query
+        name: accept_partial
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds InfluxDB's line protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store lines as InfluxDB 3
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_influx_api_v3_write_lp
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The unit of timestamps: `ns`, `us`, `ms`, `s`, `m`, `h` or `auto`, the default."
+        in: query
+        name: precision
+        required: false
+        schema:
+          type: string
+      - description: The value of the label `db`.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - description: "`false` stores nothing if a line is invalid."
+        in: query
+        name: accept_partial
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds InfluxDB's line protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store lines as InfluxDB 3
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /influx/health:
+    get:
+      operationId: get_influx_health
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  checks:
+                    items: {}
+                    type: array
+                  name:
+                    type: string
+                  status:
+                    enum:
+                    - pass
+                    - fail
+                    type: string
+                required:
+                - name
+                - status
+                - checks
+                type: object
+          description: Report readiness as InfluxDB does
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security: []
+      summary: Report readiness as InfluxDB does
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: none
+  /influx/ping:
+    get:
+      operationId: get_influx_ping
+      responses:
+        "204":
+          description: There is no body.
+      security: []
+      summary: Respond to an InfluxDB ping
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: none
+  /influx/query:
+    get:
+      description: Any other statement is an error. Without `q`, a browser gets the web UI.
+      operationId: get_influx_query
+      parameters:
+      - description: At most 20 statements, separated by semicolons.
+        in: query
+        name: q
+        required: true
+        schema:
+          type: string
+      - description: A database that `SHOW DATABASES` lists.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  results:
+                    items:
+                      additionalProperties: {}
+                      type: object
+                    type: array
+                required:
+                - results
+                type: object
+          description: Respond to `SHOW DATABASES` and `CREATE` in InfluxQL
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Respond to `SHOW DATABASES` and `CREATE` in InfluxQL
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+    post:
+      description: Any other statement is an error. Without `q`, a browser gets the web UI.
+      operationId: post_influx_query
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                db:
+                  description: A database that `SHOW DATABASES` lists.
+                  type: string
+                q:
+                  description: At most 20 statements, separated by semicolons.
+                  type: string
+              required:
+              - q
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  results:
+                    items:
+                      additionalProperties: {}
+                      type: object
+                    type: array
+                required:
+                - results
+                type: object
+          description: Respond to `SHOW DATABASES` and `CREATE` in InfluxQL
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Respond to `SHOW DATABASES` and `CREATE` in InfluxQL
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /influx/write:
+    post:
+      operationId: post_influx_write
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The unit of timestamps: `ns`, `us`, `ms`, `s`, `m`, `h` or `auto`, the default."
+        in: query
+        name: precision
+        required: false
+        schema:
+          type: string
+      - description: The value of the label `db`.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds InfluxDB's line protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store lines as InfluxDB 1
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_influx_write
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The unit of timestamps: `ns`, `us`, `ms`, `s`, `m`, `h` or `auto`, the default."
+        in: query
+        name: precision
+        required: false
+        schema:
+          type: string
+      - description: The value of the label `db`.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds InfluxDB's line protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store lines as InfluxDB 1
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /intake:
+    post:
+      operationId: post_intake
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  status:
+                    type: string
+                required:
+                - status
+                type: object
+          description: Discard Datadog's service checks, events and host metadata
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Discard Datadog's service checks, events and host metadata
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  /metrics:
+    get:
+      operationId: get_metrics
+      responses:
+        "200":
+          content:
+            application/openmetrics-text: {}
+            text/plain: {}
+          description: The body holds the exposition format that `Accept` prefers.
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the node's own metrics
+      tags:
+      - Health, metrics and the web UI
+      x-role: read@*
+  "/metrics/job/{key}":
+    delete:
+      operationId: delete_metrics_job_key
+      parameters:
+      - description: >-
+          The job, followed by any pairs `/NAME/VALUE`. After `job@base64` or
+          `NAME@base64`, the value is in base64url.
+        in: path
+        name: key
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "202":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete a group of metrics
+      tags:
+      - Pushgateway
+      x-role: write@TENANT
+    post:
+      description: "`PUT` replaces the whole group. `POST` replaces only the metrics with the same names."
+      operationId: post_metrics_job_key
+      parameters:
+      - description: >-
+          The job, followed by any pairs `/NAME/VALUE`. After `job@base64` or
+          `NAME@base64`, the value is in base64url.
+        in: path
+        name: key
+        required: true
+        schema:
+          type: string
+      - description: "The duration after which the group expires. Default: `pushgateway.ttl`."
+        in: query
+        name: ttl
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/openmetrics-text: {}
+          application/vnd.google.protobuf: {}
+          text/plain: {}
+        description: The body holds metrics without timestamps.
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "415":
+          $ref: "#/components/responses/Text415"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Push a group of metrics
+      tags:
+      - Pushgateway
+      x-role: write@TENANT
+    put:
+      description: "`PUT` replaces the whole group. `POST` replaces only the metrics with the same names."
+      operationId: put_metrics_job_key
+      parameters:
+      - description: >-
+          The job, followed by any pairs `/NAME/VALUE`. After `job@base64` or
+          `NAME@base64`, the value is in base64url.
+        in: path
+        name: key
+        required: true
+        schema:
+          type: string
+      - description: "The duration after which the group expires. Default: `pushgateway.ttl`."
+        in: query
+        name: ttl
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/openmetrics-text: {}
+          application/vnd.google.protobuf: {}
+          text/plain: {}
+        description: The body holds metrics without timestamps.
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "415":
+          $ref: "#/components/responses/Text415"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Push a group of metrics
+      tags:
+      - Pushgateway
+      x-role: write@TENANT
+  "/metrics/job@base64/{key}":
+    delete:
+      operationId: delete_metrics_job_base64_key
+      parameters:
+      - description: >-
+          The job, followed by any pairs `/NAME/VALUE`. After `job@base64` or
+          `NAME@base64`, the value is in base64url.
+        in: path
+        name: key
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "202":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete a group of metrics
+      tags:
+      - Pushgateway
+      x-role: write@TENANT
+    post:
+      description: "`PUT` replaces the whole group. `POST` replaces only the metrics with the same names."
+      operationId: post_metrics_job_base64_key
+      parameters:
+      - description: >-
+          The job, followed by any pairs `/NAME/VALUE`. After `job@base64` or
+          `NAME@base64`, the value is in base64url.
+        in: path
+        name: key
+        required: true
+        schema:
+          type: string
+      - description: "The duration after which the group expires. Default: `pushgateway.ttl`."
+        in: query
+        name: ttl
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/openmetrics-text: {}
+          application/vnd.google.protobuf: {}
+          text/plain: {}
+        description: The body holds metrics without timestamps.
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "415":
+          $ref: "#/components/responses/Text415"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Push a group of metrics
+      tags:
+      - Pushgateway
+      x-role: write@TENANT
+    put:
+      description: "`PUT` replaces the whole group. `POST` replaces only the metrics with the same names."
+      operationId: put_metrics_job_base64_key
+      parameters:
+      - description: >-
+          The job, followed by any pairs `/NAME/VALUE`. After `job@base64` or
+          `NAME@base64`, the value is in base64url.
+        in: path
+        name: key
+        required: true
+        schema:
+          type: string
+      - description: "The duration after which the group expires. Default: `pushgateway.ttl`."
+        in: query
+        name: ttl
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/openmetrics-text: {}
+          application/vnd.google.protobuf: {}
+          text/plain: {}
+        description: The body holds metrics without timestamps.
+        required: true
+      responses:
+        "200":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Text400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Text413"
+        "415":
+          $ref: "#/components/responses/Text415"
+        "503":
+          $ref: "#/components/responses/Text503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Push a group of metrics
+      tags:
+      - Pushgateway
+      x-role: write@TENANT
+  /opentelemetry/v1/metrics:
+    post:
+      operationId: post_opentelemetry_v1_metrics
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportMetricsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportMetricsServiceResponse`, with refused points in
+            `partial_success`.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry metrics
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_opentelemetry_v1_metrics
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportMetricsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportMetricsServiceResponse`, with refused points in
+            `partial_success`.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry metrics
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /ping:
+    get:
+      operationId: get_ping
+      responses:
+        "204":
+          description: There is no body.
+      security: []
+      summary: Respond to an InfluxDB ping
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: none
+  /prometheus/config/v1/rules:
+    get:
+      operationId: get_prometheus_config_v1_rules
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds a list of rule groups for each namespace.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get all rule groups
+      tags:
+      - Rule configuration
+      x-role: read@TENANT
+  "/prometheus/config/v1/rules/{namespace}":
+    delete:
+      operationId: delete_prometheus_config_v1_rules_namespace
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete a namespace
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete a namespace
+      tags:
+      - Rule configuration
+      x-role: rules@TENANT
+    get:
+      operationId: get_prometheus_config_v1_rules_namespace
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds a list of rule groups for each namespace.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get the rule groups of a namespace
+      tags:
+      - Rule configuration
+      x-role: read@TENANT
+    post:
+      operationId: post_prometheus_config_v1_rules_namespace
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/yaml: {}
+        description: >-
+          The body holds one rule group, or a rule file with `groups` that replaces the
+          whole namespace.
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Set a rule group, or replace a namespace
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "413":
+          $ref: "#/components/responses/Json413"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Set a rule group, or replace a namespace
+      tags:
+      - Rule configuration
+      x-role: rules@TENANT
+  "/prometheus/config/v1/rules/{namespace}/{group}":
+    delete:
+      operationId: delete_prometheus_config_v1_rules_namespace_group
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - description: The name of the rule group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  data:
+                    type: "null"
+                  infos:
+                    items:
+                      type: string
+                    type: array
+                  status:
+                    enum:
+                    - success
+                    type: string
+                  warnings:
+                    items:
+                      type: string
+                    type: array
+                required:
+                - status
+                - data
+                type: object
+          description: Delete a rule group
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Delete a rule group
+      tags:
+      - Rule configuration
+      x-role: rules@TENANT
+    get:
+      operationId: get_prometheus_config_v1_rules_namespace_group
+      parameters:
+      - description: The namespace, which takes the place of a rule file.
+        in: path
+        name: namespace
+        required: true
+        schema:
+          type: string
+      - description: The name of the rule group.
+        in: path
+        name: group
+        required: true
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/yaml: {}
+          description: The body holds the rule group.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "401":
+          $ref: "#/components/responses/Json401"
+        "403":
+          $ref: "#/components/responses/Json403"
+        "404":
+          $ref: "#/components/responses/Json404"
+        "503":
+          $ref: "#/components/responses/Json503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      summary: Get a rule group
+      tags:
+      - Rule configuration
+      x-role: read@TENANT
+  /query:
+    get:
+      description: Any other statement is an error. Without `q`, a browser gets the web UI.
+      operationId: get_query
+      parameters:
+      - description: At most 20 statements, separated by semicolons.
+        in: query
+        name: q
+        required: true
+        schema:
+          type: string
+      - description: A database that `SHOW DATABASES` lists.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  results:
+                    items:
+                      additionalProperties: {}
+                      type: object
+                    type: array
+                required:
+                - results
+                type: object
+          description: Respond to `SHOW DATABASES` and `CREATE` in InfluxQL
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Respond to `SHOW DATABASES` and `CREATE` in InfluxQL
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+    post:
+      description: Any other statement is an error. Without `q`, a browser gets the web UI.
+      operationId: post_query
+      parameters:
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              properties:
+                db:
+                  description: A database that `SHOW DATABASES` lists.
+                  type: string
+                q:
+                  description: At most 20 statements, separated by semicolons.
+                  type: string
+              required:
+              - q
+              type: object
+        description: Each of these parameters may be in the query string instead.
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  results:
+                    items:
+                      additionalProperties: {}
+                      type: object
+                    type: array
+                required:
+                - results
+                type: object
+          description: Respond to `SHOW DATABASES` and `CREATE` in InfluxQL
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Respond to `SHOW DATABASES` and `CREATE` in InfluxQL
+      tags:
+      - Probes of InfluxDB and Datadog clients
+      x-role: write@TENANT
+  "/tenants/{tenant}":
+    get:
+      description: Links in the notifications of a tenant begin with this path.
+      operationId: get_tenants_tenant
+      parameters:
+      - description: The tenant to select in the web UI.
+        in: path
+        name: tenant
+        required: true
+        schema:
+          type: string
+      responses:
+        "302":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Json400"
+      security: []
+      summary: Redirect to the web UI of a tenant
+      tags:
+      - Health, metrics and the web UI
+      x-role: none
+  "/tenants/{tenant}/{view}":
+    get:
+      operationId: get_tenants_tenant_view
+      parameters:
+      - description: The tenant to select in the web UI.
+        in: path
+        name: tenant
+        required: true
+        schema:
+          type: string
+      - description: A view of the web UI, such as `alerts`.
+        in: path
+        name: view
+        required: true
+        schema:
+          type: string
+      responses:
+        "302":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Json400"
+        "404":
+          $ref: "#/components/responses/Json404"
+      security: []
+      summary: Redirect to a view of the web UI of a tenant
+      tags:
+      - Health, metrics and the web UI
+      x-role: none
+  /v1/metrics:
+    post:
+      operationId: post_v1_metrics
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportMetricsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportMetricsServiceResponse`, with refused points in
+            `partial_success`.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry metrics
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_v1_metrics
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/json: {}
+          application/x-protobuf: {}
+        description: The body holds an `ExportMetricsServiceRequest`.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {}
+            application/x-protobuf: {}
+          description: >-
+            The body holds an `ExportMetricsServiceResponse`, with refused points in
+            `partial_success`.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store OpenTelemetry metrics
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /write:
+    post:
+      operationId: post_write
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The unit of timestamps: `ns`, `us`, `ms`, `s`, `m`, `h` or `auto`, the default."
+        in: query
+        name: precision
+        required: false
+        schema:
+          type: string
+      - description: The value of the label `db`.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds InfluxDB's line protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store lines as InfluxDB 1
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_write
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: "The unit of timestamps: `ns`, `us`, `ms`, `s`, `m`, `h` or `auto`, the default."
+        in: query
+        name: precision
+        required: false
+        schema:
+          type: string
+      - description: The value of the label `db`.
+        in: query
+        name: db
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          text/plain: {}
+        description: The body holds InfluxDB's line protocol.
+        required: true
+      responses:
+        "204":
+          description: There is no body.
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store lines as InfluxDB 1
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+  /zabbixconnector/api/v1/history:
+    post:
+      operationId: post_zabbixconnector_api_v1_history
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: Add a label `group_NAME` with this value for each host group.
+        in: query
+        name: groups
+        required: false
+        schema:
+          type: string
+      - description: The value of tags that have none.
+        in: query
+        name: empty_tags
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-ndjson: {}
+        description: The body holds an item value on each line.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  response:
+                    type: string
+                required:
+                - response
+                type: object
+          description: Store the item values of a Zabbix connector
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store the item values of a Zabbix connector
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+    put:
+      operationId: put_zabbixconnector_api_v1_history
+      parameters:
+      - description: A label to add to every series, as `NAME=VALUE`.
+        in: query
+        name: extra_label
+        required: false
+        schema:
+          items:
+            type: string
+          type: array
+      - description: Accept samples that are older than the newest sample of their series.
+        in: query
+        name: backfill
+        required: false
+        schema:
+          type: boolean
+      - description: Add a label `group_NAME` with this value for each host group.
+        in: query
+        name: groups
+        required: false
+        schema:
+          type: string
+      - description: The value of tags that have none.
+        in: query
+        name: empty_tags
+        required: false
+        schema:
+          type: string
+      - $ref: "#/components/parameters/tenant"
+      requestBody:
+        content:
+          application/x-ndjson: {}
+        description: The body holds an item value on each line.
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  response:
+                    type: string
+                required:
+                - response
+                type: object
+          description: Store the item values of a Zabbix connector
+        "400":
+          $ref: "#/components/responses/Protocol400"
+        "401":
+          $ref: "#/components/responses/Text401"
+        "403":
+          $ref: "#/components/responses/Text403"
+        "413":
+          $ref: "#/components/responses/Protocol413"
+        "415":
+          $ref: "#/components/responses/Protocol415"
+        "503":
+          $ref: "#/components/responses/Protocol503"
+      security:
+      - bearer: []
+      - basic: []
+      - certificate: []
+      - datadog: []
+      summary: Store the item values of a Zabbix connector
+      tags:
+      - Other write protocols
+      x-role: write@TENANT
+components:
+  parameters:
+    max_staleness:
+      description: The duration that a `bounded` read may lag behind. It implies `read=bounded`.
+      in: query
+      name: max_staleness
+      required: false
+      schema:
+        type: string
+    partial_response:
+      description: >-
+        Leave out the shards that can't be read and name them in `warnings`, instead of
+        failing.
+      in: query
+      name: partial_response
+      required: false
+      schema:
+        type: boolean
+    read:
+      description: "The read level: how fresh the data must be. The configuration sets the default."
+      in: query
+      name: read
+      required: false
+      schema:
+        enum:
+        - linearizable
+        - bounded
+        - local
+        type: string
+    tenant:
+      description: "The tenant. Default: the only tenant of the credential, or else `default`."
+      in: header
+      name: X-Scope-OrgID
+      schema:
+        type: string
+    timeout:
+      description: "The longest duration of the request. Default and maximum: `read.timeout`."
+      in: query
+      name: timeout
+      required: false
+      schema:
+        type: string
+  responses:
+    Json400:
+      content:
+        application/json:
+          schema:
+            $ref: "#/components/schemas/Error"
+      description: A parameter or the body is invalid, or some samples were refused for good.
+    Json401:
+      content:
+        application/json:
+          schema:
+            $ref: "#/components/schemas/Error"
+      description: The request has no valid credential.
+    Json403:
+      content:
+        application/json:
+          schema:
+            $ref: "#/components/schemas/Error"
+      description: The credential lacks the role.
+    Json404:
+      content:
+        application/json:
+          schema:
+            $ref: "#/components/schemas/Error"
+      description: The object does not exist.
+    Json413:
+      content:
+        application/json:
+          schema:
+            $ref: "#/components/schemas/Error"
+      description: The body exceeds a limit.
+    Json422:
+      content:
+        application/json:
+          schema:
+            $ref: "#/components/schemas/Error"
+      description: The query is valid, but it can't be evaluated or it exceeds a limit.
+    Json503:
+      content:
+        application/json:
+          schema:
+            $ref: "#/components/schemas/Error"
+      description: The request can't be served now. If there is a `Retry-After`, send it again.
+    JsonString400:
+      content:
+        application/json:
+          schema:
+            type: string
+      description: A parameter or the body is invalid, or some samples were refused for good.
+    JsonString404:
+      content:
+        application/json:
+          schema:
+            type: string
+      description: The object does not exist.
+    JsonString413:
+      content:
+        application/json:
+          schema:
+            type: string
+      description: The body exceeds a limit.
+    JsonString503:
+      content:
+        application/json:
+          schema:
+            type: string
+      description: The request can't be served now. If there is a `Retry-After`, send it again.
+    Protocol400:
+      content:
+        "*/*": {}
+      description: A parameter or the body is invalid, or some samples were refused for good.
+    Protocol413:
+      content:
+        "*/*": {}
+      description: The body exceeds a limit.
+    Protocol415:
+      content:
+        "*/*": {}
+      description: The content type or the content encoding is not supported.
+    Protocol503:
+      content:
+        "*/*": {}
+      description: The request can't be served now. If there is a `Retry-After`, send it again.
+    Text400:
+      content:
+        text/plain: {}
+      description: A parameter or the body is invalid, or some samples were refused for good.
+    Text401:
+      content:
+        text/plain: {}
+      description: The request has no valid credential.
+    Text403:
+      content:
+        text/plain: {}
+      description: The credential lacks the role.
+    Text413:
+      content:
+        text/plain: {}
+      description: The body exceeds a limit.
+    Text414:
+      content:
+        text/plain: {}
+      description: The path is too long.
+    Text415:
+      content:
+        text/plain: {}
+      description: The content type or the content encoding is not supported.
+    Text422:
+      content:
+        text/plain: {}
+      description: The query is valid, but it can't be evaluated or it exceeds a limit.
+    Text431:
+      content:
+        text/plain: {}
+      description: The headers are too large or too many.
+    Text503:
+      content:
+        text/plain: {}
+      description: The request can't be served now. If there is a `Retry-After`, send it again.
+    Text505:
+      content:
+        text/plain: {}
+      description: The HTTP version is not 1.0 or 1.1.
+  schemas:
+    AlertEvent:
+      properties:
+        detail:
+          type: string
+        kind:
+          enum:
+          - fired
+          - resolved
+          - notified
+          - failed
+          - quiet
+          type: string
+        receiver:
+          type: string
+        subject:
+          type: string
+        time:
+          format: date-time
+          type: string
+      required:
+      - time
+      - kind
+      - subject
+      - receiver
+      - detail
+      type: object
+    AlertGroup:
+      properties:
+        alerts:
+          items:
+            $ref: "#/components/schemas/RoutedAlert"
+          type: array
+        labels:
+          additionalProperties:
+            type: string
+          type: object
+        receiver:
+          properties:
+            name:
+              type: string
+          required:
+          - name
+          type: object
+      required:
+      - labels
+      - receiver
+      - alerts
+      type: object
+    AlertSummary:
+      properties:
+        alerts:
+          items:
+            $ref: "#/components/schemas/SummaryAlert"
+          type: array
+        counts:
+          properties:
+            critical:
+              type: integer
+            failingRules:
+              type: integer
+            firing:
+              type: integer
+            pending:
+              type: integer
+            retrying:
+              type: integer
+            rules:
+              type: integer
+          required:
+          - firing
+          - critical
+          - pending
+          - retrying
+          - rules
+          - failingRules
+          type: object
+        failingRules:
+          items:
+            properties:
+              file:
+                type: string
+              group:
+                type: string
+              lastError:
+                type: string
+              name:
+                type: string
+            required:
+            - name
+            - group
+            - file
+            - lastError
+            type: object
+          type: array
+        matched:
+          type: integer
+      required:
+      - counts
+      - matched
+      - alerts
+      - failingRules
+      type: object
+    AlertmanagerStatus:
+      properties:
+        cluster:
+          properties:
+            name:
+              type: string
+            peers:
+              items: {}
+              type: array
+            status:
+              type: string
+          required:
+          - name
+          - status
+          - peers
+          type: object
+        config:
+          properties:
+            original:
+              type: string
+          required:
+          - original
+          type: object
+        uptime:
+          format: date-time
+          type: string
+        versionInfo:
+          additionalProperties:
+            type: string
+          type: object
+      required:
+      - cluster
+      - config
+      - uptime
+      - versionInfo
+      type: object
+    Cardinality:
+      properties:
+        allSeries:
+          type: integer
+        churn:
+          properties:
+            labelValueCountByLabelName:
+              items:
+                $ref: "#/components/schemas/Count"
+              type: array
+            series:
+              type: integer
+            seriesCountByLabelValuePair:
+              items:
+                $ref: "#/components/schemas/Count"
+              type: array
+            seriesCountByMetricName:
+              items:
+                $ref: "#/components/schemas/Count"
+              type: array
+            spans:
+              items:
+                properties:
+                  active:
+                    type: integer
+                  began:
+                    type: integer
+                  ended:
+                    type: integer
+                  startTime:
+                    type: integer
+                required:
+                - startTime
+                - active
+                - began
+                - ended
+                type: object
+              type: array
+          required:
+          - series
+          - spans
+          - seriesCountByMetricName
+          - seriesCountByLabelValuePair
+          - labelValueCountByLabelName
+          type: object
+        flushedBytes:
+          type: integer
+        flushedSamples:
+          type: integer
+        hasTotals:
+          type: boolean
+        head:
+          $ref: "#/components/schemas/TsdbStatus"
+        headSamples:
+          type: integer
+        memoryInBytes:
+          additionalProperties:
+            type: integer
+          type: object
+        registeredSeries:
+          type: integer
+        shards:
+          type: integer
+      required:
+      - shards
+      - registeredSeries
+      - hasTotals
+      - allSeries
+      - head
+      - churn
+      - memoryInBytes
+      - headSamples
+      - flushedSamples
+      - flushedBytes
+      type: object
+    Cluster:
+      properties:
+        clusterId:
+          type: string
+        formatLevel:
+          type: integer
+        groups:
+          items:
+            $ref: "#/components/schemas/RaftGroup"
+          type: array
+        highestFormatLevel:
+          type: integer
+        node:
+          type: integer
+        nodes:
+          items:
+            $ref: "#/components/schemas/Node"
+          type: array
+        ringEpoch:
+          type: integer
+        version:
+          type: string
+        waitsFor:
+          items:
+            type: string
+          type: array
+      required:
+      - node
+      - version
+      - waitsFor
+      type: object
+    Count:
+      properties:
+        name:
+          type: string
+        value:
+          type: integer
+      required:
+      - name
+      - value
+      type: object
+    Delivery:
+      properties:
+        detail:
+          type: string
+        integration:
+          type: string
+        mutedBy:
+          items:
+            type: string
+          type: array
+        receiver:
+          type: string
+        state:
+          enum:
+          - pending
+          - delivered
+          - retrying
+          - muted
+          type: string
+        time:
+          format: date-time
+          type: string
+      required:
+      - receiver
+      - integration
+      - state
+      - detail
+      - mutedBy
+      type: object
+    Error:
+      properties:
+        error:
+          type: string
+        errorType:
+          type: string
+        status:
+          enum:
+          - error
+          type: string
+      required:
+      - status
+      - errorType
+      - error
+      type: object
+    HistogramSample:
+      maxItems: 2
+      minItems: 2
+      prefixItems:
+      - type: number
+      - properties:
+          buckets:
+            items:
+              maxItems: 4
+              minItems: 4
+              prefixItems:
+              - type: integer
+              - type: string
+              - type: string
+              - type: string
+              type: array
+            type: array
+          count:
+            type: string
+          sum:
+            type: string
+        required:
+        - count
+        - sum
+        type: object
+      type: array
+    InfluxBucket:
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        orgID:
+          type: string
+        retentionRules:
+          items: {}
+          type: array
+        type:
+          type: string
+      required:
+      - id
+      - orgID
+      - type
+      - name
+      - retentionRules
+      type: object
+    Matcher:
+      properties:
+        isEqual:
+          type: boolean
+        isRegex:
+          type: boolean
+        name:
+          type: string
+        value:
+          type: string
+      required:
+      - name
+      - value
+      - isRegex
+      type: object
+    Metadata:
+      properties:
+        help:
+          type: string
+        type:
+          type: string
+        unit:
+          type: string
+      required:
+      - type
+      - unit
+      - help
+      type: object
+    Node:
+      properties:
+        grpc:
+          type: string
+        http:
+          type: string
+        id:
+          type: integer
+        reachable:
+          type: boolean
+        report:
+          properties:
+            clockSkewMs:
+              type: integer
+            cpuSeconds:
+              type: number
+            diskBytes:
+              type: integer
+            diskReserveBytes:
+              type: integer
+            freeDiskBytes:
+              type: integer
+            memoryBudgetBytes:
+              type: integer
+            residentBytes:
+              type: integer
+            waitsFor:
+              items:
+                type: string
+              type: array
+          required:
+          - waitsFor
+          - cpuSeconds
+          - residentBytes
+          - memoryBudgetBytes
+          - freeDiskBytes
+          - diskBytes
+          - diskReserveBytes
+          - clockSkewMs
+          type: object
+        silent:
+          type: string
+        version:
+          type: string
+        weight:
+          type: number
+        zone:
+          type: string
+      required:
+      - id
+      - http
+      - grpc
+      - zone
+      - weight
+      - reachable
+      - version
+      type: object
+    PostedAlert:
+      properties:
+        annotations:
+          additionalProperties:
+            type: string
+          type: object
+        endsAt:
+          format: date-time
+          type: string
+        generatorURL:
+          type: string
+        labels:
+          additionalProperties:
+            type: string
+          type: object
+        startsAt:
+          format: date-time
+          type: string
+      required:
+      - labels
+      type: object
+    PostedSilence:
+      properties:
+        comment:
+          type: string
+        createdBy:
+          type: string
+        endsAt:
+          format: date-time
+          type: string
+        id:
+          type: string
+        matchers:
+          items:
+            $ref: "#/components/schemas/Matcher"
+          type: array
+        startsAt:
+          format: date-time
+          type: string
+      required:
+      - matchers
+      - startsAt
+      - endsAt
+      - createdBy
+      - comment
+      type: object
+    QueryResult:
+      properties:
+        result:
+          anyOf:
+          - items:
+              $ref: "#/components/schemas/Series"
+            type: array
+          - $ref: "#/components/schemas/Sample"
+        resultType:
+          enum:
+          - vector
+          - matrix
+          - scalar
+          - string
+          type: string
+        stats:
+          properties:
+            samples:
+              additionalProperties:
+                type: integer
+              type: object
+            timings:
+              additionalProperties:
+                type: number
+              type: object
+          required:
+          - timings
+          - samples
+          type: object
+      required:
+      - resultType
+      - result
+      type: object
+    RaftGroup:
+      properties:
+        group:
+          type: integer
+        leaderNode:
+          anyOf:
+          - type: integer
+          - type: "null"
+        replicas:
+          items:
+            $ref: "#/components/schemas/Replica"
+          type: array
+        slots:
+          type: integer
+      required:
+      - group
+      - leaderNode
+      - slots
+      - replicas
+      type: object
+    Replica:
+      properties:
+        node:
+          type: integer
+        replica:
+          type: integer
+        report:
+          properties:
+            appliedIndex:
+              type: integer
+            committedIndex:
+              type: integer
+            flushedIndex:
+              type: integer
+            hasQuorum:
+              type: boolean
+            lastLogIndex:
+              type: integer
+            leaderNode:
+              anyOf:
+              - type: integer
+              - type: "null"
+            series:
+              type: integer
+            state:
+              type: string
+            term:
+              type: integer
+          required:
+          - state
+          - hasQuorum
+          - term
+          - leaderNode
+          - lastLogIndex
+          - committedIndex
+          - appliedIndex
+          - flushedIndex
+          - series
+          type: object
+        voter:
+          type: boolean
+      required:
+      - replica
+      - node
+      - voter
+      type: object
+    RoutedAlert:
+      properties:
+        annotations:
+          additionalProperties:
+            type: string
+          type: object
+        deliveries:
+          items:
+            $ref: "#/components/schemas/Delivery"
+          type: array
+        endsAt:
+          format: date-time
+          type: string
+        fingerprint:
+          type: string
+        generatorURL:
+          type: string
+        labels:
+          additionalProperties:
+            type: string
+          type: object
+        receivers:
+          items:
+            properties:
+              name:
+                type: string
+            required:
+            - name
+            type: object
+          type: array
+        startsAt:
+          format: date-time
+          type: string
+        status:
+          properties:
+            inhibitedBy:
+              items:
+                type: string
+              type: array
+            mutedBy:
+              items:
+                type: string
+              type: array
+            silencedBy:
+              items:
+                type: string
+              type: array
+            state:
+              enum:
+              - active
+              - suppressed
+              type: string
+          required:
+          - state
+          - silencedBy
+          - inhibitedBy
+          - mutedBy
+          type: object
+        updatedAt:
+          format: date-time
+          type: string
+      required:
+      - labels
+      - annotations
+      - startsAt
+      - endsAt
+      - updatedAt
+      - generatorURL
+      - fingerprint
+      - receivers
+      - status
+      - deliveries
+      type: object
+    Rule:
+      properties:
+        alerts:
+          items:
+            $ref: "#/components/schemas/RuleAlert"
+          type: array
+        annotations:
+          additionalProperties:
+            type: string
+          type: object
+        duration:
+          type: number
+        evaluationTime:
+          type: number
+        health:
+          enum:
+          - ok
+          - err
+          - unknown
+          type: string
+        keepFiringFor:
+          type: number
+        labels:
+          additionalProperties:
+            type: string
+          type: object
+        lastError:
+          type: string
+        lastEvaluation:
+          format: date-time
+          type: string
+        name:
+          type: string
+        query:
+          type: string
+        state:
+          enum:
+          - inactive
+          - pending
+          - firing
+          type: string
+        totals:
+          properties:
+            firing:
+              type: integer
+            pending:
+              type: integer
+          required:
+          - firing
+          - pending
+          type: object
+        type:
+          enum:
+          - alerting
+          - recording
+          type: string
+      required:
+      - name
+      - type
+      - query
+      - labels
+      - health
+      - evaluationTime
+      - lastEvaluation
+      type: object
+    RuleAlert:
+      properties:
+        activeAt:
+          format: date-time
+          type: string
+        annotations:
+          additionalProperties:
+            type: string
+          type: object
+        keepFiringSince:
+          format: date-time
+          type: string
+        labels:
+          additionalProperties:
+            type: string
+          type: object
+        state:
+          enum:
+          - pending
+          - firing
+          type: string
+        value:
+          type: string
+      required:
+      - labels
+      - annotations
+      - state
+      - activeAt
+      - value
+      type: object
+    RuleGroup:
+      properties:
+        evaluationTime:
+          type: number
+        file:
+          type: string
+        interval:
+          type: number
+        lastEvaluation:
+          format: date-time
+          type: string
+        limit:
+          type: integer
+        name:
+          type: string
+        rules:
+          items:
+            $ref: "#/components/schemas/Rule"
+          type: array
+      required:
+      - name
+      - file
+      - rules
+      - interval
+      - limit
+      - evaluationTime
+      - lastEvaluation
+      type: object
+    Sample:
+      maxItems: 2
+      minItems: 2
+      prefixItems:
+      - type: number
+      - type: string
+      type: array
+    Series:
+      properties:
+        histogram:
+          $ref: "#/components/schemas/HistogramSample"
+        histograms:
+          items:
+            $ref: "#/components/schemas/HistogramSample"
+          type: array
+        metric:
+          additionalProperties:
+            type: string
+          type: object
+        value:
+          $ref: "#/components/schemas/Sample"
+        values:
+          items:
+            $ref: "#/components/schemas/Sample"
+          type: array
+      required:
+      - metric
+      type: object
+    SeriesExemplars:
+      properties:
+        exemplars:
+          items:
+            properties:
+              labels:
+                additionalProperties:
+                  type: string
+                type: object
+              timestamp:
+                type: number
+              value:
+                type: string
+            required:
+            - labels
+            - value
+            - timestamp
+            type: object
+          type: array
+        seriesLabels:
+          additionalProperties:
+            type: string
+          type: object
+      required:
+      - seriesLabels
+      - exemplars
+      type: object
+    Silence:
+      properties:
+        annotations:
+          additionalProperties:
+            type: string
+          type: object
+        comment:
+          type: string
+        createdBy:
+          type: string
+        endsAt:
+          format: date-time
+          type: string
+        id:
+          type: string
+        matchers:
+          items:
+            $ref: "#/components/schemas/Matcher"
+          type: array
+        startsAt:
+          format: date-time
+          type: string
+        status:
+          properties:
+            state:
+              enum:
+              - active
+              - pending
+              - expired
+              type: string
+          required:
+          - state
+          type: object
+        updatedAt:
+          format: date-time
+          type: string
+      required:
+      - id
+      - status
+      - matchers
+      - startsAt
+      - endsAt
+      - updatedAt
+      - createdBy
+      - comment
+      - annotations
+      type: object
+    SummaryAlert:
+      properties:
+        activeAt:
+          format: date-time
+          type: string
+        annotations:
+          additionalProperties:
+            type: string
+          type: object
+        labels:
+          additionalProperties:
+            type: string
+          type: object
+        routing:
+          properties:
+            deliveries:
+              items:
+                $ref: "#/components/schemas/Delivery"
+              type: array
+            inhibited:
+              type: boolean
+            receivers:
+              items:
+                type: string
+              type: array
+            silenced:
+              type: boolean
+          required:
+          - silenced
+          - inhibited
+          - receivers
+          - deliveries
+          type: object
+        rule:
+          properties:
+            labels:
+              additionalProperties:
+                type: string
+              type: object
+            query:
+              type: string
+            value:
+              type: string
+          required:
+          - query
+          - labels
+          - value
+          type: object
+        urgency:
+          enum:
+          - critical
+          - firing
+          - suppressed
+          - pending
+          - expected
+          type: string
+      required:
+      - labels
+      - annotations
+      - urgency
+      - activeAt
+      type: object
+    Target:
+      properties:
+        discoveredLabels:
+          additionalProperties:
+            type: string
+          type: object
+        globalUrl:
+          type: string
+        health:
+          enum:
+          - up
+          - down
+          - unknown
+          type: string
+        labels:
+          additionalProperties:
+            type: string
+          type: object
+        lastError:
+          type: string
+        lastScrape:
+          format: date-time
+          type: string
+        lastScrapeDuration:
+          type: number
+        node:
+          anyOf:
+          - type: integer
+          - type: "null"
+        scrapeInterval:
+          type: string
+        scrapePool:
+          type: string
+        scrapeTimeout:
+          type: string
+        scrapeUrl:
+          type: string
+      required:
+      - discoveredLabels
+      - labels
+      - scrapePool
+      - scrapeUrl
+      - globalUrl
+      - lastError
+      - lastScrape
+      - lastScrapeDuration
+      - health
+      - scrapeInterval
+      - scrapeTimeout
+      - node
+      type: object
+    TsdbStatus:
+      properties:
+        headStats:
+          properties:
+            chunkCount:
+              type: integer
+            maxTime:
+              type: integer
+            minTime:
+              type: integer
+            numLabelPairs:
+              type: integer
+            numSeries:
+              type: integer
+          required:
+          - numSeries
+          - numLabelPairs
+          - chunkCount
+          - minTime
+          - maxTime
+          type: object
+        labelValueCountByLabelName:
+          items:
+            $ref: "#/components/schemas/Count"
+          type: array
+        memoryInBytesByLabelName:
+          items:
+            $ref: "#/components/schemas/Count"
+          type: array
+        seriesCountByLabelValuePair:
+          items:
+            $ref: "#/components/schemas/Count"
+          type: array
+        seriesCountByMetricName:
+          items:
+            $ref: "#/components/schemas/Count"
+          type: array
+      required:
+      - headStats
+      - seriesCountByMetricName
+      - labelValueCountByLabelName
+      - memoryInBytesByLabelName
+      - seriesCountByLabelValuePair
+      type: object
+  securitySchemes:
+    basic:
+      description: A user with a password, or any name with a token.
+      scheme: basic
+      type: http
+    bearer:
+      description: A token of Quorate, or a JWT of the identity provider.
+      scheme: bearer
+      type: http
+    certificate:
+      description: A client certificate that names its roles.
+      type: mutualTLS
+    datadog:
+      description: A token of Quorate.
+      in: header
+      name: DD-API-KEY
+      type: apiKey

@@ -1,0 +1,125 @@
+//! The state that all handlers share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::Extensions;
+use quorate_access::{AccessControl, Descriptors, WebConfig};
+use quorate_api::{ApiError, Grant};
+use quorate_config::{Config, effective};
+use quorate_ingest::push::Naming;
+use quorate_metrics::Metrics;
+use quorate_proto::ErrorCode;
+use quorate_query::Features;
+use quorate_runtime::Clock;
+
+use crate::backend::Backend;
+use crate::body::BodyLimits;
+use crate::long_uri::HeadLimits;
+use crate::origins::Origins;
+use crate::proxy::Proxy;
+
+/// The bounds of this frontend.
+#[derive(Debug, Clone)]
+pub struct HttpLimits {
+    pub(crate) max_connections: u32,
+    pub(crate) header_timeout: Duration,
+    pub(crate) max_header_bytes: usize,
+    pub(crate) write_body: BodyLimits,
+    pub(crate) write_timeout: Duration,
+    pub(crate) naming: Arc<Naming>,
+    pub(crate) query_body: BodyLimits,
+    pub(crate) query_timeout: Duration,
+    pub(crate) lookback_ms: i64,
+    pub(crate) features: Features,
+    pub(crate) origins: Arc<Origins>,
+    pub(crate) proxy: Arc<Proxy>,
+    /// Every key of the configuration and its value.
+    pub(crate) settings: Arc<[(String, String)]>,
+}
+
+impl HttpLimits {
+    /// The bounds that follow from the configuration.
+    pub fn new(config: &Config) -> HttpLimits {
+        let timeout = config.write.read_body_timeout;
+        HttpLimits {
+            max_connections: Descriptors::of(config).http,
+            header_timeout: config.http_header_timeout,
+            max_header_bytes: config.http_max_header_bytes.bytes(),
+            write_body: BodyLimits {
+                max_bytes: config.write.max_request_bytes.0,
+                timeout,
+            },
+            write_timeout: config.write.request_timeout,
+            naming: Arc::new(config.naming()),
+            query_body: BodyLimits {
+                max_bytes: config.read.max_request_bytes.0,
+                timeout,
+            },
+            query_timeout: config.read.timeout,
+            lookback_ms: i64::try_from(config.read.lookback.as_millis()).unwrap_or(i64::MAX),
+            features: config.query_features(),
+            origins: Arc::new(Origins::new(&config.http_cors_origin.0)),
+            proxy: Arc::new(Proxy::new(config)),
+            settings: effective(config).into(),
+        }
+    }
+}
+
+/// What handlers share.
+#[derive(Clone)]
+pub struct App {
+    pub(crate) backend: Arc<Backend>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) limits: HttpLimits,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) access: Arc<AccessControl>,
+    pub(crate) web: Option<Arc<WebConfig>>,
+    pub(crate) started_ms: i64,
+}
+
+impl App {
+    /// A frontend to `backend` for those whom `access` lets in. The clock tells queries what now is.
+    pub fn new(
+        backend: Arc<Backend>,
+        metrics: Arc<Metrics>,
+        limits: HttpLimits,
+        clock: Arc<dyn Clock>,
+        access: Arc<AccessControl>,
+    ) -> App {
+        App {
+            backend,
+            metrics,
+            limits,
+            started_ms: clock.now_ms(),
+            clock,
+            access,
+            web: None,
+        }
+    }
+
+    /// The same, for those whom Prometheus's web configuration file lets in too.
+    #[must_use]
+    pub fn with_web_config(self, web: Option<Arc<WebConfig>>) -> App {
+        App { web, ..self }
+    }
+
+    /// The bounds of the heads of requests.
+    pub(crate) fn head_limits(&self) -> HeadLimits {
+        HeadLimits {
+            max_bytes: self.limits.max_header_bytes,
+            budget: self.metrics.read_bytes_in_flight().clone(),
+        }
+    }
+}
+
+/// Who was let in.
+pub(crate) fn grant(extensions: &Extensions) -> Result<&Grant, ApiError> {
+    let unasked = || ApiError::new(ErrorCode::Internal, "the request passed no access control");
+    extensions.get::<Grant>().ok_or_else(unasked)
+}
+
+/// The tenant that a request was let in for.
+pub(crate) fn tenant(extensions: &Extensions) -> Result<Arc<str>, ApiError> {
+    Ok(grant(extensions)?.tenant.clone())
+}

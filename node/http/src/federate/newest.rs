@@ -1,0 +1,36 @@
+//! The sample that federation returns for a series.
+
+use std::sync::Arc;
+
+use quorate_api::RawSeries;
+use quorate_series::{Histogram, Labels, STALE_NAN_BITS};
+
+/// The newest sample of a series.
+pub(super) struct Newest {
+    pub(super) labels: Labels,
+    pub(super) time_ms: i64,
+    pub(super) value: f64,
+    pub(super) histogram: Option<Arc<Histogram>>,
+}
+
+pub(super) fn newest(mut series: RawSeries) -> Option<Newest> {
+    let (time_ms, value) = (*series.samples.timestamps.last()?, *series.samples.values.last()?);
+    let last = series.samples.len() - 1;
+    let histogram = series
+        .samples
+        .histograms
+        .pop()
+        .filter(|(index, _)| *index == last);
+    // Of a histogram, the value is its sum.
+    let says_something = value.to_bits() != STALE_NAN_BITS && !name_of(&series.labels).is_empty();
+    says_something.then(|| Newest {
+        labels: series.labels,
+        time_ms,
+        value,
+        histogram: histogram.map(|(_, histogram)| histogram),
+    })
+}
+
+pub(super) fn name_of(labels: &Labels) -> &str {
+    labels.get("__name__").unwrap_or_default()
+}

@@ -1,0 +1,41 @@
+//! The table of all HTTP routes. The router, `docs/reference/http-api.md` and `docs/reference/openapi.yaml` are made
+//! from it.
+//!
+//! To add a route, add a row to the file of its section. The row compiles only with a role and a description.
+
+mod alertmanager;
+mod description;
+mod node;
+mod parameters;
+pub(crate) mod push;
+mod query;
+#[cfg(test)]
+pub(crate) mod reference;
+pub(crate) mod route;
+mod rules;
+mod schema;
+mod write;
+
+use route::Section;
+
+/// All routes, in the order of the reference.
+pub(crate) fn sections() -> Vec<Section> {
+    vec![
+        query::queries(),
+        query::metadata(),
+        query::raw_samples(),
+        write::remote_write(),
+        write::pushgateway(),
+        push::samples(),
+        push::probes(),
+        rules::alerts(),
+        rules::rule_groups(),
+        alertmanager::alerts(),
+        alertmanager::silences(),
+        alertmanager::configuration(),
+        node::discovery(),
+        node::storage(),
+        node::status(),
+        node::operation(),
+    ]
+}

@@ -1,0 +1,256 @@
+//! The reference as OpenAPI 3.1.
+
+use std::collections::BTreeMap;
+
+use quorate_api::Need;
+use serde::Serialize;
+use serde_json::{Map, Value, json};
+
+use super::facts::{
+    NOTICE, PROMETHEUS_ERROR, STATUSES, body_schema, error_format, error_statuses, field, is_in_path,
+    method_name, role, template, types,
+};
+use crate::routes::description::{Body, ErrorFormat, Parameter};
+use crate::routes::parameters::READ_OPTIONS;
+use crate::routes::route::{Method, Route, Section};
+use crate::routes::schema::Schema;
+
+/// A struct, so that the keys keep the order in which people read them.
+#[derive(Serialize)]
+struct Document {
+    openapi: &'static str,
+    info: Value,
+    servers: Value,
+    tags: Value,
+    paths: BTreeMap<String, Map<String, Value>>,
+    components: Value,
+}
+
+/// The text of `openapi.yaml`.
+pub(crate) fn openapi(sections: &[Section]) -> String {
+    let mut paths: BTreeMap<String, Map<String, Value>> = BTreeMap::new();
+    let mut responses = Map::new();
+    for section in sections {
+        for route in &section.routes {
+            for path in route.paths.iter().map(|path| template(path)) {
+                for &method in route.methods {
+                    let mut operation = operation(section, route, method, &mut responses);
+                    let name = method_name(method).to_lowercase();
+                    operation["operationId"] = operation_id(&name, &path).into();
+                    paths.entry(path.clone()).or_default().insert(name, operation);
+                }
+            }
+        }
+    }
+    let tag = |section: &Section| json!({"name": section.title, "description": section.introduction});
+    let document = Document {
+        openapi: "3.1.0",
+        info: json!({
+            "title": "Quorate HTTP API",
+            // The version in the paths. The API only grows, so it does not follow releases.
+            "version": "1",
+            "description": "Every node serves all routes. `x-role` is the role that an operation needs.",
+            "license": {"name": "Apache-2.0", "identifier": "Apache-2.0"},
+        }),
+        servers: json!([{"url": "http://127.0.0.1:7400"}]),
+        tags: sections.iter().map(tag).collect(),
+        paths,
+        components: components(sections, responses),
+    };
+    format!("# {NOTICE}\n{}", serde_saphyr::to_string(&document).unwrap())
+}
+
+fn components(sections: &[Section], responses: Map<String, Value>) -> Value {
+    let schemas: Value = types(sections)
+        .into_iter()
+        .map(|(name, shape)| (name, schema(shape)))
+        .collect();
+    let mut parameters: Value = READ_OPTIONS
+        .iter()
+        .map(|one| (one.name, parameter(one, "query")))
+        .collect();
+    parameters["tenant"] = json!({
+        "name": "X-Scope-OrgID",
+        "in": "header",
+        "description": "The tenant. Default: the only tenant of the credential, or else `default`.",
+        "schema": {"type": "string"},
+    });
+    json!({
+        "schemas": schemas,
+        "parameters": parameters,
+        "responses": responses,
+        "securitySchemes": {
+            "bearer": {"type": "http", "scheme": "bearer", "description": "A token of Quorate, or a JWT of the identity provider."},
+            "basic": {"type": "http", "scheme": "basic", "description": "A user with a password, or any name with a token."},
+            "certificate": {"type": "mutualTLS", "description": "A client certificate that names its roles."},
+            "datadog": {"type": "apiKey", "in": "header", "name": "DD-API-KEY", "description": "A token of Quorate."},
+        },
+    })
+}
+
+/// `get_api_v1_query` for `GET /api/v1/query`.
+fn operation_id(method: &str, path: &str) -> String {
+    let words = path
+        .split(|sign: char| !sign.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty());
+    [method].into_iter().chain(words).collect::<Vec<_>>().join("_")
+}
+
+/// Adds the errors that the operation refers to to `shared`.
+fn operation(section: &Section, route: &Route, method: Method, shared: &mut Map<String, Value>) -> Value {
+    let description = &route.description;
+    let mut responses =
+        json!({description.status.to_string(): body(description.response, description.summary)});
+    for status in error_statuses(route) {
+        let (name, response) = error(error_format(section, route, status), status);
+        responses[status.to_string()] = reference("responses", &name);
+        shared.insert(name, response);
+    }
+    let mut operation = json!({
+        "tags": [section.title],
+        "summary": description.summary,
+        "x-role": role(route.need),
+        "security": security(route),
+        "responses": responses,
+    });
+    if !description.details.is_empty() {
+        operation["description"] = description.details.into();
+    }
+    let is_form = description.request == Some(Body::Form) && method != Method::Get;
+    let listed = description.parameters.iter().filter(|_| !is_form).map(|one| {
+        if is_in_path(route, one) {
+            parameter(one, "path")
+        } else if READ_OPTIONS.contains(one) {
+            reference("parameters", one.name)
+        } else {
+            parameter(one, "query")
+        }
+    });
+    let tenant = matches!(route.need, Need::Tenant(_)).then(|| reference("parameters", "tenant"));
+    let parameters: Vec<_> = listed.chain(tenant).collect();
+    if !parameters.is_empty() {
+        operation["parameters"] = parameters.into();
+    }
+    match description.request {
+        Some(Body::Form) if is_form => operation["requestBody"] = form(&description.parameters),
+        Some(Body::Form) | None => {}
+        Some(request) => {
+            operation["requestBody"] = body(request, description.summary);
+            operation["requestBody"]["required"] = true.into();
+        }
+    }
+    operation
+}
+
+fn reference(kind: &str, name: &str) -> Value {
+    json!({"$ref": format!("#/components/{kind}/{name}")})
+}
+
+fn security(route: &Route) -> Value {
+    let schemes = ["bearer", "basic", "certificate"]
+        .into_iter()
+        .chain(route.takes_agent_tokens.then_some("datadog"));
+    schemes
+        .filter(|_| route.need != Need::Nothing)
+        .map(|scheme| json!({scheme: []}))
+        .collect()
+}
+
+fn parameter(parameter: &Parameter, location: &str) -> Value {
+    json!({
+        "name": parameter.name,
+        "in": location,
+        "required": parameter.is_required,
+        "description": parameter.meaning,
+        "schema": schema(parameter.schema),
+    })
+}
+
+fn form(parameters: &[Parameter]) -> Value {
+    let property = |parameter: &Parameter| {
+        let mut property = schema(parameter.schema);
+        property["description"] = parameter.meaning.into();
+        (parameter.name, property)
+    };
+    let required: Vec<_> = parameters
+        .iter()
+        .filter(|one| one.is_required)
+        .map(|one| one.name)
+        .collect();
+    let properties: Value = parameters.iter().map(property).collect();
+    let schema = json!({"type": "object", "properties": properties, "required": required});
+    json!({
+        "description": "Each of these parameters may be in the query string instead.",
+        "content": {"application/x-www-form-urlencoded": {"schema": schema}},
+    })
+}
+
+fn body(body: Body, summary: &str) -> Value {
+    match (body, body_schema(body)) {
+        (_, Some(shape)) => {
+            json!({"description": summary, "content": {"application/json": {"schema": schema(shape)}}})
+        }
+        (Body::Media(types, holds), _) => {
+            let content: Value = types.iter().map(|media| (*media, json!({}))).collect();
+            json!({"description": format!("The body holds {holds}."), "content": content})
+        }
+        _ => json!({"description": "There is no body."}),
+    }
+}
+
+/// The name and the definition of an error response.
+fn error(format: ErrorFormat, status: u16) -> (String, Value) {
+    let (_, meaning) = STATUSES
+        .iter()
+        .find(|(known, _)| *known == status)
+        .expect("STATUSES explains every status");
+    let (name, content) = match format {
+        ErrorFormat::Prometheus => (
+            "Json",
+            json!({"application/json": {"schema": schema(PROMETHEUS_ERROR)}}),
+        ),
+        ErrorFormat::JsonString => (
+            "JsonString",
+            json!({"application/json": {"schema": schema(Schema::Text)}}),
+        ),
+        ErrorFormat::Text => ("Text", json!({"text/plain": {}})),
+        ErrorFormat::OfProtocol => ("Protocol", json!({"*/*": {}})),
+    };
+    (
+        format!("{name}{status}"),
+        json!({"description": meaning, "content": content}),
+    )
+}
+
+fn schema(shape: Schema) -> Value {
+    let all = |shapes: &[Schema]| shapes.iter().map(|shape| schema(*shape)).collect::<Value>();
+    match shape {
+        Schema::Any => json!({}),
+        Schema::Null => json!({"type": "null"}),
+        Schema::Boolean => json!({"type": "boolean"}),
+        Schema::Integer => json!({"type": "integer"}),
+        Schema::Number => json!({"type": "number"}),
+        Schema::Text => json!({"type": "string"}),
+        Schema::Time => json!({"type": "string", "format": "date-time"}),
+        Schema::Enum(words) => json!({"type": "string", "enum": words}),
+        Schema::Array(item) => json!({"type": "array", "items": schema(*item)}),
+        Schema::Tuple(items) => {
+            json!({"type": "array", "prefixItems": all(items), "minItems": items.len(), "maxItems": items.len()})
+        }
+        Schema::Map(value) => json!({"type": "object", "additionalProperties": schema(*value)}),
+        Schema::Object(fields) => {
+            let properties: Value = fields
+                .iter()
+                .map(|(name, shape)| (field(name).0, schema(*shape)))
+                .collect();
+            let required: Vec<_> = fields
+                .iter()
+                .map(|(name, _)| *name)
+                .filter(|name| field(name).1)
+                .collect();
+            json!({"type": "object", "properties": properties, "required": required})
+        }
+        Schema::AnyOf(shapes) => json!({"anyOf": all(shapes)}),
+        Schema::Named(name, _) => reference("schemas", name),
+    }
+}
