@@ -114,7 +114,7 @@ impl Receiver {
             headers: headers.into_iter().map(header).collect::<HeaderMap>(),
             body,
             timeout: self.timeout,
-            max_answer_bytes: MAX_ANSWER_BYTES,
+            max_response_bytes: MAX_ANSWER_BYTES,
         };
         let response = self.client.send(request).await.map_err(|error| match &error {
             Error::Connect { .. } => Failure::Unreachable(error.into()),

@@ -1,6 +1,6 @@
-//! Single values of short answers.
+//! Single values of short responses.
 
-/// The text of the first element of this name. In these answers, such elements have no attributes and no children.
+/// The text of the first element of this name. In these responses, such elements have no attributes and no children.
 pub fn element(xml: &str, name: &str) -> Option<String> {
     let (_, rest) = xml.split_once(&format!("<{name}>"))?;
     let (text, _) = rest.split_once('<')?;

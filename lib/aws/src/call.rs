@@ -18,21 +18,21 @@ const ESCAPED_IN_PATH: &AsciiSet = &NON_ALPHANUMERIC
 
 /// An action of a service.
 pub struct Call<'a> {
-    /// As `ec2`.
+    /// The service, such as `ec2`.
     pub service: &'static str,
-    /// As `eu-west-1`.
+    /// The region, such as `eu-west-1`.
     pub region: &'a str,
-    /// It has no query.
+    /// The endpoint, without a query string.
     pub url: &'a str,
-    /// With `Action` and `Version`.
+    /// The parameters, including `Action` and `Version`.
     pub parameters: BTreeMap<String, String>,
 }
 
-/// What to send by POST.
-pub struct Post {
-    /// As it was signed.
+/// A POST request.
+pub struct HttpRequest {
+    /// The URL in the form that was signed.
     pub url: String,
-    /// Without `Host`.
+    /// All headers but `Host`.
     pub headers: Vec<(&'static str, String)>,
     /// The form.
     pub body: String,
@@ -75,7 +75,7 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// The same, for who has a token of an identity provider. This call needs no signature.
+    /// Asks for the same with the token of an identity provider. This call needs no signature.
     pub fn assume_role_with_token(url: &'a str, region: &'a str, role_arn: &str, token: &str) -> Call<'a> {
         let mut call = Call::assume_role(url, region, role_arn, None);
         call.parameters
@@ -85,10 +85,10 @@ impl<'a> Call<'a> {
     }
 
     /// The request without a signature.
-    pub fn unsigned(&self) -> Post {
+    pub fn unsigned(&self) -> HttpRequest {
         let (scheme, host, path) = self.place();
         let mut form = form_urlencoded::Serializer::new(String::new());
-        Post {
+        HttpRequest {
             url: format!("{scheme}://{host}{path}"),
             headers: vec![("Content-Type", "application/x-www-form-urlencoded".into())],
             body: form.extend_pairs(&self.parameters).finish(),
@@ -96,15 +96,15 @@ impl<'a> Call<'a> {
     }
 
     /// The request, signed at `now_ms` since the Unix epoch.
-    pub fn signed(&self, credentials: &Credentials, now_ms: i64) -> Post {
-        let (mut post, (_, host, path)) = (self.unsigned(), self.place());
+    pub fn signed(&self, credentials: &Credentials, now_ms: i64) -> HttpRequest {
+        let (mut request, (_, host, path)) = (self.unsigned(), self.place());
         let now = Timestamp::from_millisecond(now_ms).unwrap_or_default();
         let time = now.strftime("%Y%m%dT%H%M%SZ").to_string();
-        post.headers.push(("X-Amz-Date", time.clone()));
+        request.headers.push(("X-Amz-Date", time.clone()));
         if let Some(token) = &credentials.session_token {
-            post.headers.push(("X-Amz-Security-Token", token.clone()));
+            request.headers.push(("X-Amz-Security-Token", token.clone()));
         }
-        let headers = post
+        let headers = request
             .headers
             .iter()
             .map(|(name, value)| (name.to_ascii_lowercase(), value.as_str()));
@@ -116,7 +116,7 @@ impl<'a> Call<'a> {
             .collect();
         let path = utf8_percent_encode(&path, ESCAPED_IN_PATH);
         let hash = |text: &str| hex(digest::digest(&digest::SHA256, text.as_bytes()).as_ref());
-        let canonical = format!("POST\n{path}\n\n{lines}\n{names}\n{}", hash(&post.body));
+        let canonical = format!("POST\n{path}\n\n{lines}\n{names}\n{}", hash(&request.body));
 
         let scope = format!(
             "{}/{}/{}/aws4_request",
@@ -137,8 +137,8 @@ impl<'a> Call<'a> {
         let authorization = format!(
             "AWS4-HMAC-SHA256 Credential={access_key}/{scope}, SignedHeaders={names}, Signature={signature}"
         );
-        post.headers.push(("Authorization", authorization));
-        post
+        request.headers.push(("Authorization", authorization));
+        request
     }
 
     /// Scheme, host and path, as the server sees them.
@@ -177,10 +177,10 @@ mod tests {
             secret_key: "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY".into(),
             session_token: None,
         };
-        let post = call.signed(&credentials, 1_440_938_160_000);
-        assert_eq!(post.url, "https://example.amazonaws.com/");
+        let request = call.signed(&credentials, 1_440_938_160_000);
+        assert_eq!(request.url, "https://example.amazonaws.com/");
         assert_eq!(
-            post.headers.last().unwrap().1,
+            request.headers.last().unwrap().1,
             "AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE/20150830/us-east-1/service/aws4_request, \
              SignedHeaders=content-type;host;x-amz-date, \
              Signature=ff11897932ad3f4e8b18135d722051e5ac45fc38421b1da7b9d196a0fe09473a"

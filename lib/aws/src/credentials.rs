@@ -4,19 +4,19 @@ use std::collections::BTreeMap;
 
 use crate::answer::element;
 
-/// Who calls.
+/// The credentials of an AWS principal.
 #[derive(Clone)]
 pub struct Credentials {
     /// The name of the key.
     pub access_key: String,
-    /// It is never sent.
+    /// The secret key. It is never sent.
     pub secret_key: String,
-    /// Temporary credentials have one.
+    /// The token of temporary credentials.
     pub session_token: Option<String>,
 }
 
 impl Credentials {
-    /// From what `value` gives for the names of the three parts. `None` if one of the first two is missing.
+    /// Looks up the three parts by their names with `value`. `None` if one of the first two is missing.
     pub fn gather(
         value: impl Fn(&str) -> Option<String>,
         [access_key, secret_key, token]: [&str; 3],
@@ -28,7 +28,7 @@ impl Credentials {
         })
     }
 
-    /// From an answer of STS.
+    /// Reads credentials from a response of STS.
     pub fn of_role(answer: &str) -> Option<Credentials> {
         Credentials::gather(
             |name| element(answer, name),
@@ -36,7 +36,7 @@ impl Credentials {
         )
     }
 
-    /// From the text of a shared credentials file of AWS's tools.
+    /// Reads credentials from the text of a shared credentials file of AWS's tools.
     pub fn of_profile(file: &str, profile: &str) -> Option<Credentials> {
         let head = format!("[{profile}]");
         let lines = file.trim_start_matches('\u{feff}').lines().map(str::trim);

@@ -7,5 +7,5 @@ mod call;
 mod credentials;
 
 pub use answer::element;
-pub use call::{Call, Post, endpoint, is_region};
+pub use call::{Call, HttpRequest, endpoint, is_region};
 pub use credentials::Credentials;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{MaskedUrl, Secret};
 
-/// How to connect to somebody over HTTP, and how to log in there. Of `basic_auth`, `authorization`, `oauth2`,
+/// How to connect to a server over HTTP, and how to authenticate. Of `basic_auth`, `authorization`, `oauth2`,
 /// `bearer_token` and `bearer_token_file` at most one.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -27,10 +27,10 @@ pub struct HttpConfig {
     /// As `authorization.credentials_file`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bearer_token_file: Option<PathBuf>,
-    /// Whom to trust, and our own certificate.
+    /// The trusted authorities and the client certificate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls_config: Option<TlsConfig>,
-    /// Whether to go where an answer points.
+    /// Whether to follow redirects.
     pub follow_redirects: bool,
     /// Whether to speak HTTP/2 with servers that can.
     pub enable_http2: bool,
@@ -135,9 +135,9 @@ pub struct OAuth2 {
     pub claims: Option<serde_json::Map<String, serde_json::Value>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub scopes: Vec<String>,
-    /// Who gives out the token.
+    /// The URL of the token endpoint.
     pub token_url: MaskedUrl,
-    /// More parameters for it.
+    /// More parameters for the token endpoint.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub endpoint_params: BTreeMap<String, String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -152,7 +152,7 @@ pub struct OAuth2 {
     pub proxy_connect_header: Option<BTreeMap<String, Vec<Secret>>>,
 }
 
-/// Whom to trust, and our own certificate, as PEM here or in files.
+/// The trusted authorities and the client certificate, as PEM here or in files.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct TlsConfig {
@@ -188,7 +188,7 @@ pub struct TlsConfig {
     pub max_version: Option<String>,
 }
 
-/// What a header says: once for each of these.
+/// The values of a header. It is sent once for each.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(missing_docs, reason = "the names say it")]

@@ -4,9 +4,11 @@
 
 mod check;
 mod config;
+mod error;
 mod read;
 mod secret;
 
 pub use check::JWT_BEARER;
 pub use config::{Authorization, BasicAuth, HeaderValues, HttpConfig, OAuth2, ProxyKeys, TlsConfig};
+pub use error::ConfigError;
 pub use secret::{MaskedUrl, Secret};

@@ -3,7 +3,7 @@
 use quorate_yaml::{Diagnostics, Fields, Node, Value};
 use serde_json::{Map, Value as Json, json};
 
-use crate::{HttpConfig, TlsConfig};
+use crate::{ConfigError, HttpConfig, TlsConfig};
 
 const KEYS: [&str; 13] = [
     "basic_auth",
@@ -31,20 +31,20 @@ impl HttpConfig {
     /// Reads a file that has only these keys.
     ///
     /// # Errors
-    /// Name line and column of each error, and show no value.
-    pub fn from_yaml(text: &str) -> Result<HttpConfig, String> {
+    /// Names the line and column of each error, and shows no value.
+    pub fn from_yaml(text: &str) -> Result<HttpConfig, ConfigError> {
         // Only serde's way keeps the numbers and lists in `claims`, and only the other way names the wrong key.
         let read = quorate_yaml::deserialize(text, "the keys of Prometheus's http_config");
-        read.map(Option::unwrap_or_default).map_err(|error| {
-            match Diagnostics::gather(text, HttpConfig::read) {
+        read.map(Option::unwrap_or_default)
+            .map_err(|error| match Diagnostics::gather(text, HttpConfig::read) {
                 Err(diagnostics) => diagnostics
                     .iter()
                     .map(ToString::to_string)
                     .collect::<Vec<_>>()
                     .join("; "),
                 Ok(_) => format!("{}:{}: {}", error.line, error.column, error.message),
-            }
-        })
+            })
+            .map_err(ConfigError::new)
     }
 
     /// Reads and checks a section `http_config`.
@@ -84,7 +84,8 @@ impl TlsConfig {
     pub fn read(node: &Node, diagnostics: &Diagnostics) -> TlsConfig {
         let read = serde_json::from_value::<TlsConfig>(as_json("tls_config", node));
         let read = read.map_err(|error| format!("`tls_config`: {}", without_text(&error)));
-        let checked = read.and_then(|config| config.check().map(|()| config));
+        let checked =
+            read.and_then(|config| config.check().map(|()| config).map_err(|error| error.to_string()));
         checked.unwrap_or_else(|what| {
             diagnostics.at(node, what);
             TlsConfig::default()

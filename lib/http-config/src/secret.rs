@@ -1,4 +1,4 @@
-//! Texts that nobody may see.
+//! Secrets, which are masked wherever they are shown.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ impl Secret {
         Secret(text.into())
     }
 
-    /// The text itself, for the one who has to send it.
+    /// The secret itself, for the code that sends it.
     pub fn reveal(&self) -> &str {
         &self.0
     }
@@ -47,12 +47,12 @@ impl Serialize for Secret {
 pub struct MaskedUrl(String);
 
 impl MaskedUrl {
-    /// Of a text that may be any.
+    /// Wraps any text, even one that is not a valid URL.
     pub fn new(text: impl Into<String>) -> MaskedUrl {
         MaskedUrl(text.into())
     }
 
-    /// With the password.
+    /// The whole URL, with its password.
     pub fn reveal(&self) -> &str {
         &self.0
     }

@@ -1,4 +1,4 @@
-//! A client proves who it is by a JWT that it signs with the key of its certificate (RFC 7523, 2.1).
+//! Client authentication by a JWT that is signed with the key of the client's certificate (RFC 7523, 2.1).
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::{Error, OAuth2};
 
-/// It is used at once; the time is for clocks that differ.
+/// An assertion is used at once. Its lifetime only allows for clock skew.
 const LIFETIME_S: u64 = 300;
 
 /// What all assertions of a client have in common.
@@ -53,7 +53,7 @@ impl Assertion {
         }
     }
 
-    /// A new one, by a key in PEM.
+    /// Signs a new assertion with a key in PEM.
     pub(crate) fn sign(&self, key: &str) -> Result<String, Error> {
         let key = match PrivateKeyDer::from_pem_slice(key.as_bytes()) {
             Ok(PrivateKeyDer::Pkcs1(key)) => RsaKeyPair::from_der(key.secret_pkcs1_der()).ok(),

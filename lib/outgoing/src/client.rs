@@ -20,7 +20,7 @@ use crate::target::Target;
 use crate::transport::{Deadline, Transport, blocking, read, read_start};
 use crate::{Error, HttpConfig};
 
-/// As many as Go's clients and browsers follow, more or less.
+/// About as many redirects as Go's clients and browsers follow.
 const MAX_REDIRECTS: usize = 10;
 
 /// A request to any server.
@@ -30,14 +30,14 @@ pub struct Request {
     pub method: Method,
     /// With `http://` or `https://`. It may hold user and password.
     pub url: String,
-    /// Those of the configuration come on top.
+    /// The headers of the request. Those of the configuration are added.
     pub headers: HeaderMap,
     /// What is sent.
     pub body: Bytes,
-    /// Until the whole answer is there, with redirects and tokens.
+    /// The time for the whole response, including redirects and fetching tokens.
     pub timeout: Duration,
-    /// A longer answer is an error.
-    pub max_answer_bytes: usize,
+    /// A longer response is an error.
+    pub max_response_bytes: usize,
 }
 
 /// What a server has answered, whatever its status.
@@ -74,7 +74,7 @@ impl Client {
     /// # Errors
     /// If keys contradict each other, or certificates can't be read.
     pub fn new(config: &HttpConfig, folder: &Path) -> Result<Client, Error> {
-        config.check().map_err(Error::Config)?;
+        config.check()?;
         let speaks_http2 = config.enable_http2;
         let tokens = config
             .oauth2
@@ -108,13 +108,13 @@ impl Client {
         })
     }
 
-    /// Sends a request and returns the answer, whatever its status.
+    /// Sends a request and returns the response, whatever its status.
     ///
     /// # Errors
-    /// If there is no answer, or none that may be read to its end.
+    /// If there is no response, or none that may be read to its end.
     pub fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, Error>> {
         Box::pin(async move {
-            let (deadline, max_bytes) = (Deadline::after(request.timeout), request.max_answer_bytes);
+            let (deadline, max_bytes) = (Deadline::after(request.timeout), request.max_response_bytes);
             let (from, answer) = self.follow(request, deadline).await?;
             let (head, body) = answer.into_parts();
             Ok(Response {
@@ -136,7 +136,7 @@ impl Client {
         body_timeout: Duration,
     ) -> BoxFuture<'_, Result<(Response, bool), Error>> {
         Box::pin(async move {
-            let (deadline, max_bytes) = (Deadline::after(request.timeout), request.max_answer_bytes);
+            let (deadline, max_bytes) = (Deadline::after(request.timeout), request.max_response_bytes);
             let (head, body) = self.follow(request, deadline).await?.1.into_parts();
             let (body, is_whole) = read_start(body, max_bytes, deadline.within(body_timeout)).await;
             let (status, headers) = (head.status, head.headers);
@@ -151,7 +151,7 @@ impl Client {
         })
     }
 
-    /// The head of the answer behind all redirects, and who gave it.
+    /// The head of the response after all redirects, and the server that sent it.
     async fn follow(
         &self,
         mut request: Request,
@@ -169,7 +169,7 @@ impl Client {
                 why: "to something that is no URL".into(),
             };
             let next = to.join(&location).map_err(nowhere)?;
-            // Who was led away once isn't trusted again: the other place chose where to go on.
+            // After one redirect to another host, credentials are never sent again: that host chose the next location.
             is_trusted = is_trusted && first.trusts(&next);
             if !is_trusted {
                 request.headers.remove(AUTHORIZATION);
@@ -243,7 +243,7 @@ impl Client {
         self.transport.exchange(to, sent, deadline).await
     }
 
-    /// Where the answer says that the real one is.
+    /// The location that a response redirects to, if it is to be followed.
     fn leads_on(&self, answer: &http::Response<Incoming>) -> Option<String> {
         let leads = matches!(answer.status().as_u16(), 301 | 302 | 303 | 307 | 308);
         let location = answer
@@ -256,7 +256,7 @@ impl Client {
     }
 }
 
-/// What is asked at the next place: with the older statuses only a question is left of a POST, as in every browser.
+/// Adapts a request to a redirect. After 301, 302 and 303, a POST becomes a GET, as in every browser.
 fn redirect(request: &mut Request, status: StatusCode) {
     let keeps_all = matches!(status.as_u16(), 307 | 308);
     if keeps_all || request.method == Method::GET || request.method == Method::HEAD {

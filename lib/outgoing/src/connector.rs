@@ -27,7 +27,7 @@ use crate::proxy::Proxies;
 /// Where [`SocksV5`] is meant to be without a port.
 const SOCKS_PORT: u16 = 1080;
 
-/// What hyper asks for connections.
+/// The service that opens connections for hyper.
 #[derive(Clone)]
 pub(crate) struct Connector {
     pub(crate) tcp: HttpConnector,
@@ -131,7 +131,7 @@ impl Connector {
         })
     }
 
-    /// Boxed like the next two: the compiler can't see through them that they may change threads.
+    /// Boxed like the next two, because the compiler can't prove that their futures are `Send`.
     fn dial(&self, to: Uri) -> BoxFuture<'static, io::Result<BoxStream>> {
         let dialed = self.tcp.clone().oneshot(to);
         async move {

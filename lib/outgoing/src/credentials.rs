@@ -1,4 +1,4 @@
-//! What a request has to show: its login and the headers that the configuration adds.
+//! The credentials of a request, and the headers that the configuration adds.
 
 use std::path::Path;
 
@@ -64,7 +64,7 @@ pub(crate) fn header_name(name: &str) -> Result<HeaderName, Error> {
         .map_err(|_| Error::Config(format!("{name:?} is no name of a header")))
 }
 
-/// A value that nobody prints.
+/// A header value that is marked as sensitive, so that it is never printed.
 pub(crate) fn secret_value(text: &str, name: &str) -> Result<HeaderValue, Error> {
     let mut value = HeaderValue::from_str(text).map_err(|_| {
         Error::Config(format!(

@@ -51,7 +51,7 @@ impl Dialer {
     /// If nobody is there, or one side refuses the other's certificate.
     pub async fn knock(&self, address: &str) -> io::Result<()> {
         let mut link = TokioIo::new(self.clone().dial(address.to_owned()).await?);
-        // Only the server's first word tells whether it has taken our certificate. One that hangs up may be busy.
+        // Only the server's first bytes show whether it has accepted our certificate. One that hangs up may be busy.
         match link.read_u8().await {
             Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
             _ => Ok(()),

@@ -1,4 +1,4 @@
-//! Why there is no answer.
+//! Why there is no response.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,12 +7,12 @@ use rustls::{AlertDescription, CertificateError, InvalidMessage, PeerIncompatibl
 
 use crate::trust::Unverifiable;
 
-/// Most headers of an answer in HTTP/1.
+/// Most headers of a response in HTTP/1.
 pub(crate) const MAX_HEADERS: usize = 1_000;
 /// Most bytes of all its headers.
 pub(crate) const MAX_HEAD_BYTES: u32 = 400 << 10;
 
-/// A request that got no answer. It names the server, never the path or the credentials.
+/// A request that got no response. It names the server, never the path or the credentials.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The configuration or the request is wrong. Sending it again changes nothing.
@@ -34,17 +34,17 @@ pub enum Error {
         /// What went wrong, and what to do.
         why: String,
     },
-    /// The request may have arrived, but the connection broke before the answer was there, or the answer can't be read.
+    /// The request may have arrived, but the connection broke before the response, or the response is malformed.
     #[error("{}: {why}", what_broke(.server, *.is_malformed))]
     Broken {
         /// `scheme://host:port`.
         server: String,
         /// What went wrong.
         why: String,
-        /// Whether the answer is at fault, not the connection.
+        /// Whether the response is at fault, not the connection.
         is_malformed: bool,
     },
-    /// The answer took too long.
+    /// The response took too long.
     #[error("{server} gave no answer within {timeout:?}")]
     Timeout {
         /// `scheme://host:port`.
@@ -52,7 +52,7 @@ pub enum Error {
         /// How long it was waited for.
         timeout: Duration,
     },
-    /// The answer is longer than the request allows.
+    /// The response is longer than the request allows.
     #[error("the answer of {server} is longer than {max_bytes} bytes")]
     TooLong {
         /// `scheme://host:port`.
@@ -60,7 +60,7 @@ pub enum Error {
         /// The bound.
         max_bytes: usize,
     },
-    /// The server was redirected from one place to the next for too long, or to none.
+    /// There were too many redirects, or one had an invalid location.
     #[error("{server} redirects {why}")]
     Redirect {
         /// `scheme://host:port`.
@@ -85,6 +85,12 @@ fn what_broke(server: &str, is_malformed: bool) -> String {
         return format!("the answer of {server} can't be read");
     }
     format!("the connection to {server} broke")
+}
+
+impl From<quorate_http_config::ConfigError> for Error {
+    fn from(error: quorate_http_config::ConfigError) -> Error {
+        Error::Config(error.to_string())
+    }
 }
 
 impl Error {
@@ -122,7 +128,7 @@ pub(crate) fn explain(error: &(dyn std::error::Error + 'static), host: &str) -> 
     innermost
 }
 
-/// What is wrong with an answer in HTTP/1, if the error is about that. The library tells most causes only by its words.
+/// What is wrong with a response in HTTP/1, if the error is about that. Hyper gives most causes only as text.
 fn flaw_of_answer(error: &(dyn std::error::Error + 'static)) -> Option<String> {
     let words = error.to_string().to_lowercase();
     let what = match error

@@ -18,7 +18,7 @@ const HEAD_BYTES: usize = 5;
 const OFFERED: &str = "TLS 1.2 and 1.3 with AES-GCM or ChaCha20 and the curves X25519, P-256 or P-384 are supported, \
                        but not TLS 1.0 and 1.1, CBC ciphers, or key exchange by P-521, RSA or DHE";
 
-/// Errors are in words, and call the server `host`.
+/// Errors are readable messages that name the server as `host`.
 pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     config: Arc<ClientConfig>,
@@ -54,7 +54,7 @@ pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
 }
 
 /// The connection below TLS. An end inside a record is an error of its own, so that an end between two records can
-/// count as the end of an answer.
+/// count as the end of a response.
 #[derive(Debug)]
 pub struct Records<S> {
     stream: S,

@@ -26,5 +26,5 @@ pub use encrypt::encrypt;
 pub use error::Error;
 use quorate_http_config::ProxyKeys;
 pub use quorate_http_config::{
-    Authorization, BasicAuth, HeaderValues, HttpConfig, MaskedUrl, OAuth2, Secret, TlsConfig,
+    Authorization, BasicAuth, ConfigError, HeaderValues, HttpConfig, MaskedUrl, OAuth2, Secret, TlsConfig,
 };

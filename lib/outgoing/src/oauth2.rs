@@ -21,9 +21,9 @@ use crate::target::Target;
 use crate::transport::{Deadline, Transport, blocking, read};
 use crate::{Error, OAuth2, Secret};
 
-/// A token is renewed so long before its end, or after half of its time if that is short.
+/// How long before its expiry a token is renewed. A short-lived one is renewed after half of its lifetime.
 const MARGIN: Duration = Duration::from_secs(10);
-/// A token that was never taken is not replaced more often.
+/// The minimum interval for replacing a token that the server has never accepted.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(30);
 const CLIENT_CREDENTIALS: &str = "client_credentials";
 const MAX_ANSWER_BYTES: usize = 1 << 20;
@@ -114,7 +114,7 @@ impl TokenSource {
         })
     }
 
-    /// The value for the header `Authorization`. Several who ask at once wait for one answer.
+    /// The value for the header `Authorization`. Concurrent callers share one token request.
     pub(crate) async fn header(&self, deadline: Deadline) -> Result<HeaderValue, Error> {
         let secret = match self.secret.clone() {
             Some(source) => blocking(move || source.read()).await?,
@@ -131,7 +131,7 @@ impl TokenSource {
         Ok(kept.token.insert(token).header.clone())
     }
 
-    /// Notes how the server took a token. Returns whether it's worth to try another.
+    /// Records whether the server accepted a token. Returns whether another one is worth trying.
     pub(crate) async fn judge(&self, header: &HeaderValue, was_taken: bool) -> bool {
         let mut kept = self.kept.lock().await;
         let Some(token) = kept.token.as_mut().filter(|token| token.header == *header) else {
@@ -141,7 +141,7 @@ impl TokenSource {
             token.was_taken = true;
             return false;
         }
-        // Who refuses new tokens would refuse the next one, too.
+        // A server that refuses a fresh token would refuse the next one too.
         let is_old = token.was_taken || token.since.elapsed() > RENEWAL_PAUSE;
         if is_old {
             kept.token = None;

@@ -12,7 +12,7 @@ use crate::{Error, MaskedUrl, Secret};
 
 const SCHEMES: [&str; 4] = ["http", "https", "socks5", "socks5h"];
 
-/// The keys about proxies, understood.
+/// The parsed proxy settings.
 #[derive(Debug, Default)]
 pub(crate) struct Proxies {
     matcher: Option<Matcher>,
@@ -112,7 +112,7 @@ fn check(proxy: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Spares this host alone.
+/// Bypasses the proxy for this host alone.
 fn only(host: &str) -> Matcher {
     Matcher::builder().all("http://proxy").no(host).build()
 }

@@ -17,7 +17,7 @@ pub(crate) enum Source {
 }
 
 impl Source {
-    /// Of a key such as `password` and its `password_file`. Empty ones count as none.
+    /// The source of a key such as `password` and its `password_file`. Empty ones count as none.
     pub(crate) fn of(text: Option<&str>, file: Option<&PathBuf>, folder: &Path) -> Option<Source> {
         let text = text.filter(|text| !text.is_empty());
         let file = file.filter(|file| !file.as_os_str().is_empty());

@@ -48,7 +48,7 @@ impl Target {
         Ok(Target { uri, login })
     }
 
-    /// Where an answer points that names `location`.
+    /// Resolves the `location` of a redirect against this target.
     pub(crate) fn join(&self, location: &str) -> Result<Target, Error> {
         let has_scheme = location
             .split(['/', '?', '#'])

@@ -1,4 +1,4 @@
-//! Whom to trust, and our own certificate: `tls_config`.
+//! `tls_config`: the trusted authorities and the client certificate.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -40,7 +40,7 @@ fn wrong(what: impl std::fmt::Display) -> Error {
 
 impl TlsSources {
     pub(crate) fn new(config: &TlsConfig, folder: &Path, speaks_http2: bool) -> Result<TlsSources, Error> {
-        config.check().map_err(Error::Config)?;
+        config.check()?;
         let source = |text, file: &Option<_>| Source::of(text, file.as_ref(), folder);
         let name = config.server_name.as_ref().filter(|name| !name.is_empty());
         let server_name = name.map(|name| {
@@ -94,7 +94,7 @@ impl TlsSources {
     }
 }
 
-/// The library has no older ones.
+/// The TLS library supports no older versions.
 fn versions(config: &TlsConfig) -> Vec<&'static SupportedProtocolVersion> {
     match (config.min_version.as_deref(), config.max_version.as_deref()) {
         (Some("TLS13"), _) => vec![&version::TLS13],

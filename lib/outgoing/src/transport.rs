@@ -1,4 +1,4 @@
-//! Sends one request to one server and takes its answer, with the certificates as they are now.
+//! Sends one request to one server and takes its response, with the certificates as they are now.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,9 +22,9 @@ use crate::target::Target;
 use crate::tls::{Material, TlsSources};
 use crate::{Error, TlsConfig};
 
-/// To one address. If a host has several, they share it.
+/// The timeout for connecting. The addresses of a host share it.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longer than people's intervals, so that each request finds the connection of the last.
+/// Longer than common scrape intervals, so that each request finds the connection of the last.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// A server of HTTP/2 that says nothing for so long is asked whether it is there.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
@@ -43,11 +43,11 @@ struct Current {
     material: Material,
     connector: Connector,
     connections: Connections,
-    /// Why newer files aren't used. Said once.
+    /// Why newer files aren't used. It is logged once.
     complaint: Option<String>,
 }
 
-/// Until when an answer has to be there.
+/// Until when a response has to be there.
 #[derive(Clone, Copy)]
 pub(crate) struct Deadline {
     at: Instant,
@@ -57,7 +57,7 @@ pub(crate) struct Deadline {
 impl Deadline {
     pub(crate) fn after(timeout: Duration) -> Deadline {
         Deadline {
-            // What doesn't fit is as good as for ever.
+            // A timeout that overflows is treated as unlimited.
             at: Instant::now() + timeout.min(Duration::from_secs(86_400 * 365)),
             timeout,
         }
@@ -131,7 +131,7 @@ impl Transport {
         self.current.lock().connector.clone()
     }
 
-    /// Sends a request. The answer's body is still to be read.
+    /// Sends a request. The response's body is still to be read.
     pub(crate) async fn exchange(
         self: &Arc<Transport>,
         to: &Target,
@@ -163,7 +163,7 @@ impl Transport {
     }
 }
 
-/// Reads an answer to its end.
+/// Reads a response to its end.
 pub(crate) async fn read(
     to: &Target,
     body: Incoming,
@@ -196,7 +196,7 @@ pub(crate) async fn read_start(mut body: Incoming, max_bytes: usize, deadline: D
     (start.into(), is_whole)
 }
 
-/// Does what waits for a disk, aside.
+/// Runs work that waits for a disk on a blocking thread.
 pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match tokio::task::spawn_blocking(work).await {
         Ok(done) => done,

@@ -1,8 +1,8 @@
 //! The connections of a port: bounded, and closed when they are idle to make room for new ones.
 //!
-//! Clients keep connections open that they rarely use, and some never say a word. So a port that is full
+//! Clients keep connections open that they rarely use, and some never send a request. So a port that is full
 //! closes the connection that was idle longest, which every client expects of a server. Only when all are busy
-//! is somebody turned away, and gets to hear why.
+//! is a request refused, with an error that says why.
 
 use std::collections::{BTreeMap, HashMap};
 use std::pin::Pin;
@@ -22,20 +22,20 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// Connections beyond the bound of a port: those that are being closed, and those that only get to hear that
+/// Connections beyond the limit of a port: those that are being closed, and those that only receive the error that
 /// all others are busy. More wait to be accepted.
 pub(crate) const SPARE: usize = 32;
 /// Pause after a failure to accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Shortest time between two log lines about failures to accept.
-const COMPLAINT_PAUSE: Duration = Duration::from_secs(60);
+const WARNING_PAUSE: Duration = Duration::from_secs(60);
 
 /// The kind of client on a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Asker {
-    /// A client. Turned away on a connection beyond the bound.
+pub enum ClientKind {
+    /// A client. Its requests are refused on a connection beyond the limit.
     Client,
-    /// An operator or a probe, who needs an answer most when all connections are busy.
+    /// An operator or a probe, who needs a response most when all connections are busy.
     Operator,
     /// Another node. Its connections stay open when they are idle.
     Peer,
@@ -43,7 +43,7 @@ pub enum Asker {
 
 /// The connections of one port.
 pub struct Connections {
-    /// The key that bounds them.
+    /// The configuration key that limits them.
     key: &'static str,
     most: usize,
     state: Mutex<State>,
@@ -111,12 +111,12 @@ impl Connections {
         })
     }
 
-    /// The next connection at any entrance. Failures to accept, such as too many open files, are waited out.
-    pub async fn accept(self: &Arc<Self>, entrances: &crate::Entrances) -> (TcpStream, Connection) {
-        let mut complained: Option<Instant> = None;
+    /// Accepts the next connection at any address. Failures, such as too many open files, are retried after a pause.
+    pub async fn accept(self: &Arc<Self>, listen_addrs: &crate::ListenAddrs) -> (TcpStream, Connection) {
+        let mut warned: Option<Instant> = None;
         loop {
             self.room().await;
-            let error = match entrances.accept().await {
+            let error = match listen_addrs.accept().await {
                 Ok(stream) => {
                     if let Err(error) = stream.set_nodelay(true) {
                         tracing::debug!(%error, "can't set TCP_NODELAY");
@@ -125,9 +125,9 @@ impl Connections {
                 }
                 Err(error) => error,
             };
-            if complained.is_none_or(|then| then.elapsed() >= COMPLAINT_PAUSE) {
+            if warned.is_none_or(|then| then.elapsed() >= WARNING_PAUSE) {
                 tracing::warn!(%error, key = self.key, "can't accept a connection; will go on trying");
-                complained = Some(Instant::now());
+                warned = Some(Instant::now());
             }
             self.close_idle(&mut self.state.lock(), false);
             tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -199,7 +199,7 @@ impl Connections {
     }
 }
 
-/// A place for an open connection, until it is dropped.
+/// Counts a connection as open until it is dropped.
 pub struct Connection {
     port: Arc<Connections>,
     id: u64,
@@ -222,7 +222,7 @@ impl Connection {
     ///
     /// # Errors
     /// [`ErrorCode::Overloaded`] for a client if the connection is beyond the bound, and all others are busy.
-    pub fn begin(self: &Arc<Self>, asker: Asker) -> Result<Busy, ApiError> {
+    pub fn begin(self: &Arc<Self>, kind: ClientKind) -> Result<Busy, ApiError> {
         let port = &self.port;
         let mut state = port.state.lock();
         // Mark it as busy first, so that it isn't closed itself.
@@ -230,7 +230,7 @@ impl Connection {
         if let Some(open) = state.open.get_mut(&self.id) {
             is_within = open.within || open.close.is_cancelled();
             open.running += 1;
-            open.of_peer |= asker == Asker::Peer;
+            open.of_peer |= kind == ClientKind::Peer;
             if let Some(since) = open.idle_since.take() {
                 state.idle.remove(&since);
             }
@@ -248,11 +248,11 @@ impl Connection {
         }
         // Its drop takes the lock.
         drop(state);
-        match has_room || asker != Asker::Client {
+        match has_room || kind != ClientKind::Client {
             true => Ok(busy),
             false => {
                 port.refused.inc();
-                Err(port.crowded())
+                Err(port.overloaded())
             }
         }
     }
@@ -272,7 +272,7 @@ impl Connection {
 }
 
 impl Connections {
-    fn crowded(&self) -> ApiError {
+    fn overloaded(&self) -> ApiError {
         let what = format!(
             "all {} connections that this node may have are busy ({}, or fewer if its limit of open files is \
              low); retry later or use another node",
@@ -306,7 +306,7 @@ impl Drop for Busy {
     }
 }
 
-/// The body of an answer, which keeps its connection busy until it is sent.
+/// The body of a response, which keeps its connection busy until it is sent.
 pub struct Sending<B> {
     body: B,
     _busy: Option<Busy>,

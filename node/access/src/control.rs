@@ -1,4 +1,4 @@
-//! Decides which requests are let in, by the credential that comes with them.
+//! Decides which requests are admitted, by their credentials.
 
 mod presented;
 
@@ -19,8 +19,8 @@ use quorate_metrics::Metrics;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode, TENANT_HEADER};
 use quorate_runtime::Clock;
 
-use crate::oidc::{self, Flaw};
-use crate::passwords::{Attempt, NOBODY_HERE, Passwords, Verdict};
+use crate::oidc::{self, TokenError};
+use crate::passwords::{Attempt, DUMMY_ARGON, Passwords, Verdict};
 use crate::token::{self, TokenHash};
 use crate::{Holder, Provider, Refusals, Remote, Tls, WebLogin};
 pub use presented::Presented;
@@ -28,10 +28,10 @@ pub use presented::Presented;
 /// The name of a certificate that may do everything: the first login, and the way back in.
 pub const ADMIN: &str = "admin";
 
-/// Knows every credential.
+/// Authenticates and authorizes requests.
 pub struct AccessControl {
     needed: Needed,
-    /// Whose certificates count.
+    /// The cluster whose certificates are accepted.
     cluster: Option<String>,
     clock: Arc<dyn Clock>,
     /// Empty until this node knows the cluster's.
@@ -40,9 +40,9 @@ pub struct AccessControl {
     dev_token: Option<TokenHash>,
     users: ArcSwap<Users>,
     passwords: Passwords,
-    /// Who else knows people.
+    /// The OpenID Connect provider, if there is one.
     provider: OnceLock<Arc<Provider>>,
-    refused: Family<Why, Counter>,
+    refused: Family<ReasonLabels, Counter>,
     refusals: Arc<Refusals>,
 }
 
@@ -51,7 +51,7 @@ pub struct AccessControl {
 enum Needed {
     Never,
     Always,
-    /// On a machine alone: once somebody has made one.
+    /// On a node that only its own machine reaches: as soon as a token or a user exists.
     OnceThereIsOne,
 }
 
@@ -62,25 +62,25 @@ pub type Tokens = HashMap<String, (Token, TokenHash)>;
 pub type Users = HashMap<String, (User, String)>;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Why {
+struct ReasonLabels {
     reason: &'static str,
 }
 
-/// Why a credential doesn't count.
+/// ReasonLabels a credential is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Refusal {
     Missing,
     Unreadable,
     Unknown,
     Expired,
-    /// Nobody can say yet.
+    /// This node has not loaded the cluster's tokens yet.
     Starting,
     /// No such user, or another password.
     Password,
-    /// Too many wrong passwords came from there.
-    Guessing,
-    /// By the identity provider's rules.
-    Oidc(Flaw),
+    /// Too many wrong passwords came from the client's address.
+    Throttled,
+    /// The token of an identity provider is invalid.
+    Oidc(TokenError),
 }
 
 struct Login {
@@ -88,17 +88,17 @@ struct Login {
     scopes: Vec<Scope>,
 }
 
-/// What a long call was let in with. Each of its messages is judged anew: a token may expire or be revoked meanwhile.
+/// The credentials of an open stream. They are checked for each message, since a token may expire or be revoked.
 #[derive(Clone)]
-pub struct Standing {
+pub struct StreamCredentials {
     access: Arc<AccessControl>,
     need: Need,
     headers: HeaderMap,
     extensions: Extensions,
 }
 
-impl Standing {
-    /// Lets the next message in, if the call still would be.
+impl StreamCredentials {
+    /// Admits the next message if the credentials are still valid.
     pub fn admit(&self) -> Result<Grant, ApiError> {
         let presented = Presented::of(&self.headers, &self.extensions).asking("gRPC", "an open stream");
         self.access.admit(self.need, &presented)
@@ -106,8 +106,13 @@ impl Standing {
 }
 
 impl AccessControl {
-    /// Keeps what a request was let in with.
-    pub fn standing(self: &Arc<Self>, need: Need, headers: &HeaderMap, extensions: &Extensions) -> Standing {
+    /// Keeps the credentials of a request that opens a stream.
+    pub fn stream_credentials(
+        self: &Arc<Self>,
+        need: Need,
+        headers: &HeaderMap,
+        extensions: &Extensions,
+    ) -> StreamCredentials {
         let kept = headers
             .iter()
             .filter(|(name, _)| **name == AUTHORIZATION || *name == TENANT_HEADER);
@@ -115,7 +120,7 @@ impl AccessControl {
         if let Some(remote) = extensions.get::<Arc<Remote>>() {
             own.insert(remote.clone());
         }
-        Standing {
+        StreamCredentials {
             access: self.clone(),
             need,
             headers: kept.map(|(name, value)| (name.clone(), value.clone())).collect(),
@@ -123,9 +128,9 @@ impl AccessControl {
         }
     }
 
-    /// As the configuration says.
+    /// Creates the access control that the configuration describes.
     pub fn new(config: &Config, tls: &Tls, clock: Arc<dyn Clock>, metrics: &Metrics) -> Arc<AccessControl> {
-        let refused = Family::<Why, Counter>::default();
+        let refused = Family::<ReasonLabels, Counter>::default();
         metrics.register(|registry| {
             registry.register(
                 "quorate_refused_credentials",
@@ -146,19 +151,19 @@ impl AccessControl {
             tokens: ArcSwapOption::empty(),
             dev_token: config.dev_token_sha256.0,
             users: ArcSwap::default(),
-            passwords: Passwords::new(NOBODY_HERE),
+            passwords: Passwords::new(DUMMY_ARGON),
             provider: OnceLock::new(),
             refused,
             refusals: tls.refusals().clone(),
         })
     }
 
-    /// Believes an identity provider too. Only the first counts.
+    /// Accepts the tokens of an identity provider too. Only the first call has an effect.
     pub fn trust(&self, provider: Arc<Provider>) {
         let _ = self.provider.set(provider);
     }
 
-    /// To be awaited before a request is let in: checks its password, and fetches the key that its token is signed with.
+    /// Must be awaited before [`AccessControl::admit`]. It checks a password, or fetches the key of a JWT.
     ///
     /// # Errors
     /// If too many passwords are being checked.
@@ -189,17 +194,17 @@ impl AccessControl {
         Ok(())
     }
 
-    /// Takes over what tokens the cluster has.
+    /// Replaces the known tokens by those of the cluster.
     pub fn set_tokens(&self, tokens: Tokens) {
         self.tokens.store(Some(Arc::new(tokens)));
     }
 
-    /// Takes over what users the cluster has.
+    /// Replaces the known users by those of the cluster.
     pub fn set_users(&self, users: Users) {
         self.users.store(Arc::new(users));
     }
 
-    /// Whether everybody is let in.
+    /// Whether every request is admitted.
     pub fn is_open(&self) -> bool {
         match self.needed {
             Needed::Never => true,
@@ -211,12 +216,12 @@ impl AccessControl {
         }
     }
 
-    /// Whether everybody is let in just because only this machine reaches the node.
+    /// Whether every request is admitted just because only this machine reaches the node.
     pub fn trusts_this_machine(&self) -> bool {
         self.needed == Needed::OnceThereIsOne && self.is_open()
     }
 
-    /// Lets a request in, or says what it lacks.
+    /// Admits a request, or says what it lacks.
     pub fn admit(&self, need: Need, presented: &Presented<'_>) -> Result<Grant, ApiError> {
         let wanted = match need {
             Need::Tenant(_) => presented.tenant()?,
@@ -245,7 +250,7 @@ impl AccessControl {
             return Ok(login);
         }
         if presented.web == Some(&WebLogin::Limited) {
-            return Err(Refusal::Guessing);
+            return Err(Refusal::Throttled);
         }
         if let Some(WebLogin::User(name)) = presented.web {
             return Ok(Login::of_default_tenant(format!("user {name}"), Role::Admin));
@@ -288,7 +293,7 @@ impl AccessControl {
         })
     }
 
-    /// For a password that [`AccessControl::learn`] has found right.
+    /// Logs a user in by a password that [`AccessControl::learn`] has verified.
     fn by_password(&self, name: &str, password: &str, from: Option<IpAddr>) -> Result<Login, Refusal> {
         let users = self.users.load();
         let known = users.get(name);
@@ -303,7 +308,7 @@ impl AccessControl {
                 who: format!("user {name}"),
                 scopes: user.scopes.clone(),
             }),
-            (Some(Verdict::Limited), _) => Err(Refusal::Guessing),
+            (Some(Verdict::Limited), _) => Err(Refusal::Throttled),
             _ => Err(Refusal::Password),
         }
     }
@@ -325,7 +330,7 @@ impl AccessControl {
                     scopes: remote.scopes.clone(),
                 })
             }
-            // It could write to every log.
+            // A node can write to every Raft log anyway.
             Holder::Node { cluster, node } if Some(cluster) == self.cluster.as_ref() => {
                 Some(admin(format!("node {node}")))
             }
@@ -345,7 +350,7 @@ impl AccessControl {
                 "password",
                 "there is no such user, the password is wrong, or it is a mistyped token",
             ),
-            Refusal::Guessing => (
+            Refusal::Throttled => (
                 "guessing",
                 "ten wrong passwords for this user came from this address within a minute; wait a minute",
             ),
@@ -358,9 +363,9 @@ impl AccessControl {
                 "starting",
                 "this node doesn't know the cluster's tokens yet; retry",
             ),
-            Refusal::Oidc(flaw) => flaw.explained(),
+            Refusal::Oidc(error) => error.explained(),
         };
-        // The advice is for the sender.
+        // The record omits the advice, which is meant for the client.
         let fact = what.split([':', ';']).next().unwrap_or(what);
         self.note_refusal(
             presented,
@@ -371,8 +376,8 @@ impl AccessControl {
         let code = match why {
             Refusal::Starting => ErrorCode::Starting,
             Refusal::Missing => ErrorCode::Unauthenticated,
-            // It may be a good one.
-            Refusal::Guessing | Refusal::Oidc(Flaw::Unreachable) => ErrorCode::CredentialRefused,
+            // The credential may be valid, so the client should retry.
+            Refusal::Throttled | Refusal::Oidc(TokenError::Unreachable) => ErrorCode::CredentialRefused,
             // The sender keeps its samples until somebody has given it another token, or this node knows the new one.
             _ if need == Need::Tenant(Role::Write) => ErrorCode::CredentialRefused,
             _ => ErrorCode::Unauthenticated,
@@ -395,7 +400,7 @@ impl AccessControl {
             .then(|| format!("user {name}"))
     }
 
-    /// Whom this node has refused.
+    /// The requests that this node has refused.
     pub fn refusals(&self) -> &Arc<Refusals> {
         &self.refusals
     }
@@ -404,12 +409,12 @@ impl AccessControl {
     pub fn note_refusal(&self, presented: &Presented<'_>, who: &str, reason: &'static str, why: &str) {
         self.refusals
             .note(presented.address(), who, &presented.asks.join(" "), why);
-        self.refused.get_or_create(&Why { reason }).inc();
+        self.refused.get_or_create(&ReasonLabels { reason }).inc();
     }
 }
 
 impl Login {
-    /// Has a role for the tenant `default`, and may read everything.
+    /// A login that has `role` for the tenant `default`, and may read everything.
     fn of_default_tenant(who: String, role: Role) -> Login {
         let scope = |role, tenant| Scope { role, tenant };
         let scopes = vec![
@@ -452,7 +457,7 @@ impl Login {
         })
     }
 
-    /// Who may use one tenant alone needn't name it. A login that has the role nowhere is refused for its own tenant.
+    /// A login with a single tenant needn't name it. A login that has the role nowhere is refused for its own tenant.
     fn only_tenant(&self, role: Role) -> &str {
         let includes = |scope: &Scope| scope.role == role || scope.role == Role::Admin;
         let lacks_role = !self.scopes.iter().any(includes);

@@ -22,7 +22,7 @@ const AMPLE_TABLES: u64 = 1 << 16;
 pub struct Descriptors {
     /// The limit.
     limit: u64,
-    /// What would do for the whole configuration.
+    /// The limit that the configuration needs.
     needed: u64,
     /// HTTP connections.
     pub http: u32,
@@ -33,7 +33,7 @@ pub struct Descriptors {
 }
 
 impl Descriptors {
-    /// By the limit that the process has now.
+    /// Shares out the current limit of the process.
     pub fn of(config: &Config) -> Descriptors {
         Descriptors::share(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX), config)
     }

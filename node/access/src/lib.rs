@@ -1,12 +1,12 @@
-//! Who gets in: the ports, the connections on them and how they are secured, and their share of the process's open
+//! Access to a node: the ports, the connections on them and how they are secured, and their share of the process's open
 //! files.
 
 mod connections;
 mod control;
 mod descriptors;
-mod entrances;
-mod guesses;
+mod listen_addrs;
 mod listeners;
+mod login_throttle;
 mod oidc;
 mod passwords;
 mod pem;
@@ -15,10 +15,10 @@ mod tls;
 mod token;
 mod web;
 
-pub use connections::{Asker, Busy, Connection, Connections, Sending};
-pub use control::{ADMIN, AccessControl, Presented, Standing, Tokens, Users};
+pub use connections::{Busy, ClientKind, Connection, Connections, Sending};
+pub use control::{ADMIN, AccessControl, Presented, StreamCredentials, Tokens, Users};
 pub use descriptors::{Descriptors, raise_limit};
-pub use entrances::Entrances;
+pub use listen_addrs::ListenAddrs;
 pub use listeners::{GrpcPort, Listeners};
 pub use oidc::Provider;
 pub use passwords::hash_password;

@@ -10,7 +10,7 @@ use quorate_config::{Config, flag};
 use quorate_metrics::Metrics;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-use crate::{Connection, Connections, Descriptors, Entrances, Tls};
+use crate::{Connection, Connections, Descriptors, ListenAddrs, Tls};
 
 /// Connections that may wait to be accepted; the kernel lowers it to `net.core.somaxconn`. A client beyond it tries
 /// again only after a second, and tokio's 128 are too few when the agents of a dead node all come at once.
@@ -20,9 +20,9 @@ const BACKLOG: u32 = 4_096;
 #[derive(Debug)]
 pub struct Listeners {
     /// For HTTP.
-    pub http: Entrances,
+    pub http: ListenAddrs,
     /// For gRPC.
-    pub grpc: Entrances,
+    pub grpc: ListenAddrs,
     /// Where `http` listens.
     pub http_address: SocketAddr,
     /// Where `grpc` listens.
@@ -65,7 +65,7 @@ impl Listeners {
         let mut bound = bound.into_iter();
         let ((_, http), (_, grpc)) = bound.next().zip(bound.next()).context("two ports were bound")?;
         let (http_address, grpc_address) = (http.local_addr()?, grpc.local_addr()?);
-        let (mut http, mut grpc) = (Entrances::from(http), Entrances::from(grpc));
+        let (mut http, mut grpc) = (ListenAddrs::from(http), ListenAddrs::from(grpc));
         for (key, listener) in bound {
             let address = listener.local_addr()?;
             tracing::info!(key, %address, "listening");
@@ -96,15 +96,15 @@ fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
 
 /// The port of gRPC with its connections.
 pub struct GrpcPort {
-    entrances: Entrances,
+    listen_addrs: ListenAddrs,
     connections: Arc<Connections>,
     tls: Arc<Tls>,
 }
 
 impl GrpcPort {
-    /// Bounded as the configuration says.
+    /// Limits the connections as the configuration says.
     pub fn new(
-        entrances: impl Into<Entrances>,
+        listen_addrs: impl Into<ListenAddrs>,
         tls: Arc<Tls>,
         config: &Config,
         metrics: &Metrics,
@@ -115,7 +115,7 @@ impl GrpcPort {
         });
         let most = Descriptors::of(config).grpc;
         GrpcPort {
-            entrances: entrances.into(),
+            listen_addrs: listen_addrs.into(),
             connections: Connections::new("grpc", "grpc_max_connections", most, open, metrics),
             tls,
         }
@@ -128,7 +128,7 @@ impl GrpcPort {
 
     /// The next connection.
     pub async fn accept(&self) -> (TcpStream, Connection) {
-        self.connections.accept(&self.entrances).await
+        self.connections.accept(&self.listen_addrs).await
     }
 }
 

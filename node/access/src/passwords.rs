@@ -15,15 +15,15 @@ use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use tokio::sync::Semaphore;
 
-use crate::guesses::{Guesser, Guesses, Key};
+use crate::login_throttle::{Key, LoginSource, LoginThrottle};
 
 /// Checks that run or wait. More are refused, so that guessing can't take the node's time.
-const MOST_WAITING: usize = 32;
-const MOST_REMEMBERED: usize = 4_096;
-/// Of no password: unknown users take as long as known ones.
-const NOBODY: &str = "$2b$10$CwTycUXWue0Thq9StjUM0uJ8r1d0Zb8eGJ4gOQ5rYxQwT0bqzqB9W";
+const MAX_WAITING: usize = 32;
+const MAX_REMEMBERED: usize = 4_096;
+/// A hash that matches no password. Checking it makes unknown users take as long as known ones.
+const DUMMY_BCRYPT: &str = "$2b$10$CwTycUXWue0Thq9StjUM0uJ8r1d0Zb8eGJ4gOQ5rYxQwT0bqzqB9W";
 /// The same for users of the cluster.
-pub(crate) const NOBODY_HERE: &str =
+pub(crate) const DUMMY_ARGON: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
 /// How our own hashes begin: the algorithm, its version, 19 MiB of memory, two rounds, one thread. That is what OWASP
@@ -34,7 +34,7 @@ const ROUNDS: u32 = 2;
 const SALT_BYTES: usize = 16;
 const HASH_BYTES: usize = 32;
 
-/// Hashes a password for keeping. It takes a while, on purpose.
+/// Hashes a password for storage. It takes a while, on purpose.
 pub fn hash_password(password: &str) -> String {
     let salt: [u8; SALT_BYTES] = rand::random();
     let hash = argon(password, &salt);
@@ -70,13 +70,13 @@ fn verify(password: &str, hash: &str) -> bool {
     }
 }
 
-/// A try to log in.
+/// A login attempt.
 #[derive(Clone, Copy)]
 pub(crate) struct Attempt<'a> {
     pub(crate) from: Option<IpAddr>,
     pub(crate) user: &'a str,
     pub(crate) password: &'a str,
-    /// Of the user's password, if there is such a user.
+    /// The hash of the user's password, if there is such a user.
     pub(crate) hash: Option<&'a str>,
 }
 
@@ -85,52 +85,52 @@ pub(crate) struct Attempt<'a> {
 pub(crate) enum Verdict {
     Right,
     Wrong,
-    /// It wasn't looked at: too many wrong ones came from there.
+    /// It was not checked, because too many wrong passwords came from its address.
     Limited,
 }
 
 pub(crate) struct Passwords {
     turn: Arc<Semaphore>,
     waiting: Semaphore,
-    nobody: &'static str,
-    /// What makes remembered passwords worthless to others.
+    dummy_hash: &'static str,
+    /// Makes the cached hashes useless outside this process.
     salt: [u8; 32],
     right: Mutex<HashSet<Key>>,
-    guesses: Mutex<Guesses>,
+    throttle: Mutex<LoginThrottle>,
 }
 
 impl Default for Passwords {
     fn default() -> Passwords {
-        Passwords::new(NOBODY)
+        Passwords::new(DUMMY_BCRYPT)
     }
 }
 
 impl Passwords {
-    /// `nobody`: a hash like those that will be checked, of no password.
-    pub(crate) fn new(nobody: &'static str) -> Passwords {
+    /// `dummy_hash`: a hash like those that will be checked, of no password.
+    pub(crate) fn new(dummy_hash: &'static str) -> Passwords {
         Passwords {
             turn: Arc::new(Semaphore::new(1)),
-            waiting: Semaphore::new(MOST_WAITING),
-            nobody,
+            waiting: Semaphore::new(MAX_WAITING),
+            dummy_hash,
             salt: rand::random(),
             right: Mutex::default(),
-            guesses: Mutex::default(),
+            throttle: Mutex::default(),
         }
     }
 
     /// The verdict, if it takes no hashing. A password counts as a guess until it is found right.
     pub(crate) fn known(&self, attempt: Attempt<'_>) -> Option<Verdict> {
-        let (guesser, key) = self.keys(attempt);
-        let mut guesses = self.guesses.lock();
-        // The right one too. Else the answer would tell it from the others, at no cost.
-        if guesses.are_used_up(guesser) {
+        let (source, key) = self.keys(attempt);
+        let mut throttle = self.throttle.lock();
+        // The right password is throttled too. Otherwise the response would reveal it at no cost.
+        if throttle.is_throttled(source) {
             return Some(Verdict::Limited);
         }
         if self.right.lock().contains(&key) {
             return Some(Verdict::Right);
         }
-        guesses.add(guesser, key);
-        guesses.is_wrong(guesser, key).then_some(Verdict::Wrong)
+        throttle.add(source, key);
+        throttle.is_wrong(source, key).then_some(Verdict::Wrong)
     }
 
     /// Whether a password is the one of a user.
@@ -141,37 +141,37 @@ impl Passwords {
         let busy = || ApiError::new(ErrorCode::Overloaded, "too many logins are being checked; retry");
         let _waiting = self.waiting.try_acquire().map_err(|_| busy())?;
         let turn = self.turn.clone().acquire_owned().await.map_err(|_| busy())?;
-        let (guesser, key) = self.keys(attempt);
+        let (source, key) = self.keys(attempt);
         // The panels of a dashboard come all at once.
         let is_remembered = self.right.lock().contains(&key);
         let password = attempt.password.to_owned();
-        let hash = attempt.hash.unwrap_or(self.nobody).to_owned();
-        // The turn goes with the work, which goes on when the client hangs up.
+        let hash = attempt.hash.unwrap_or(self.dummy_hash).to_owned();
+        // The permit moves into the task, which keeps running if the client hangs up.
         let checked = tokio::task::spawn_blocking(move || (is_remembered || verify(&password, &hash), turn));
         let (fits, _turn) = checked.await.map_err(|_| busy())?;
         let is_right = fits && attempt.hash.is_some();
-        let mut guesses = self.guesses.lock();
-        guesses.settle(guesser, key, is_right);
+        let mut throttle = self.throttle.lock();
+        throttle.settle(source, key, is_right);
         if !is_right {
             return Ok(Verdict::Wrong);
         }
         let mut right = self.right.lock();
-        if right.len() >= MOST_REMEMBERED {
+        if right.len() >= MAX_REMEMBERED {
             right.clear();
         }
         right.insert(key);
         Ok(Verdict::Right)
     }
 
-    fn keys(&self, attempt: Attempt<'_>) -> (Guesser, Key) {
+    fn keys(&self, attempt: Attempt<'_>) -> (LoginSource, Key) {
         let Attempt {
             from,
             user,
             password,
             hash,
         } = attempt;
-        let guesser = Guesser::new(from, self.key(&[user]), hash.is_some());
-        (guesser, self.key(&[user, password, hash.unwrap_or_default()]))
+        let source = LoginSource::new(from, self.key(&[user]), hash.is_some());
+        (source, self.key(&[user, password, hash.unwrap_or_default()]))
     }
 
     /// Each part with its length: no two logins have the same key.
@@ -220,9 +220,9 @@ mod tests {
         for _ in 0..50 {
             assert_eq!(ask("fd00::1", "the old one").await, Verdict::Wrong);
         }
-        for guess in 1..10 {
+        for failure in 1..10 {
             assert_eq!(ask("fd00::1", "secret").await, Verdict::Right);
-            assert_eq!(ask("fd00::1", &guess.to_string()).await, Verdict::Wrong);
+            assert_eq!(ask("fd00::1", &failure.to_string()).await, Verdict::Wrong);
         }
         // Made-up users don't push the count out.
         for user in 0..5_000 {
@@ -245,6 +245,6 @@ mod tests {
         let hash = hash_password("secret");
         assert!(verify("secret", &hash) && !verify("Secret", &hash));
         assert_ne!(hash, hash_password("secret"), "the salt is random");
-        assert!(!verify("", NOBODY_HERE) && !verify("secret", ARGON) && !verify("secret", "secret"));
+        assert!(!verify("", DUMMY_ARGON) && !verify("secret", ARGON) && !verify("secret", "secret"));
     }
 }

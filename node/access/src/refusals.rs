@@ -1,4 +1,4 @@
-//! Whom this node has refused. It stays out of the cluster's logs: strangers could fill them.
+//! The requests that this node has refused. They are not replicated, since anybody could fill the Raft logs.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -7,12 +7,12 @@ use parking_lot::Mutex;
 use quorate_api::RefusedRequests;
 use quorate_runtime::{Clock as _, SystemClock};
 
-const MOST_KEPT: usize = 2_048;
-/// For so long, a refusal that repeats is counted in the same record.
+const MAX_RECORDS: usize = 2_048;
+/// How long a repeated refusal is counted in the same record.
 const SPAN_MS: i64 = 3_600_000;
-/// Records of one address in that time. The rest shares one, so that nobody pushes the others out.
-const MOST_OF_ONE: usize = 32;
-/// Of each text in a record. With [`MOST_KEPT`], all fit into one message.
+/// The maximum records of one address in that time. Further refusals share one, so that no client evicts the others.
+const MAX_PER_ADDRESS: usize = 32;
+/// The maximum length of each text in a record. With [`MAX_RECORDS`], all fit into one message.
 const MAX_TEXT_BYTES: usize = 256;
 const REST: [&str; 3] = ["", "other requests", "too many kinds to list"];
 
@@ -21,7 +21,7 @@ const REST: [&str; 3] = ["", "other requests", "too many kinds to list"];
 pub struct Refusals(Mutex<VecDeque<RefusedRequests>>);
 
 impl Refusals {
-    /// Notes one. `who` is empty for a stranger. No text may hold a secret.
+    /// Records a refusal. `who` is empty for an unknown client. No text may hold a secret.
     pub fn note(&self, from: Option<IpAddr>, who: &str, what: &str, why: &str) {
         self.note_at(SystemClock.now_ms(), from, [who, what, why]);
     }
@@ -48,13 +48,13 @@ impl Refusals {
             }
             others += 1;
         }
-        let [who, what, why] = if others < MOST_OF_ONE {
+        let [who, what, why] = if others < MAX_PER_ADDRESS {
             texts
         } else {
             REST.map(str::to_owned)
         };
         tracing::info!(who, from, what, why, "refused");
-        if kept.len() >= MOST_KEPT {
+        if kept.len() >= MAX_RECORDS {
             kept.pop_front();
         }
         kept.push_back(RefusedRequests {
@@ -69,7 +69,7 @@ impl Refusals {
     }
 }
 
-/// A stranger's text, fit for an administrator's terminal.
+/// Shortens an untrusted text and removes its control characters, so that a terminal can show it.
 fn short(text: &str) -> String {
     let first = text.char_indices().take_while(|(at, _)| *at < MAX_TEXT_BYTES);
     first.map(|(_, c)| c).filter(|c| !c.is_control()).collect()
@@ -92,7 +92,7 @@ mod tests {
         refusals.note_at(1 + SPAN_MS, one, texts);
         let all = refusals.all();
         assert_eq!((all[0].first_ms, all[0].last_ms, all[0].times), (1, 3, 2));
-        assert_eq!(all.len(), MOST_OF_ONE + 3);
+        assert_eq!(all.len(), MAX_PER_ADDRESS + 3);
         assert_eq!(all.iter().map(|known| known.times).sum::<u64>(), 5_003);
     }
 }

@@ -20,12 +20,12 @@ pub struct NewSecret {
     pub id: String,
     /// The whole token. Shown once.
     pub text: String,
-    /// To know it again.
+    /// The hash of its secret, which the cluster stores.
     pub hash: TokenHash,
 }
 
 impl NewSecret {
-    /// A random one.
+    /// Generates a random token.
     pub fn random() -> NewSecret {
         let random = |length| -> String {
             rand::rng()
@@ -45,7 +45,7 @@ impl NewSecret {
     }
 }
 
-/// The id and the secret of a token. `None`: it is none, or mistyped.
+/// The id and the secret of a token. `None` if the text is not a token, or is mistyped.
 pub(crate) fn parts(text: &str) -> Option<(&str, &str)> {
     let (body, checksum) = text.rsplit_once('_')?;
     let checksum = u32::from_str_radix(checksum, 16).ok()?;
@@ -58,7 +58,7 @@ pub(crate) fn is_secret(secret: &str, known: &TokenHash) -> bool {
     verify_slices_are_equal(&hash_secret(secret), known).is_ok()
 }
 
-/// What is kept of a secret.
+/// The hash that the cluster stores in place of a secret.
 pub fn hash_secret(secret: &str) -> TokenHash {
     let mut hash = TokenHash::default();
     hash.copy_from_slice(digest(&SHA256, secret.as_bytes()).as_ref());

@@ -1,4 +1,4 @@
-//! Lets calls in by their credentials.
+//! Admits calls by their credentials.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -49,7 +49,7 @@ fn need(path: &str) -> Option<Need> {
         ("grpc.reflection.v1.ServerReflection" | "grpc.reflection.v1alpha.ServerReflection", _) => {
             Need::Login
         }
-        // Only nodes get as far as here.
+        // The transport's guard lets only nodes reach these services.
         ("quorate.internal.v1.Raft" | "quorate.internal.v1.Peer", _) => Need::Nothing,
         _ => return None,
     })
@@ -100,10 +100,10 @@ where
         match self.access.admit(need, &presented) {
             Ok(grant) => {
                 if is_stream {
-                    let standing = self
-                        .access
-                        .standing(need, request.headers(), request.extensions());
-                    request.extensions_mut().insert(standing);
+                    let stream_credentials =
+                        self.access
+                            .stream_credentials(need, request.headers(), request.extensions());
+                    request.extensions_mut().insert(stream_credentials);
                 }
                 request.extensions_mut().insert(grant);
                 Either::Left(self.inner.call(request))

@@ -1,4 +1,4 @@
-//! Who asks, and for how long: from the metadata of a call.
+//! The tenant and the deadline of a call, from its metadata.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +6,7 @@ use quorate_api::{ApiError, Caller, Grant};
 use quorate_proto::ErrorCode;
 use tonic::Request;
 
-/// The tenant that the call was let in for, and the deadline: the smaller of the client's timeout and `most`.
+/// The tenant that the call was admitted for, and the deadline: the smaller of the client's timeout and `most`.
 pub(super) fn caller<T>(request: &Request<T>, most: Duration) -> Result<Caller, ApiError> {
     let grant = grant(request)?;
     let wanted = request
@@ -20,7 +20,7 @@ pub(super) fn caller<T>(request: &Request<T>, most: Duration) -> Result<Caller, 
     })
 }
 
-/// Who was let in.
+/// The identity that access control has admitted.
 pub(super) fn grant<T>(request: &Request<T>) -> Result<&Grant, ApiError> {
     admitted(request)
 }

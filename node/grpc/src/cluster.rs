@@ -28,7 +28,7 @@ const CARDINALITY_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct ClusterService(pub(super) Frontend);
 
 impl ClusterService {
-    /// The node's interfaces, once the change that the caller asks for is on record.
+    /// Records the caller's change in the audit log, and returns the node's interfaces.
     async fn recorded<T>(&self, request: &Request<T>, what: String) -> Result<&Apis, ApiError> {
         let apis = self.0.apis()?;
         apis.access.record(grant(request)?, what).await?;
@@ -100,7 +100,7 @@ impl Cluster for ClusterService {
         let what = format!("move the leadership of group {group} to node {to_node}");
         let apis = self.0.apis()?;
         let (access, by) = (apis.access.clone(), grant(&request)?.clone());
-        // This is for a cluster that is ill, and perhaps can't note anything. The node's own log has it in any case.
+        // An unhealthy cluster needs this, and may be unable to write its audit log. The node's log has it anyway.
         tokio::spawn(async move { access.record(&by, what).await });
         apis.cluster.transfer_leader(group, to_node).await?;
         Ok(Response::new(TransferLeaderResponse {}))

@@ -7,7 +7,7 @@ use quorate_proto::{ErrorCode, status};
 use tokio::sync::Notify;
 use tonic::Status;
 
-/// The door for public requests. Clones are the same door.
+/// Counts running public requests, and refuses new ones during a shutdown. Clones share their state.
 #[derive(Clone, Default)]
 pub struct PublicGate(Arc<Inner>);
 
@@ -18,11 +18,11 @@ struct Inner {
     left: Notify,
 }
 
-/// A request inside; leaves when dropped.
+/// Counts a request as running until it is dropped.
 pub struct Inside(Arc<Inner>);
 
 impl PublicGate {
-    /// Lets a request in, unless the node is stopping.
+    /// Admits a request, unless the node is stopping.
     pub fn enter(&self) -> Result<Inside, Status> {
         self.0.running.fetch_add(1, Ordering::SeqCst);
         let inside = Inside(self.0.clone());
@@ -48,10 +48,10 @@ impl PublicGate {
         }
     }
 
-    /// Refuses new requests and waits until the running ones have left.
+    /// Refuses new requests and waits until the running ones have ended.
     pub async fn close(&self) {
         self.0.closed.store(true, Ordering::SeqCst);
-        // Streams that are idle end by it.
+        // This ends the idle streams.
         self.0.left.notify_waiters();
         loop {
             let left = self.0.left.notified();

@@ -10,9 +10,9 @@ use tonic_health::server::HealthReporter;
 
 use super::Frontend;
 
-/// How often a node that is not ready is looked at.
+/// How often the readiness of a node that is not ready is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// How often one that is ready. That it stops is told at once.
+/// How often the readiness of a ready node is checked. A shutdown is reported at once.
 const READY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Frontend {

@@ -55,7 +55,7 @@ pub(super) fn take(columns: &mut SampleColumns) -> Vec<v1::Histogram> {
         .collect()
 }
 
-/// A series of an answer: numbers in columns, histograms aside.
+/// A series of a response: numbers in columns, histograms aside.
 pub(super) fn split(series: MatrixSeries) -> v1::MatrixSeries {
     let mut columns = SampleColumns {
         timestamps: series.timestamps_ms,

@@ -60,7 +60,7 @@ pub struct Frontend {
     pub naming: Arc<Naming>,
     /// Which experimental parts of PromQL are on.
     pub features: Features,
-    /// Tells queries what now is.
+    /// The source of the current time for queries.
     pub clock: Arc<dyn Clock>,
 }
 

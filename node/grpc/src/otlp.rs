@@ -51,7 +51,7 @@ impl Service<http::Request<Body>> for OtlpService {
                 .unary(service_fn(|request| export(&frontend, request)), request)
                 .await;
             Ok(match Status::from_header_map(response.headers()) {
-                // Tonic's word for a message that is too large. Exporters would send it again and again.
+                // This is tonic's code for a message that is too large. Exporters would send it again and again.
                 Some(status) if status.code() == Code::OutOfRange => {
                     Status::resource_exhausted(status.message()).into_http()
                 }

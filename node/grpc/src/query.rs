@@ -26,7 +26,7 @@ use super::{Frontend, Inside, histogram};
 
 /// Longest query when the request sets no time; the node's own limit caps it further.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(600);
-/// Messages with at least this many series are put together where nobody waits: some milliseconds.
+/// A message with at least this many series takes milliseconds to build, so that is done off the worker thread.
 const MANY_SERIES: usize = 1_000;
 
 /// The service.
@@ -260,7 +260,7 @@ impl Query for QueryService {
             read,
         };
         let messages = queries.raw_stream(caller, params).flat_map(move |part| {
-            // Inside until the client has taken the last message, or has gone.
+            // The request counts as running until the client has taken the last message, or has gone.
             let _inside = &inside;
             stream::iter(match part {
                 Ok(part) => off_worker(part.series.len() >= MANY_SERIES, || {
@@ -382,7 +382,7 @@ fn meta_params(
         matches,
         start_ms,
         end_ms: end_or_all(end_ms),
-        // One more, to know that there were more.
+        // One more than the limit shows whether the result is truncated.
         max_results: usize::try_from(limit)
             .ok()
             .filter(|n| *n > 0)

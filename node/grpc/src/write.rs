@@ -4,7 +4,7 @@ use std::pin::Pin;
 
 use futures_util::{Stream, StreamExt as _};
 use prost::Message as _;
-use quorate_access::Standing;
+use quorate_access::StreamCredentials;
 use quorate_api::{ApiError, Caller, WriteOutcome};
 use quorate_ingest::{Batch, DecodeError, DecodeLimits, MetadataRef};
 use quorate_intake::Options;
@@ -33,7 +33,7 @@ impl Write for WriteService {
         let caller = caller(&request, self.0.write_timeout)?;
         let outcome = store(&self.0, caller, request.get_ref(), is_backfill(&request)?).await?;
         match outcome.failure {
-            // Nothing of it is acknowledged: a failed call. Partly acknowledged: a response that says so.
+            // The call fails if nothing is acknowledged. Otherwise the response says which parts are.
             Some(error) if outcome.receipts.is_empty() => Err(Status::from(error)),
             _ => Ok(Response::new(response(request.get_ref().sequence, outcome))),
         }
@@ -46,7 +46,7 @@ impl Write for WriteService {
         request: Request<Streaming<WriteRequest>>,
     ) -> Result<Response<Self::WriteStreamStream>, Status> {
         let inside = self.0.gate.enter()?;
-        let standing = admitted::<Standing, _>(&request)?.clone();
+        let stream_credentials = admitted::<StreamCredentials, _>(&request)?.clone();
         let (frontend, backfill) = (self.0.clone(), is_backfill(&request)?);
         let messages = request.into_inner();
         let (out, responses) = mpsc::channel(STREAM_IN_FLIGHT);
@@ -58,7 +58,7 @@ impl Write for WriteService {
                 let turn = message
                     .as_ref()
                     .map_or(0, |message| order.next(message, *answered.borrow()));
-                let answer = answer(&frontend, &standing, message, backfill);
+                let answer = answer(&frontend, &stream_credentials, message, backfill);
                 async move {
                     // The sender outlives all messages.
                     let _ = answered.wait_for(|answered| *answered >= turn).await;
@@ -101,12 +101,12 @@ fn is_backfill<T>(request: &Request<T>) -> Result<bool, ApiError> {
 
 async fn answer(
     frontend: &Frontend,
-    standing: &Standing,
+    stream_credentials: &StreamCredentials,
     message: Result<WriteRequest, Status>,
     backfill: bool,
 ) -> Result<WriteResponse, Status> {
     let message = message?;
-    let outcome = match standing.admit() {
+    let outcome = match stream_credentials.admit() {
         Ok(grant) => {
             // The stream's own timeout bounds the stream; each message has its time.
             let caller = Caller {

@@ -60,7 +60,7 @@ pub(super) async fn metrics(State(app): State<App>, headers: HeaderMap) -> Respo
     response
 }
 
-/// For clients that ask whether anybody is there. Browsers get the page.
+/// The response at `/` for clients that only check for a server. Browsers get the web UI.
 pub(super) const FRONT_PAGE: &str = "This is a node of Quorate. It answers Prometheus's API at /api/v1.\n";
 
 pub(super) async fn build_info() -> Response {
@@ -81,7 +81,7 @@ fn settings(app: &App, tenant: Option<&str>) -> Vec<(String, String)> {
     settings
 }
 
-/// The process, as far as Prometheus's shape has room for it.
+/// Describes the process in the fields that Prometheus has.
 pub(super) async fn runtime_info(State(app): State<App>, extensions: Extensions) -> Response {
     let now = jiff::Timestamp::from_millisecond(app.clock.now_ms()).unwrap_or_default();
     let started = jiff::Timestamp::from_millisecond(app.started_ms).unwrap_or_default();
@@ -126,7 +126,7 @@ pub(super) async fn config(State(app): State<App>) -> Response {
     query::constant(serde_json::json!({"yaml": yaml}).to_string())
 }
 
-/// The same as flags.
+/// The configuration in force, as flags.
 pub(super) async fn flags(State(app): State<App>) -> Response {
     let flags: serde_json::Map<String, serde_json::Value> = settings(&app, None)
         .iter()
@@ -145,7 +145,7 @@ fn preflight() -> Response {
     response
 }
 
-/// Nothing lives at this path. In Prometheus's words, and as text: clients take errors as JSON for other statuses.
+/// The 404 of an unknown path. It is plain text and begins as in Prometheus, because clients look for that.
 pub(super) async fn not_found(State(app): State<App>, mut request: Request) -> Response {
     if request.method() == Method::OPTIONS && request.uri().path().starts_with("/api/v1/") {
         return preflight();

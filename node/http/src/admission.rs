@@ -1,4 +1,4 @@
-//! Lets requests in by their credentials, and tells the others what they lack in the form that they read.
+//! Admits requests by their credentials, and refuses the others in the format that their clients read.
 
 use axum::extract::Request;
 use axum::response::Response;
@@ -11,22 +11,22 @@ use quorate_proto::ErrorCode;
 use super::app::App;
 use super::{body, query, write};
 
-/// The page of this node sends it with every request. Pages of other origins can't: it isn't among the headers that
+/// The web UI sends it with every request. Pages of other origins can't: it isn't among the headers that
 /// browsers are told to allow them.
 pub(super) const PAGE_HEADER: &str = "quorate-page";
 
-/// Lets a request in if it has what its route needs.
+/// Admits a request if it has the role that its route needs.
 pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> Result<Grant, ApiError> {
     // Browsers ask with `OPTIONS` what they may send, before they send credentials.
-    let is_question = request.method() == Method::OPTIONS;
-    if is_question {
+    let is_preflight = request.method() == Method::OPTIONS;
+    if is_preflight {
         need = Need::Nothing;
     }
-    // As in Prometheus, only that probes can neither log in nor wait.
+    // Unlike in Prometheus, probes are exempt: they can neither log in nor wait.
     let is_probe = ["/-/", "/alertmanager/-/"]
         .iter()
         .any(|probes| request.uri().path().starts_with(probes));
-    let is_free = need == Need::Nothing && (is_question || is_probe);
+    let is_free = need == Need::Nothing && (is_preflight || is_probe);
     let mut has_web_users = false;
     if let Some(web) = app.web.as_ref().filter(|_| !is_free) {
         web.take()?;
@@ -98,7 +98,7 @@ fn is_of_foreign_page(headers: &HeaderMap) -> bool {
     authority != Some(host)
 }
 
-/// The answer to a request that wasn't let in.
+/// The response to a request that was not admitted.
 pub(super) async fn refused(need: Need, error: &ApiError, request: Request) -> Response {
     let (head, body) = request.into_parts();
     body::refuse(&head.headers, body).await;
@@ -107,7 +107,7 @@ pub(super) async fn refused(need: Need, error: &ApiError, request: Request) -> R
         _ => query::failure(error),
     };
     if error.code == ErrorCode::Unauthenticated {
-        // The page asks for credentials itself. For `Basic`, the browser would ask before it.
+        // The web UI asks for credentials itself. For `Basic`, the browser would ask before it.
         let headers = response.headers_mut();
         if !head.headers.contains_key(PAGE_HEADER) {
             let basic = HeaderValue::from_static("Basic realm=\"quorate\", charset=\"UTF-8\"");

@@ -19,7 +19,7 @@ use crate::long_uri::HeadLimits;
 use crate::origins::Origins;
 use crate::proxy::Proxy;
 
-/// The bounds of this frontend.
+/// The limits and settings of this frontend.
 #[derive(Debug, Clone)]
 pub struct HttpLimits {
     pub(crate) max_connections: u32,
@@ -39,7 +39,7 @@ pub struct HttpLimits {
 }
 
 impl HttpLimits {
-    /// The bounds that follow from the configuration.
+    /// The limits that follow from the configuration.
     pub fn new(config: &Config) -> HttpLimits {
         let timeout = config.write.read_body_timeout;
         HttpLimits {
@@ -79,7 +79,7 @@ pub struct App {
 }
 
 impl App {
-    /// A frontend to `backend` for those whom `access` lets in. The clock tells queries what now is.
+    /// A frontend to `backend` for the clients that `access` admits. Queries take the current time from `clock`.
     pub fn new(
         backend: Arc<Backend>,
         metrics: Arc<Metrics>,
@@ -98,13 +98,13 @@ impl App {
         }
     }
 
-    /// The same, for those whom Prometheus's web configuration file lets in too.
+    /// Also applies Prometheus's web configuration file, if there is one.
     #[must_use]
     pub fn with_web_config(self, web: Option<Arc<WebConfig>>) -> App {
         App { web, ..self }
     }
 
-    /// The bounds of the heads of requests.
+    /// The limits of a request line with its headers.
     pub(crate) fn head_limits(&self) -> HeadLimits {
         HeadLimits {
             max_bytes: self.limits.max_header_bytes,
@@ -113,13 +113,13 @@ impl App {
     }
 }
 
-/// Who was let in.
+/// The identity that access control has admitted.
 pub(crate) fn grant(extensions: &Extensions) -> Result<&Grant, ApiError> {
     let unasked = || ApiError::new(ErrorCode::Internal, "the request passed no access control");
     extensions.get::<Grant>().ok_or_else(unasked)
 }
 
-/// The tenant that a request was let in for.
+/// The tenant that a request was admitted for.
 pub(crate) fn tenant(extensions: &Extensions) -> Result<Arc<str>, ApiError> {
     Ok(grant(extensions)?.tenant.clone())
 }

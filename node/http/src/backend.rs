@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 /// How long clients are asked to wait for a node that starts or stops, in milliseconds.
 const RETRY_AFTER_MS: u64 = 1_000;
 
-/// The core, when it is there, and the requests that are in it.
+/// The core once it has started, and the requests that are running in it.
 #[derive(Default)]
 pub struct Backend {
     starting: Arc<Readiness>,
@@ -26,12 +26,12 @@ pub struct Backend {
 }
 
 impl Backend {
-    /// Nothing behind it yet.
+    /// A backend without a core.
     pub fn new() -> Arc<Backend> {
         Arc::new(Backend::default())
     }
 
-    /// Nothing behind it yet; `readiness` knows what is waited for.
+    /// A backend without a core. `readiness` knows what the node waits for.
     pub fn starting(readiness: Arc<Readiness>) -> Arc<Backend> {
         Arc::new(Backend {
             starting: readiness,

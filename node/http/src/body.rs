@@ -96,7 +96,7 @@ async fn collect(mut body: Body, limits: BodyLimits, charge: &mut Charge) -> Res
     })
 }
 
-/// The client, or what lies between, is slow. Its data is as good as any.
+/// The error for a slow client or network. It is retryable, because the data is not at fault.
 fn too_slow(total_bytes: u64, allowed: Duration) -> ApiError {
     let what = format!(
         "the request's body took more than {} ms to arrive, {total_bytes} bytes came; send it again, in smaller \
@@ -106,7 +106,7 @@ fn too_slow(total_bytes: u64, allowed: Duration) -> ApiError {
     ApiError::new(ErrorCode::RequestTimeout, what)
 }
 
-/// Tells a body that was cut short, on whatever part of its way, from one that nobody can read.
+/// Distinguishes a truncated body, which is retryable, from a malformed one.
 fn broken_off(error: axum::Error) -> ApiError {
     let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(&error);
     let mut malformed = false;
@@ -136,7 +136,7 @@ fn too_large(limits: BodyLimits, found: u64) -> ApiError {
 /// Reads and throws away the body of a request that is refused unread, within bounds.
 pub(super) async fn refuse(headers: &HeaderMap, mut body: Body) {
     if headers.contains_key(EXPECT) {
-        // The client waits for our word before it sends the body.
+        // The client waits for `100 Continue` before it sends the body.
         return;
     }
     let drain = async {
@@ -148,7 +148,7 @@ pub(super) async fn refuse(headers: &HeaderMap, mut body: Body) {
             }
         }
     };
-    // Either way the answer is sent next.
+    // Either way the response is sent next.
     let _elapsed = tokio::time::timeout(DRAIN_TIMEOUT, drain).await;
 }
 
@@ -172,7 +172,7 @@ pub(super) fn takes_gzip(headers: &HeaderMap) -> bool {
 }
 
 /// A body made of `pieces`, each produced when the client has taken the one before. Compressed if
-/// `gzip`, unless it is small; the answer says whether it is.
+/// `gzip`, unless it is small; the response says whether it is.
 pub(super) fn write<P>(pieces: impl Iterator<Item = P> + Send + 'static, gzip: bool) -> (Body, bool)
 where
     P: AsRef<[u8]> + Into<Bytes> + Send + 'static,

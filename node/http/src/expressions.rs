@@ -1,4 +1,4 @@
-//! `format_query`, `parse_query`: questions about an expression.
+//! `format_query` and `parse_query`, which only parse an expression.
 
 use axum::extract::{Request, State};
 use axum::response::Response;

@@ -14,11 +14,11 @@ use super::app::App;
 use super::json::{Data, push_comma, push_labels, push_string};
 use super::params::{MAX_TIME_MS, MIN_TIME_MS, Params};
 use super::query;
-use super::query::{Asked, Reply};
+use super::query::{QueryCall, Reply};
 
 pub(super) async fn exemplars(State(app): State<App>, request: Request) -> Response {
-    query::answer(&app, request, async |app, asked: Asked| {
-        let Asked { apis, caller, params } = asked;
+    query::answer(&app, request, async |app, call: QueryCall| {
+        let QueryCall { apis, caller, params } = call;
         let (start_ms, end_ms) = (
             params.time_or("start", MIN_TIME_MS)?,
             params.time_or("end", MAX_TIME_MS)?,
@@ -46,8 +46,8 @@ pub(super) async fn exemplars(State(app): State<App>, request: Request) -> Respo
 }
 
 pub(super) async fn metadata(State(app): State<App>, request: Request) -> Response {
-    query::answer(&app, request, async |_, asked: Asked| {
-        let Asked { apis, caller, params } = asked;
+    query::answer(&app, request, async |_, call: QueryCall| {
+        let QueryCall { apis, caller, params } = call;
         let limit = number(&params, "limit")?;
         // There is one description of a metric, the last one: this bounds nothing.
         number(&params, "limit_per_metric")?;

@@ -54,7 +54,7 @@ fn parts(offer: &str) -> impl Iterator<Item = &str> {
     offer.split(';').map(str::trim)
 }
 
-/// What an answer is written in.
+/// What a response is written in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Wanted {
     pub(super) format: Format,
@@ -88,7 +88,7 @@ impl Wanted {
         wanted
     }
 
-    /// Says what the answer is written in, and on what that depended.
+    /// Says what the response is written in, and on what that depended.
     pub(super) fn describe(self, headers: &mut HeaderMap) {
         let charset = match self.format {
             Format::Protobuf => "",
@@ -169,7 +169,7 @@ mod tests {
         assert_eq!(escaping("text/plain; escaping=dots"), Escaping::Dots);
         assert_eq!(escaping("text/plain; escaping=values"), Escaping::Values);
         assert_eq!(escaping("text/plain; escaping=other"), Escaping::Underscores);
-        // What is wanted more counts also when its format isn't there.
+        // The client's preference counts even if its format isn't offered.
         assert_eq!(
             escaping("application/openmetrics-text;escaping=allow-utf-8,text/plain;q=0.5"),
             Escaping::None

@@ -15,19 +15,19 @@ const PIECE_BYTES: usize = 64 << 10;
 /// What stands under `data`.
 #[derive(Debug)]
 pub(super) enum Data {
-    /// Of query and query_range.
+    /// The result of `query` or `query_range`.
     Value(Value),
-    /// Of series.
+    /// The result of `series`.
     Series(Vec<Labels>),
-    /// Of labels and label values.
+    /// Label names or label values.
     Strings(Vec<String>),
     /// Ready-made JSON.
     Raw(Cow<'static, str>),
-    /// Not even an empty list, which is answered without a body.
+    /// No data at all. The response has no body.
     Nothing,
 }
 
-/// A successful answer, as an iterator over pieces of its text.
+/// A successful response, as an iterator over pieces of its text.
 #[derive(Debug)]
 pub(super) struct Success {
     data: Data,

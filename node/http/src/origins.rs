@@ -1,4 +1,4 @@
-//! Which pages may read answers in a browser.
+//! CORS: which origins may read responses in a browser.
 
 use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, VARY};
 use http::{HeaderMap, HeaderValue};
@@ -8,7 +8,7 @@ use quorate_series::GoRegex;
 #[derive(Debug)]
 pub(super) enum Origins {
     All,
-    /// Nothing, if the pattern can't be read, which the configuration's check rules out.
+    /// `None` matches nothing. It stands for an invalid pattern, which the configuration check rules out.
     Matching(Option<GoRegex>),
 }
 
@@ -20,7 +20,7 @@ impl Origins {
         }
     }
 
-    /// What to allow a page of this origin.
+    /// The value of `Access-Control-Allow-Origin` for this origin.
     fn answer(&self, origin: &HeaderValue) -> Option<HeaderValue> {
         match self {
             Origins::All => Some(HeaderValue::from_static("*")),

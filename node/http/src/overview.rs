@@ -1,4 +1,4 @@
-//! `GET /api/v1/status/cluster`: the cluster as all its nodes see it, for the page and for scripts.
+//! `GET /api/v1/status/cluster`: the cluster as all its nodes see it, for the web UI and for scripts.
 
 use axum::extract::State;
 use axum::response::Response;
@@ -13,7 +13,7 @@ use super::query;
 pub(super) async fn cluster(State(app): State<App>) -> Response {
     let api = match app.backend.apis() {
         Ok(apis) => &apis.cluster,
-        // The cluster forms, or this node reads its log. Who looks wants to know what it waits for.
+        // The cluster forms, or this node reads its log. The response says what the node waits for.
         Err(error) if error.code == ErrorCode::Starting => {
             let settings = app.limits.settings.iter();
             let id = settings.clone().find(|(key, _)| key == "node_id");
@@ -45,7 +45,7 @@ fn overview(own: u64, found: &Overview) -> Value {
     })
 }
 
-/// What is known of a node by all; `report` is what it says itself, `silent` why it says nothing.
+/// A node as the cluster knows it. `report` is its own report, and `silent` the reason why there is none.
 fn node(node: &NodeStatus, found: &Overview) -> Value {
     let mut value = json!({
         "id": node.id,

@@ -14,7 +14,7 @@ use quorate_proto::ErrorCode;
 pub(super) const MIN_TIME_MS: i64 = (i64::MIN / 1_000 + 62_135_596_801) * 1_000;
 /// The latest time there is, in milliseconds: Prometheus's `MaxTime`.
 pub(super) const MAX_TIME_MS: i64 = (i64::MAX / 1_000 - 62_135_596_801) * 1_000 + 999;
-/// Most points of a series in one answer.
+/// Most points of a series in one response.
 const MAX_POINTS: i64 = 11_000;
 /// Most parameters of a request.
 const MAX_PARAMETERS: usize = 10_000;
@@ -23,7 +23,7 @@ const MAX_PARAMETERS: usize = 10_000;
 #[derive(Debug, Default)]
 pub(super) struct Params {
     pairs: Vec<(String, String)>,
-    /// Whether the answer must not come from a cache, nor go there.
+    /// Whether the response must not come from a cache, nor go there.
     no_store: bool,
     /// What the request's texts are charged to.
     _charges: Vec<Charge>,

@@ -11,7 +11,7 @@ use http::{Extensions, Method, StatusCode, Uri};
 use super::proxy::Proxy;
 use super::ui::{MOVED, VIEWS, wants_html};
 
-/// What proxies keep away from most people, by its path.
+/// The prefix of the admin API. Proxies restrict access to it by its path.
 const GUARDED: &str = "/api/v1/admin/";
 
 /// The path as the client sent it, without the prefix, on a request whose path was tidied.
@@ -40,7 +40,7 @@ pub(super) fn relative(extensions: &Extensions, uri: &Uri, path: &str) -> String
 pub(super) async fn tidy(State(proxy): State<Arc<Proxy>>, mut request: Request) -> Result<Request, Response> {
     if let Some(mut path) = tidied(request.uri().path()) {
         let sent = request.uri().path().to_owned();
-        // The page below a prefix, even if the prefix is the path of a route.
+        // Serve the web UI below a prefix, even if the prefix is the path of a route.
         if path == proxy.prefix() && sent.ends_with('/') && wants_html(request.headers()) {
             path.push('/');
         }
@@ -71,7 +71,7 @@ pub(super) async fn strip_prefix(
             .unwrap_or_default();
     }
     if sent.is_empty() {
-        // The page finds its files only below the prefix.
+        // The web UI finds its files only below the prefix.
         let last = proxy.prefix().rsplit('/').next().unwrap_or_default();
         return Err(redirect(StatusCode::FOUND, &format!("./{last}/"), request.uri()));
     }
@@ -106,7 +106,7 @@ fn settle(mut request: Request) -> Result<Request, Response> {
         parameters.any(|(name, _)| name == wanted)
     };
     let is_graph = path == "/query" && !has("q") && (has("g0.expr") || wants_html(request.headers()));
-    // The page looks for its files beside its address.
+    // The web UI looks for its files beside its address.
     if sent.ends_with('/') && (is_graph || VIEWS.contains(&path)) {
         return to(StatusCode::FOUND, path);
     }

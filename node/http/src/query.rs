@@ -29,7 +29,7 @@ use super::{body, long_uri};
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const TRUNCATED: &str = "results truncated due to limit";
-/// Response header: the read level that the answer has.
+/// Response header: the read level that the response has.
 const LEVEL_HEADER: &str = "quorate-read-level";
 /// Response header: what was read of each shard, as JSON.
 const REPORT_HEADER: &str = "quorate-read-report";
@@ -101,15 +101,15 @@ fn stats(params: &Params, cost: &QueryCost) -> Option<String> {
 }
 
 /// What every query needs of its request.
-pub(super) struct Asked {
+pub(super) struct QueryCall {
     pub(super) apis: Apis,
     pub(super) caller: Caller,
     pub(super) params: Params,
 }
 
 pub(super) async fn instant(State(app): State<App>, request: Request) -> Response {
-    answer(&app, request, async |app, asked: Asked| {
-        let Asked { apis, caller, params } = asked;
+    answer(&app, request, async |app, call: QueryCall| {
+        let QueryCall { apis, caller, params } = call;
         let limit = params.limit()?;
         let instant = InstantParams {
             time_ms: params.time_or("time", app.clock.now_ms())?,
@@ -130,8 +130,8 @@ pub(super) async fn instant(State(app): State<App>, request: Request) -> Respons
 }
 
 pub(super) async fn range(State(app): State<App>, request: Request) -> Response {
-    answer(&app, request, async |_, asked: Asked| {
-        let Asked { apis, caller, params } = asked;
+    answer(&app, request, async |_, call: QueryCall| {
+        let QueryCall { apis, caller, params } = call;
         let limit = params.limit()?;
         let (start_ms, end_ms, step_ms) = params.range_ms()?;
         let range = RangeParams {
@@ -155,12 +155,12 @@ pub(super) async fn range(State(app): State<App>, request: Request) -> Response 
 }
 
 pub(super) async fn series(State(app): State<App>, request: Request) -> Response {
-    answer(&app, request, async |_, asked: Asked| {
-        if asked.params.all("match[]").is_empty() {
+    answer(&app, request, async |_, call: QueryCall| {
+        if call.params.all("match[]").is_empty() {
             return Err(ApiError::new(ErrorCode::BadData, "no match[] parameter provided"));
         }
-        let (limit, meta) = meta_params(&asked.params, |error| about(error, "match[]")).await?;
-        let answer = asked.apis.query.series(asked.caller, meta).await;
+        let (limit, meta) = meta_params(&call.params, |error| about(error, "match[]")).await?;
+        let answer = call.apis.query.series(call.caller, meta).await;
         let mut answer = answer.map_err(|error| about(error, "match[]"))?;
         let truncated = truncate(&mut answer.value, limit);
         Ok(Reply::new(answer, truncated, Data::Series))
@@ -169,9 +169,9 @@ pub(super) async fn series(State(app): State<App>, request: Request) -> Response
 }
 
 pub(super) async fn label_names(State(app): State<App>, request: Request) -> Response {
-    answer(&app, request, async |_, asked: Asked| {
-        let (limit, meta) = meta_params(&asked.params, |error| error).await?;
-        let answer = asked.apis.query.label_names(asked.caller, meta).await;
+    answer(&app, request, async |_, call: QueryCall| {
+        let (limit, meta) = meta_params(&call.params, |error| error).await?;
+        let answer = call.apis.query.label_names(call.caller, meta).await;
         let mut answer = answer.map_err(|error| about(error, "match[]"))?;
         let truncated = truncate(&mut answer.value, limit);
         Ok(Reply::new(answer, truncated, Data::Strings))
@@ -184,8 +184,8 @@ pub(super) async fn label_values(
     Path(name): Path<String>,
     request: Request,
 ) -> Response {
-    answer(&app, request, async move |_, asked: Asked| {
-        let (limit, meta) = meta_params(&asked.params, |error| error).await?;
+    answer(&app, request, async move |_, call: QueryCall| {
+        let (limit, meta) = meta_params(&call.params, |error| error).await?;
         let name = unescape_label_name(&name);
         if name.is_empty() {
             return Err(ApiError::new(
@@ -193,7 +193,7 @@ pub(super) async fn label_values(
                 format!("invalid label name: {name:?}"),
             ));
         }
-        let answer = asked.apis.query.label_values(asked.caller, name, meta).await;
+        let answer = call.apis.query.label_values(call.caller, name, meta).await;
         let mut answer = answer.map_err(|error| about(error, "match[]"))?;
         let truncated = truncate(&mut answer.value, limit);
         Ok(Reply::new(answer, truncated, Data::Strings))
@@ -205,8 +205,8 @@ pub(super) async fn label_values(
 pub(super) async fn delete_series(State(app): State<App>, request: Request) -> Response {
     let grant = grant(request.extensions()).cloned();
     let deleted = async {
-        let (asked, _) = ask(&app, request).await?;
-        let Asked { apis, caller, params } = asked;
+        let (call, _) = read_call(&app, request).await?;
+        let QueryCall { apis, caller, params } = call;
         apis.admin.check()?;
         let delete = DeleteParams {
             matches: params.all("match[]"),
@@ -220,18 +220,18 @@ pub(super) async fn delete_series(State(app): State<App>, request: Request) -> R
     no_content(deleted.await)
 }
 
-/// Removes deleted samples from all disks. The answer has no content, as in Prometheus, unless there are warnings.
+/// Removes deleted samples from all disks. The response has no content, as in Prometheus, unless there are warnings.
 pub(super) async fn clean_tombstones(State(app): State<App>, request: Request) -> Response {
     let (grant, arrived) = (grant(request.extensions()).cloned(), Instant::now());
     let cleaned = async {
         let (
-            Asked {
+            QueryCall {
                 apis,
                 mut caller,
                 params,
             },
             _,
-        ) = ask(&app, request).await?;
+        ) = read_call(&app, request).await?;
         apis.admin.check()?;
         caller.deadline = arrived + params.timeout(CLEANING_TIMEOUT)?;
         let what = format!(
@@ -258,17 +258,17 @@ fn no_content(done: Result<(), ApiError>) -> Response {
     }
 }
 
-/// Reads the request, runs `run` within its deadline, and writes what came of it.
+/// Reads the request, runs `run` within its deadline, and writes the result.
 pub(super) async fn answer<F, R>(app: &App, request: Request, run: F) -> Response
 where
-    F: FnOnce(App, Asked) -> R,
+    F: FnOnce(App, QueryCall) -> R,
     R: Future<Output = Result<Reply, ApiError>>,
 {
     let gzip = body::takes_gzip(request.headers());
     let outcome = async {
-        let (asked, timeout) = ask(app, request).await?;
-        let deadline = asked.caller.deadline;
-        let finished = tokio::time::timeout_at(deadline.into(), run(app.clone(), asked)).await;
+        let (call, timeout) = read_call(app, request).await?;
+        let deadline = call.caller.deadline;
+        let finished = tokio::time::timeout_at(deadline.into(), run(app.clone(), call)).await;
         finished.unwrap_or_else(|_| {
             let message = format!(
                 "query timed out in query execution after {} ms",
@@ -287,7 +287,10 @@ where
 }
 
 /// Reads a request.
-pub(super) async fn ask(app: &App, request: Request) -> Result<(Asked, std::time::Duration), ApiError> {
+pub(super) async fn read_call(
+    app: &App,
+    request: Request,
+) -> Result<(QueryCall, std::time::Duration), ApiError> {
     let arrived = Instant::now();
     let (parts, body) = request.into_parts();
     let params = read_params(app, &parts, body).await?;
@@ -295,7 +298,7 @@ pub(super) async fn ask(app: &App, request: Request) -> Result<(Asked, std::time
     let apis = app.backend.apis()?.clone();
     let timeout = params.timeout(app.limits.query_timeout)?;
     Ok((
-        Asked {
+        QueryCall {
             apis,
             caller: Caller {
                 tenant,
@@ -345,7 +348,7 @@ async fn read_form(app: &App, headers: &HeaderMap, body: Body) -> Result<(Bytes,
     Ok((if is_form { bytes } else { Bytes::new() }, charge))
 }
 
-/// The parameters of a question about series or labels, and how many results to return. Of selectors that can't be
+/// The parameters of a request for series or labels, and how many results to return. Of selectors that can't be
 /// understood, Prometheus names the parameter for series alone: `explain` does.
 async fn meta_params(
     params: &Params,
@@ -356,7 +359,7 @@ async fn meta_params(
         params.time_or("start", MIN_TIME_MS)?,
         params.time_or("end", MAX_TIME_MS)?,
     );
-    // An end before the start is no mistake here: as in Prometheus, nothing is found then.
+    // An end before the start is not an error here: as in Prometheus, nothing is found then.
     let matches = params.all("match[]");
     let sets = parse_matches(matches.clone()).await.map_err(&explain)?;
     if sets.iter().any(|set| set.iter().all(Matcher::matches_empty)) {
@@ -421,12 +424,12 @@ fn success(reply: Reply, gzip: bool) -> Response {
     response
 }
 
-/// A successful answer that nothing was read for.
+/// A successful response without a read report.
 pub(super) fn constant(data: impl Into<Cow<'static, str>>) -> Response {
     write_json(Success::new(Data::Raw(data.into()), &[], &[]), false)
 }
 
-/// The same with warnings.
+/// A successful response with warnings, and without a read report.
 pub(super) fn with_warnings(data: String, warnings: &[String]) -> Response {
     write_json(Success::new(Data::Raw(data.into()), warnings, &[]), false)
 }
@@ -443,7 +446,7 @@ fn write_json(pieces: impl Iterator<Item = String> + Send + 'static, gzip: bool)
     response
 }
 
-/// A failed answer in Prometheus's form.
+/// A failed response in Prometheus's form.
 pub(super) fn failure(error: &ApiError) -> Response {
     let mut response = Response::new(Body::from(json::error(
         error.code.prometheus_type(),

@@ -60,7 +60,7 @@ pub(super) async fn remote_write(State(app): State<App>, request: Request) -> Re
     response
 }
 
-/// Says how much is stored. Remote write 2.0 wants that with every answer; 1.0 doesn't have it.
+/// Says how much is stored. Remote write 2.0 wants that with every response; 1.0 doesn't have it.
 fn say_written(headers: &mut HeaderMap, report: &WriteReport) {
     let samples = report.stored.saturating_add(report.duplicates);
     for (name, count) in [

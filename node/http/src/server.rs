@@ -18,7 +18,7 @@ use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use quorate_access::{Asker, Connection, Connections, Entrances, Protocol, Remote, Sending, Tls};
+use quorate_access::{ClientKind, Connection, Connections, ListenAddrs, Protocol, Remote, Sending, Tls};
 use quorate_api::ApiError;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
@@ -36,7 +36,7 @@ const WRITE_STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a connection that is to be closed may take for that, unless it is busy.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What answers the requests of a connection.
+/// The service that handles the requests of a connection.
 #[derive(Clone)]
 struct Frontend {
     routes: TowerToHyperService<Router>,
@@ -46,7 +46,7 @@ struct Frontend {
 /// Serves `app` on `listener` until `stop`, then lets each connection finish the request it is at.
 /// Returns when the last is closed; drop the future to close them at once.
 pub fn serve(
-    listener: Entrances,
+    listener: ListenAddrs,
     tls: Arc<Tls>,
     app: App,
     stop: CancellationToken,
@@ -68,7 +68,7 @@ pub fn serve(
         let abort = CancellationToken::new();
         let _abort_on_drop = abort.clone().drop_guard();
         loop {
-            let (stream, place) = tokio::select! {
+            let (stream, slot) = tokio::select! {
                 () = stop.cancelled() => break,
                 accepted = port.accept(&listener) => accepted,
             };
@@ -77,7 +77,7 @@ pub fn serve(
             connections.spawn(async move {
             tokio::select! {
                 () = abort.cancelled() => {}
-                () = connection(stream, &tls, Arc::new(place), router, header_timeout, head_limits, stop) => {}
+                () = connection(stream, &tls, Arc::new(slot), router, header_timeout, head_limits, stop) => {}
             }
         });
         }
@@ -90,7 +90,7 @@ pub fn serve(
 async fn connection(
     stream: TcpStream,
     tls: &Tls,
-    place: Arc<Connection>,
+    slot: Arc<Connection>,
     router: Frontend,
     header_timeout: Duration,
     head_limits: HeadLimits,
@@ -99,7 +99,7 @@ async fn connection(
     let begun = tokio::select! {
         begun = tokio::time::timeout(header_timeout, tls.accept(stream, Protocol::Http)) => begun,
         () = stop.cancelled() => return,
-        () = place.closing().cancelled() => return,
+        () = slot.closing().cancelled() => return,
     };
     let socket = match begun {
         Ok(Ok(socket)) => socket,
@@ -116,17 +116,17 @@ async fn connection(
         .max_buf_size(buffer_bytes)
         .serve_connection(
             TokioIo::new(long_uri::fit(io, head_limits)),
-            service_fn(|request| answer(&place, remote.clone(), &router, request)),
+            service_fn(|request| answer(&slot, remote.clone(), &router, request)),
         );
     let outcome = tokio::select! {
         outcome = &mut connection => outcome,
-        () = async { tokio::select! { () = stop.cancelled() => {}, () = place.closing().cancelled() => {} } } => {
+        () = async { tokio::select! { () = stop.cancelled() => {}, () = slot.closing().cancelled() => {} } } => {
             Pin::new(&mut connection).graceful_shutdown();
             loop {
                 match tokio::time::timeout(CLOSE_TIMEOUT, &mut connection).await {
                     Ok(outcome) => break outcome,
-                    // An answer is on its way.
-                    Err(_) if place.is_busy() || unsent.load(Ordering::Relaxed) => {}
+                    // A response is on its way.
+                    Err(_) if slot.is_busy() || unsent.load(Ordering::Relaxed) => {}
                     // Half a request's headers came, and may never be more.
                     Err(_) => return,
                 }
@@ -140,13 +140,13 @@ async fn connection(
     let stream = connection.into_parts().io.into_inner();
     tokio::select! {
         () = long_uri::close(stream, timed_out.then_some(header_timeout)) => {}
-        () = place.closing().cancelled() => {}
+        () = slot.closing().cancelled() => {}
     }
 }
 
 /// Answers a request, unless all connections are busy and this one is beyond their bound.
 fn answer(
-    place: &Arc<Connection>,
+    slot: &Arc<Connection>,
     remote: Arc<Remote>,
     router: &Frontend,
     mut request: Request<Incoming>,
@@ -156,12 +156,12 @@ fn answer(
     let (below, is_probe) = (router.proxy.below(path), |path| {
         matches!(path, "/-/healthy" | "/-/ready" | "/metrics")
     });
-    let asker = if is_probe(path) || below.is_some_and(is_probe) {
-        Asker::Operator
+    let kind = if is_probe(path) || below.is_some_and(is_probe) {
+        ClientKind::Operator
     } else {
-        Asker::Client
+        ClientKind::Client
     };
-    let admitted = match place.begin(asker) {
+    let admitted = match slot.begin(kind) {
         Ok(busy) => Ok((busy, router.routes.call(request))),
         Err(error) => Err((error, request)),
     };
@@ -171,13 +171,13 @@ fn answer(
                 let response = admin::naming_methods(answering.await?);
                 Ok(response.map(|body| Body::new(Sending::new(body, Some(busy)))))
             }
-            Err((error, request)) => Ok(turned_away(&error, request).await),
+            Err((error, request)) => Ok(refuse_overloaded(&error, request).await),
         }
     }
 }
 
-/// The answer to a request that nobody has time for, in the form that its sender reads.
-async fn turned_away(error: &ApiError, request: Request<Incoming>) -> Response<Body> {
+/// The response to a request on an overloaded port, in the format that its client reads.
+async fn refuse_overloaded(error: &ApiError, request: Request<Incoming>) -> Response<Body> {
     let (head, body) = request.into_parts();
     body::refuse(&head.headers, Body::new(body)).await;
     // A prefix may come before them.
@@ -193,7 +193,7 @@ async fn turned_away(error: &ApiError, request: Request<Incoming>) -> Response<B
 }
 
 /// A stream whose writes fail once the other side has taken nothing for a while. Without it, a client
-/// that reads no more would hold its answer in memory for ever.
+/// that reads no more would hold its response in memory for ever.
 struct StallGuard<S> {
     stream: S,
     timeout: Duration,
@@ -212,7 +212,7 @@ impl<S> StallGuard<S> {
         }
     }
 
-    /// Passes on what a write came to; pending too long is an error.
+    /// Passes on the result of a write. A write that is pending for too long fails.
     fn watch<T>(&mut self, context: &mut Context<'_>, outcome: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         if self.stalled.is_some() == outcome.is_ready() {
             self.unsent.store(outcome.is_pending(), Ordering::Relaxed);

@@ -16,7 +16,7 @@ const DEFAULT_LIMIT: usize = 10;
 /// Prometheus's bound.
 const MAX_LIMIT: usize = 10_000;
 
-/// Of the replicas on this node, in Prometheus's shape.
+/// The statistics of the replicas on this node, in Prometheus's shape.
 pub(super) async fn tsdb(State(app): State<App>, request: Request) -> Response {
     let (head, _) = request.into_parts();
     match counted(&app, &head).await {
@@ -41,7 +41,7 @@ async fn counted(app: &App, head: &Parts) -> Result<String, ApiError> {
     Ok(head_stats(counted).to_string())
 }
 
-/// The same and more, of the replicas on this node. Reads flushed chunks, so it takes seconds.
+/// Extended statistics of the replicas on this node. It reads flushed chunks, so it takes seconds.
 pub(super) async fn cardinality(State(app): State<App>, request: Request) -> Response {
     let (head, _) = request.into_parts();
     let found = async {

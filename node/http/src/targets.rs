@@ -24,7 +24,7 @@ pub(super) async fn pools(State(app): State<App>, request: Request) -> Response 
     }
 }
 
-/// Problems of discovery and of nodes are its warnings.
+/// Lists the targets. Problems of discovery and of nodes become warnings.
 pub(super) async fn targets(State(app): State<App>, request: Request) -> Response {
     let (head, _) = request.into_parts();
     let answer = async {
@@ -46,7 +46,7 @@ pub(super) async fn targets(State(app): State<App>, request: Request) -> Respons
         .unwrap_or_else(|error: ApiError| query::failure(&error))
 }
 
-/// Failed requests and dropped alerts are its warnings.
+/// Lists the external Alertmanagers. Failed requests and dropped alerts become warnings.
 pub(super) async fn alertmanagers(State(app): State<App>, request: Request) -> Response {
     let (head, _) = request.into_parts();
     let answer = async {

@@ -1,4 +1,4 @@
-//! `/tenants/NAME/…`, where the links in a tenant's notifications begin. It redirects to the page with that tenant.
+//! `/tenants/NAME/…`, where the links in a tenant's notifications begin. It redirects to the web UI with that tenant.
 
 use axum::extract::{Path, Request};
 use axum::response::{IntoResponse as _, Response};

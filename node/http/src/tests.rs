@@ -95,7 +95,7 @@ fn server_with(change: impl FnOnce(&mut Config)) -> Server {
     server
 }
 
-/// With nothing behind it yet.
+/// A server whose backend has no core yet.
 fn server_behind(backend: Arc<Backend>, change: impl FnOnce(&mut Config)) -> Server {
     let mut config = Config::default();
     change(&mut config);

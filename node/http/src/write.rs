@@ -115,7 +115,7 @@ pub(super) fn switch(head: &Parts, name: &str) -> Result<Option<bool>, ApiError>
     parsed.transpose()
 }
 
-/// What senders are told of a write that failed: why, and when to send it again.
+/// The response to a failed write: the reason, and when to retry.
 pub(super) fn refused(error: &ApiError) -> Response {
     let status = StatusCode::from_u16(error.code.http()).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
     let mut response = plain(status, error.to_string());
@@ -123,7 +123,7 @@ pub(super) fn refused(error: &ApiError) -> Response {
     response
 }
 
-/// Adds `Retry-After`, in whole seconds and at least one, to the answer of a passing failure.
+/// Adds `Retry-After`, in whole seconds and at least one, to the response to a retryable failure.
 pub(super) fn add_retry_after(response: &mut Response, error: &ApiError) {
     if error.code.retryable() {
         let seconds = error.retry_after_ms.unwrap_or(1_000).div_ceil(1_000).max(1);
@@ -133,7 +133,7 @@ pub(super) fn add_retry_after(response: &mut Response, error: &ApiError) {
     }
 }
 
-/// An answer in plain text, as senders log it.
+/// A response in plain text, as senders log it.
 pub(super) fn plain(status: StatusCode, mut text: String) -> Response {
     if !text.is_empty() {
         text.push('\n');

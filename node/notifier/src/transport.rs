@@ -88,7 +88,7 @@ impl<'a> NodeTransport<'a> {
             headers: headers(request.headers)?,
             body: request.body.into(),
             timeout: self.time_left(),
-            max_answer_bytes: MAX_ANSWER_BYTES,
+            max_response_bytes: MAX_ANSWER_BYTES,
         };
         let answer = client.send_for_status(request, BODY_TIMEOUT).await;
         let (answer, is_whole) = answer.map_err(|error| match error {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, stream};
 use http::{Request, Response};
-use quorate_access::{Asker, Connection, GrpcPort, Protocol, Remote, Sending, Socket};
+use quorate_access::{ClientKind, Connection, GrpcPort, Protocol, Remote, Sending, Socket};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
 use tokio_util::sync::WaitForCancellationFutureOwned;
@@ -169,10 +169,10 @@ where
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         let place = request.extensions_mut().remove::<Place>();
-        let asker = asker(request.uri().path());
+        let kind = kind(request.uri().path());
         let place = place.map(|Place { connection, remote }| {
             request.extensions_mut().insert(remote);
-            connection.begin(asker)
+            connection.begin(kind)
         });
         match place.transpose() {
             Ok(busy) => {
@@ -191,16 +191,16 @@ where
 }
 
 /// The kind of caller that uses a method.
-fn asker(path: &str) -> Asker {
+fn kind(path: &str) -> ClientKind {
     if path.starts_with("/quorate.internal.") {
-        Asker::Peer
+        ClientKind::Peer
     } else if path.starts_with("/quorate.v1.Write/")
         || path.starts_with("/quorate.v1.Query/")
         || path.starts_with("/opentelemetry.")
     {
-        Asker::Client
+        ClientKind::Client
     } else {
         // Health checks, and `quorate cluster`.
-        Asker::Operator
+        ClientKind::Operator
     }
 }

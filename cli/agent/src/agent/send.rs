@@ -93,7 +93,7 @@ impl RemoteWrite {
             headers,
             body: body.to_vec().into(),
             timeout: TIMEOUT,
-            max_answer_bytes: MAX_ANSWER_BYTES,
+            max_response_bytes: MAX_ANSWER_BYTES,
         }
     }
 }

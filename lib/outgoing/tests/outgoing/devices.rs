@@ -93,7 +93,7 @@ impl<'a> Device<'a> {
         let request = Request {
             method: Method::GET,
             body: Bytes::new(),
-            max_answer_bytes: 1 << 20,
+            max_response_bytes: 1 << 20,
             ..request(&format!("https://{}/", self.address))
         };
         let asked = async { Client::new(&config, self.folder)?.send(request).await };

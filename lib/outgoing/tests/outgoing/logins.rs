@@ -122,7 +122,7 @@ async fn answers_have_bounds() {
     let mut request = request(&server.url("/hush"));
     request.method = Method::GET;
     assert_eq!(client.send(request.clone()).await.unwrap().status, 500);
-    request.max_answer_bytes = 999;
+    request.max_response_bytes = 999;
     let error = client.send(request.clone()).await.unwrap_err();
     assert!(matches!(error, Error::TooLong { max_bytes: 999, .. }), "{error}");
 
@@ -244,7 +244,7 @@ fn a_file_may_have_many_comments_and_its_mistakes_are_named() {
         ("enable_http2: true\nauthorization: hush", "`authorization`"),
         ("enable_http2: true\nbearer: hush", "unknown key `bearer`"),
     ] {
-        let said = HttpConfig::from_yaml(text).unwrap_err();
+        let said = HttpConfig::from_yaml(text).unwrap_err().to_string();
         assert!(
             said.starts_with("2:") && said.contains(expected) && !said.contains("hush"),
             "{said}"

@@ -142,7 +142,7 @@ pub(crate) fn request(url: &str) -> Request {
         headers: HeaderMap::new(),
         body: Bytes::from_static(b"hello"),
         timeout: Duration::from_secs(60),
-        max_answer_bytes: 1_000,
+        max_response_bytes: 1_000,
     }
 }
 

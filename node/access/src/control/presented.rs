@@ -1,4 +1,4 @@
-//! What a request shows of its sender.
+//! The credentials of a request.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use quorate_proto::TENANT_HEADER;
 use super::Refusal;
 use crate::{Remote, WebLogin};
 
-/// What comes with a request.
+/// The headers, the client certificate and the address of a request.
 pub struct Presented<'a> {
     headers: &'a HeaderMap,
     pub(super) remote: Option<&'a Remote>,
@@ -24,7 +24,7 @@ pub struct Presented<'a> {
 }
 
 impl<'a> Presented<'a> {
-    /// Of a request, with the other side of its connection among its extensions.
+    /// Reads the credentials of a request, whose extensions describe the client's connection.
     pub fn of(headers: &'a HeaderMap, extensions: &'a Extensions) -> Presented<'a> {
         Presented {
             headers,
@@ -34,7 +34,7 @@ impl<'a> Presented<'a> {
         }
     }
 
-    /// Says what is asked for, for the record of refusals. The path is without its query, which may hold secrets.
+    /// Adds the method and the path, for the record of refusals. The path is without its query, which may hold secrets.
     #[must_use]
     pub fn asking(self, method: &'a str, path: &'a str) -> Presented<'a> {
         Presented {
@@ -43,7 +43,7 @@ impl<'a> Presented<'a> {
         }
     }
 
-    /// Where it comes from.
+    /// The address of the client.
     pub fn address(&self) -> Option<IpAddr> {
         self.remote.and_then(|remote| remote.address)
     }

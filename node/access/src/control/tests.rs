@@ -23,7 +23,7 @@ fn control(needed: Needed) -> AccessControl {
         tokens: ArcSwapOption::empty(),
         dev_token: None,
         users: ArcSwap::default(),
-        passwords: Passwords::new(NOBODY_HERE),
+        passwords: Passwords::new(DUMMY_ARGON),
         provider: OnceLock::new(),
         refused: Family::default(),
         refusals: Arc::default(),

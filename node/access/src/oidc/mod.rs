@@ -35,7 +35,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a request waits for new keys.
 const LONGEST_WAIT: Duration = Duration::from_secs(5);
 const MAX_ANSWER_BYTES: usize = 1 << 20;
-const MOST_REMEMBERED: usize = 4_096;
+const MAX_REMEMBERED: usize = 4_096;
 
 /// Knows the keys of an identity provider.
 pub struct Provider {
@@ -55,7 +55,7 @@ struct Known {
     keys: Vec<Key>,
     /// When they were last asked for.
     tried: Option<Instant>,
-    /// Whether the last answer was one.
+    /// Whether the last response was one.
     is_answered: bool,
 }
 
@@ -67,9 +67,9 @@ pub(crate) struct Identity {
     ends_s: i64,
 }
 
-/// Why a token doesn't count.
+/// ReasonLabels a token doesn't count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Flaw {
+pub(crate) enum TokenError {
     /// It can't be read, or was signed in a way that isn't taken.
     Unreadable,
     /// None of the provider's keys has signed it.
@@ -82,27 +82,27 @@ pub(crate) enum Flaw {
     Unreachable,
 }
 
-impl Flaw {
+impl TokenError {
     /// In a word for metrics, and for people.
     pub(crate) fn explained(self) -> (&'static str, &'static str) {
         match self {
-            Flaw::Unreadable => (
+            TokenError::Unreadable => (
                 "unreadable",
                 "the token can't be read: it has to be a JWT with an end, signed by RS256, ES256 or EdDSA",
             ),
-            Flaw::Unsigned => (
+            TokenError::Unsigned => (
                 "unknown",
                 "none of the identity provider's keys has signed this token",
             ),
-            Flaw::Foreign => (
+            TokenError::Foreign => (
                 "foreign",
                 "the token is for another audience or by another issuer than oidc.audience and oidc.issuer say",
             ),
-            Flaw::Expired => (
+            TokenError::Expired => (
                 "expired",
                 "the token has expired, or isn't valid yet; log in again",
             ),
-            Flaw::Unreachable => (
+            TokenError::Unreachable => (
                 "provider",
                 "the identity provider's keys aren't known, so the token can't be checked; retry",
             ),
@@ -131,9 +131,7 @@ impl Provider {
             Some(path) => {
                 let place = || format!("oidc.http_config_file {}", path.display());
                 let text = quorate_config::read_file(path).context("oidc.http_config_file")?;
-                let parsed = HttpConfig::from_yaml(&text)
-                    .map_err(anyhow::Error::msg)
-                    .with_context(place)?;
+                let parsed = HttpConfig::from_yaml(&text).with_context(place)?;
                 (parsed, path.parent().unwrap_or(Path::new("")))
             }
         };
@@ -236,7 +234,7 @@ impl Provider {
             headers: HeaderMap::new(),
             body: Default::default(),
             timeout: ANSWER_TIMEOUT,
-            max_answer_bytes: MAX_ANSWER_BYTES,
+            max_response_bytes: MAX_ANSWER_BYTES,
         };
         let answer = self.client.send(request).await?;
         ensure!(answer.status.is_success(), "{url} answered {}", answer.status);
@@ -269,7 +267,7 @@ impl Provider {
     }
 
     /// Whom a token is for, if it counts at this time.
-    pub(crate) fn check(&self, text: &str, now_ms: i64) -> Result<Arc<Identity>, Flaw> {
+    pub(crate) fn check(&self, text: &str, now_ms: i64) -> Result<Arc<Identity>, TokenError> {
         let mut hash = [0; 32];
         hash.copy_from_slice(digest(&SHA256, text.as_bytes()).as_ref());
         let remembered = self.checked.lock().get(&hash).cloned();
@@ -279,7 +277,7 @@ impl Provider {
                 let known = self.known.load_full();
                 let identity = Arc::new(self.verify(text, &known)?);
                 let mut checked = self.checked.lock();
-                if checked.len() >= MOST_REMEMBERED {
+                if checked.len() >= MAX_REMEMBERED {
                     checked.clear();
                 }
                 // Else the key may have been taken back meanwhile.
@@ -292,13 +290,13 @@ impl Provider {
         let now_s = now_ms / 1_000;
         let is_now = identity.begins_s.saturating_sub(LEEWAY_S) <= now_s
             && now_s < identity.ends_s.saturating_add(LEEWAY_S);
-        is_now.then_some(identity).ok_or(Flaw::Expired)
+        is_now.then_some(identity).ok_or(TokenError::Expired)
     }
 
-    fn verify(&self, text: &str, known: &Known) -> Result<Identity, Flaw> {
-        let token = Unchecked::read(text).ok_or(Flaw::Unreadable)?;
+    fn verify(&self, text: &str, known: &Known) -> Result<Identity, TokenError> {
+        let token = Unchecked::read(text).ok_or(TokenError::Unreadable)?;
         if !["RS256", "ES256", "EdDSA"].contains(&token.head.alg.as_str()) {
-            return Err(Flaw::Unreadable);
+            return Err(TokenError::Unreadable);
         }
         let mut candidates = known.candidates(&token).peekable();
         if candidates.peek().is_none() {
@@ -307,13 +305,13 @@ impl Provider {
                 self.wanted.notify_one();
             }
             return Err(match known.is_answered && !is_due {
-                true => Flaw::Unsigned,
-                false => Flaw::Unreachable,
+                true => TokenError::Unsigned,
+                false => TokenError::Unreachable,
             });
         }
         let message = token.message.as_bytes();
         if !candidates.any(|key| key.has_signed(&token.head.alg, message, &token.signature)) {
-            return Err(Flaw::Unsigned);
+            return Err(TokenError::Unsigned);
         }
         let claims = &token.claims;
         let is_ours = claims
@@ -321,14 +319,14 @@ impl Provider {
             .is_some_and(|issuer| *issuer == self.config.issuer)
             && claims::is_for(claims, &self.config.audience);
         if !is_ours {
-            return Err(Flaw::Foreign);
+            return Err(TokenError::Foreign);
         }
         let begins = ["nbf", "iat"].map(|name| claims::time_s(claims, name).unwrap_or(0));
         Ok(Identity {
             who: claims::who(claims),
             scopes: claims::scopes(claims, &self.config),
             begins_s: begins[0].max(begins[1]),
-            ends_s: claims::time_s(claims, "exp").ok_or(Flaw::Unreadable)?,
+            ends_s: claims::time_s(claims, "exp").ok_or(TokenError::Unreadable)?,
         })
     }
 }

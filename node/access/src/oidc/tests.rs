@@ -147,7 +147,7 @@ impl Publisher {
 }
 
 /// As requests over HTTP do it.
-async fn ask(provider: &Provider, token: &str) -> Result<Vec<String>, Flaw> {
+async fn ask(provider: &Provider, token: &str) -> Result<Vec<String>, TokenError> {
     provider.learn(token).await;
     let identity = provider.check(token, NOW_S * 1_000)?;
     Ok(identity.scopes.iter().map(ToString::to_string).collect())
@@ -175,19 +175,19 @@ async fn tokens_count_if_the_provider_has_signed_them_for_us() {
         let foreign = stranger.rsplit_once('.').unwrap().1;
         assert_eq!(
             ask(&provider, &format!("{message}.{foreign}")).await,
-            Err(Flaw::Unsigned)
+            Err(TokenError::Unsigned)
         );
     }
     let (id, signer) = &signers[1];
     for (claim, value, expected) in [
-        ("aud", json!("grafana"), Err(Flaw::Foreign)),
+        ("aud", json!("grafana"), Err(TokenError::Foreign)),
         ("aud", json!(["grafana", "quorate"]), Ok(())),
-        ("iss", json!("https://other"), Err(Flaw::Foreign)),
+        ("iss", json!("https://other"), Err(TokenError::Foreign)),
         ("exp", json!(NOW_S - 59), Ok(())),
-        ("exp", json!(NOW_S - 60), Err(Flaw::Expired)),
-        ("exp", Value::Null, Err(Flaw::Unreadable)),
+        ("exp", json!(NOW_S - 60), Err(TokenError::Expired)),
+        ("exp", Value::Null, Err(TokenError::Unreadable)),
         ("iat", json!(NOW_S + 60), Ok(())),
-        ("nbf", json!(NOW_S + 61), Err(Flaw::Expired)),
+        ("nbf", json!(NOW_S + 61), Err(TokenError::Expired)),
     ] {
         let mut claims = good.clone();
         claims[claim] = value;
@@ -200,12 +200,16 @@ async fn tokens_count_if_the_provider_has_signed_them_for_us() {
         json!({"alg": "ES256", "kid": "b", "crit": ["exp"]}),
     ] {
         let token = format!("{}.", message(&head, &good));
-        assert_eq!(ask(&provider, &token).await, Err(Flaw::Unreadable), "{head}");
+        assert_eq!(
+            ask(&provider, &token).await,
+            Err(TokenError::Unreadable),
+            "{head}"
+        );
     }
     let confused = format!("{}.AAAA", message(&json!({"alg": "ES256", "kid": "a"}), &good));
     assert_eq!(
         ask(&provider, &confused).await,
-        Err(Flaw::Unsigned),
+        Err(TokenError::Unsigned),
         "the key is for RS256"
     );
 }
@@ -229,7 +233,7 @@ async fn new_keys_are_learned_and_old_ones_end() {
     assert!(ask(&provider, &first).await.is_err(), "its key was taken back");
 
     publisher.is_away.store(true, Ordering::Relaxed);
-    assert_eq!(ask(&provider, &first).await, Err(Flaw::Unreachable));
+    assert_eq!(ask(&provider, &first).await, Err(TokenError::Unreachable));
     assert!(ask(&provider, &second).await.is_ok(), "known keys stay in force");
     publisher.publish(&[("old", &old)]);
     publisher.is_away.store(false, Ordering::Relaxed);
@@ -250,7 +254,7 @@ async fn invented_keys_make_nobody_ask_the_provider() {
     );
     for id in 0..100 {
         let token = signer.token(&id.to_string(), &publisher.claims());
-        assert_eq!(ask(&provider, &token).await, Err(Flaw::Unsigned));
+        assert_eq!(ask(&provider, &token).await, Err(TokenError::Unsigned));
     }
     assert_eq!(publisher.asked.load(Ordering::Relaxed), 1);
 }

@@ -1,4 +1,4 @@
-//! Finds out before a start what others will say of a node's certificate.
+//! Checks before a start whether peers and clients will accept a node's certificate.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use rustls::pki_types::{ServerName, UnixTime};
 use super::folder::{AUTHORITIES, CERTIFICATE, Loaded, REVOKED};
 
 const DAY_S: i64 = 86_400;
-/// As early as a running node begins to warn.
+/// The same notice period as the warnings of a running node.
 const WARNED_DAYS: i64 = 30;
 
 /// Fails if nodes refuse the certificate. Warns if it ends soon, or lacks one of the hosts.

@@ -1,4 +1,4 @@
-//! When certificates expire. Rustls knows, but doesn't tell.
+//! Reads the expiry of a certificate, which rustls does not expose.
 
 use rustls::pki_types::CertificateDer;
 use yasna::tags::TAG_UTCTIME;

@@ -23,7 +23,7 @@ pub(super) const AUTHORITIES: &str = "ca.crt";
 pub(super) const CERTIFICATE: &str = "tls.crt";
 /// Its private key.
 pub(super) const KEY: &str = "tls.key";
-/// Certificates that count no more. May be missing.
+/// The list of revoked certificates. It may be missing.
 pub(super) const REVOKED: &str = "crl.pem";
 
 /// The files as they are.
@@ -54,14 +54,14 @@ impl Files {
     }
 }
 
-/// What the files are good for.
+/// The TLS configuration that the files give.
 pub(super) struct Loaded {
     pub(super) http: Arc<ServerConfig>,
     pub(super) grpc: Arc<ServerConfig>,
     pub(super) client: Arc<ClientConfig>,
-    /// Whose certificates count.
+    /// The cluster whose certificates are accepted.
     pub(super) trusted: Arc<dyn ClientCertVerifier>,
-    /// The same for the nodes that are called.
+    /// Verifies the nodes that this node calls.
     pub(super) trusted_servers: Arc<WebPkiServerVerifier>,
     /// The certificate, and those between it and an authority.
     pub(super) chain: Vec<CertificateDer<'static>>,
@@ -71,7 +71,7 @@ pub(super) struct Loaded {
     pub(super) holder: Holder,
     /// Its last second, since 1970.
     pub(super) expires: i64,
-    /// The same of the authority that expires first.
+    /// The last second of the authority that expires first.
     pub(super) authorities_expire: i64,
 }
 

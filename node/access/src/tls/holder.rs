@@ -1,4 +1,4 @@
-//! Who a certificate is for.
+//! The identity that a certificate names.
 
 use quorate_api::Scope;
 use rustls::pki_types::CertificateDer;
@@ -25,7 +25,7 @@ pub enum Holder {
         /// The name.
         name: String,
     },
-    /// Who signs the certificates of a cluster.
+    /// The authority that signs the certificates of a cluster.
     Authority {
         /// The cluster's id.
         cluster: String,

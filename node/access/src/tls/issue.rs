@@ -229,7 +229,7 @@ fn now() -> Duration {
 
 fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
     let written = || {
-        // Beside it first: a node may read the file at any moment.
+        // Write a temporary file and rename it, since a node may read the file at any moment.
         let aside = path.with_extension("new");
         let mut options = File::options();
         let mut file = options

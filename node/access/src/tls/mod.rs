@@ -113,7 +113,7 @@ impl Tls {
             .with_context(|| format!("certificates_dir {}", own.folder.display()))
     }
 
-    /// Nothing is encrypted.
+    /// The setup of a node without certificates.
     pub fn none() -> Tls {
         Tls {
             certificates: None,
@@ -138,7 +138,7 @@ impl Tls {
         }
     }
 
-    /// Whom this node has refused.
+    /// The requests that this node has refused.
     pub fn refusals(&self) -> &Arc<Refusals> {
         &self.refusals
     }
@@ -210,7 +210,7 @@ impl Tls {
             .await
         {
             Ok(stream) => Ok(Socket::encrypted(stream.into(), own, &current)),
-            // Until the last node has its certificate.
+            // Plain connections are allowed until the last node has its certificate.
             Err(_) if self.plain => Ok(connect(address).await?.into()),
             Err(error) => Err(io::Error::new(
                 error.kind(),
@@ -247,7 +247,7 @@ async fn require_https(stream: &mut TcpStream) -> io::Result<()> {
     }
     stream.write_all(USE_HTTPS).await?;
     stream.shutdown().await?;
-    // Unread bytes would reset the connection before the client has the answer.
+    // Unread bytes would reset the connection before the client has the response.
     tokio::io::copy(stream, &mut tokio::io::sink()).await?;
     Err(io::Error::other("the connection isn't encrypted"))
 }

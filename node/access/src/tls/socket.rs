@@ -33,14 +33,14 @@ pub struct Socket {
     shown: Option<Box<Shown>>,
 }
 
-/// The certificate of the other side. The connection lasts only while it counts.
+/// The certificate of the other side. The connection lasts only while that is valid.
 struct Shown {
     certificate: CertificateDer<'static>,
     between: Vec<CertificateDer<'static>>,
     /// The last second of a client's certificate. Nodes keep their connections: an expiry must not part a cluster.
     last_s: Option<i64>,
     own: Arc<Certificates>,
-    /// Ready when the files that it was judged by are replaced.
+    /// Completes when the files that verified the certificate are replaced.
     replaced: Pin<Box<WaitForCancellationFutureOwned>>,
 }
 

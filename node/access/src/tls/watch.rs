@@ -1,4 +1,4 @@
-//! Takes renewed certificates over while the node runs, and says in time when one expires.
+//! Reloads renewed certificates while the node runs, and warns before one expires.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use super::{Certificates, Tls};
 
 const ROUND: Duration = Duration::from_secs(2);
 const DAY: i64 = 86_400;
-/// So many days ahead an expiry is announced, each once.
+/// The numbers of days before an expiry at which the node warns, once each.
 const ANNOUNCED_DAYS: [i64; 4] = [30, 7, 1, 0];
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -92,11 +92,11 @@ impl Tls {
 }
 
 impl Certificates {
-    /// Takes the files over if they have changed since `seen`.
+    /// Reloads the files if they have changed since `seen`.
     pub(super) fn reload(&self, seen: &mut Option<Files>) -> Option<anyhow::Result<()>> {
         let files = match Files::read(&self.folder) {
             Ok(files) => files,
-            // Said once, and the same files count again when they are back.
+            // The error is logged once. The same files are loaded again when they return.
             Err(error) => return seen.take().map(|_| Err(error)),
         };
         if seen.as_ref() == Some(&files) {

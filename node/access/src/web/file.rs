@@ -44,7 +44,7 @@ pub(super) struct TlsSection {
     pub(super) curve_preferences: Option<Vec<String>>,
     pub(super) min_version: Option<String>,
     pub(super) max_version: Option<String>,
-    /// Servers have had their way in any case for years.
+    /// Ignored, as in Go: the server always chooses the cipher suite.
     #[serde(rename = "prefer_server_cipher_suites")]
     _prefer_server_cipher_suites: Option<bool>,
 }
@@ -73,7 +73,7 @@ struct RateSection {
     interval: Option<String>,
 }
 
-/// So many requests at once, and one more after each interval.
+/// A token bucket: a burst of requests, and one more after each interval.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Rate {
     pub(super) burst: u32,
@@ -164,7 +164,7 @@ impl File {
     pub(super) fn users(&self) -> anyhow::Result<BTreeMap<String, String>> {
         let users = self.basic_auth_users.clone().unwrap_or_default();
         for (name, hash) in &users {
-            // Of the length that bcrypt gives.
+            // A hash must have the length that bcrypt gives.
             let parts = hash.parse::<bcrypt::HashParts>();
             ensure!(
                 parts.is_ok(),

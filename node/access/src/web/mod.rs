@@ -31,7 +31,7 @@ pub struct WebConfig {
 }
 
 struct Current {
-    /// What the rest was made of.
+    /// The file contents that the other fields were built from.
     seen: Seen,
     tls: Option<Arc<ServerConfig>>,
     headers: Vec<(HeaderName, HeaderValue)>,
@@ -45,7 +45,7 @@ struct Seen {
     tls: Option<Material>,
 }
 
-/// Who asks, by the file's passwords.
+/// The result of checking a request against the file's users.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WebLogin {
     /// This user.
@@ -71,7 +71,7 @@ impl WebConfig {
         })
     }
 
-    /// Takes the file over if it or one that it names has changed: with each new set-up, clients have to begin their
+    /// Reloads the file only if it or one that it names has changed: after each reload, clients have to begin their
     /// encrypted sessions anew. After an error the one before stays in force.
     pub(crate) fn reload(&self) -> anyhow::Result<()> {
         let changed = Current::read(&self.path, Some(&self.current.load().seen))?;
@@ -86,7 +86,7 @@ impl WebConfig {
         self.current.load().tls.clone()
     }
 
-    /// Headers for every answer.
+    /// Headers for every response.
     pub fn headers(&self) -> Vec<(HeaderName, HeaderValue)> {
         self.current.load().headers.clone()
     }

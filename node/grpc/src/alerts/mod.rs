@@ -1,4 +1,4 @@
-//! `quorate.v1.Alerts`: rules, alerts, silences, and who is told.
+//! `quorate.v1.Alerts`: rules, alerts, silences and the notification configuration.
 
 mod rules;
 mod search;
@@ -33,7 +33,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) const MAX_REQUEST_BYTES: usize = MAX_RULE_BYTES + (1 << 20);
 /// A message of a stream is sent once it has this many bytes. Most clients take 4 MiB.
 const BATCH_BYTES: usize = 1 << 20;
-/// Most errors of a file that an error names.
+/// The maximum number of a file's diagnostics that an error names.
 const MAX_DIAGNOSTICS: usize = 20;
 /// An error travels in a header, of which clients take 8 KiB, and a byte may take three there.
 const MAX_ERROR_BYTES: usize = 2_000;
@@ -49,7 +49,7 @@ impl AlertsService {
         self.0.apis()?.ruler.ask(tenant, question).await
     }
 
-    /// A change is noted before it is made.
+    /// Records a change in the audit log, and then makes it.
     async fn change<T>(
         &self,
         request: &Request<T>,

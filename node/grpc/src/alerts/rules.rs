@@ -94,7 +94,7 @@ impl AlertsService {
     }
 }
 
-/// For the record of changes.
+/// Describes the change for the audit log.
 fn describe(namespaces: &Namespaces, prune: bool) -> String {
     const NAMED: usize = 5;
     let mut names: Vec<String> = namespaces

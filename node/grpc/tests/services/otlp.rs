@@ -8,7 +8,7 @@ use super::*;
 
 pub(super) const EXPORT: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
 
-/// Code and message of the answer to a frame of gRPC.
+/// Code and message of the response to a frame of gRPC.
 async fn export(served: &Served, frame: &'static [u8]) -> (Code, Bytes) {
     let request = http::Request::post(EXPORT).header("content-type", "application/grpc");
     let request = request

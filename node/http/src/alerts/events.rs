@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::filters::{ReceiverPattern, Search};
 use super::json::{self, List, Time};
-use super::{Asked, success, unexpected};
+use super::{RulerCall, success, unexpected};
 use crate::app::App;
 use crate::params::{Params, invalid};
 
@@ -34,9 +34,9 @@ struct EventJson<'a> {
 /// The newest first.
 pub(crate) async fn events(State(app): State<App>, request: Request) -> Response {
     let events = async {
-        let asked = Asked::read(&app, request).await?;
-        let params = asked.params()?;
-        match asked.ask(&app, RulerRequest::Events).await? {
+        let call = RulerCall::read(&app, request).await?;
+        let params = call.params()?;
+        match call.ask(&app, RulerRequest::Events).await? {
             RulerResponse::Events(events) => off_worker(true, move || show(&params, &events)),
             other => Err(unexpected(&other)),
         }

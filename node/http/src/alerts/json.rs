@@ -1,4 +1,4 @@
-//! Parts of the answers about alerts. They borrow what they show, so that a list costs little more than its text.
+//! Parts of the responses about alerts. They borrow what they show, so that a list costs little more than its text.
 
 use quorate_alerting::notify::{Delivery, show_time};
 use quorate_api::ApiError;
@@ -6,7 +6,7 @@ use quorate_proto::ErrorCode;
 use quorate_series::Labels;
 use serde::{Serialize, Serializer};
 
-/// An answer as JSON.
+/// A response as JSON.
 pub(super) fn text(answer: &impl Serialize) -> Result<String, ApiError> {
     serde_json::to_string(answer).map_err(|error| ApiError::new(ErrorCode::Internal, error.to_string()))
 }

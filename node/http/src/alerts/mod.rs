@@ -21,19 +21,19 @@ use super::app::{App, grant};
 use super::params::Params;
 use super::{body, long_uri, query};
 
-/// Whoever asks, and what came with the request.
-struct Asked {
+/// An admitted request for the ruler, with its body.
+struct RulerCall {
     grant: Grant,
     head: http::request::Parts,
     body: Bytes,
 }
 
-impl Asked {
-    async fn read(app: &App, request: Request) -> Result<Asked, ApiError> {
+impl RulerCall {
+    async fn read(app: &App, request: Request) -> Result<RulerCall, ApiError> {
         let (head, body) = request.into_parts();
         let budget = app.metrics.read_bytes_in_flight();
         let (body, _charge) = body::read_charged(&head.headers, body, app.limits.query_body, budget).await?;
-        Ok(Asked {
+        Ok(RulerCall {
             grant: grant(&head.extensions)?.clone(),
             head,
             body,
@@ -75,7 +75,7 @@ impl Asked {
         }
     }
 
-    /// A change is noted before it is made.
+    /// Records a change in the audit log, and then makes it.
     async fn change(
         &self,
         app: &App,
@@ -88,18 +88,18 @@ impl Asked {
     }
 }
 
-/// An answer that doesn't fit the question is a defect.
+/// The error for a response of the wrong kind, which is a bug.
 fn unexpected(answer: &RulerResponse) -> ApiError {
     let what = format!("an unexpected answer about alerts: {answer:?}");
     ApiError::new(ErrorCode::Internal, what.chars().take(200).collect::<String>())
 }
 
-/// Errors by name, so that a page or a program finds the right one.
+/// The error for an object that does not exist.
 fn not_found(what: impl Into<String>) -> ApiError {
     ApiError::new(ErrorCode::NotFound, what)
 }
 
-type Answered = Result<Response, ApiError>;
+type HandlerResult = Result<Response, ApiError>;
 
 /// Answers with JSON as `data` of Prometheus's API.
 fn success(result: Result<String, ApiError>) -> Response {

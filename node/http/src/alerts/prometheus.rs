@@ -16,7 +16,7 @@ use quorate_series::Labels;
 use serde::{Serialize, Serializer};
 
 use super::json::{self, LabelSet, Time, exponent};
-use super::{Asked, success};
+use super::{RulerCall, success};
 use crate::app::App;
 use crate::params::{Params, invalid};
 
@@ -33,9 +33,9 @@ async fn watched(
     request: Request,
     show: fn(&Params, &[LoadedGroup]) -> Result<String, ApiError>,
 ) -> Result<String, ApiError> {
-    let asked = Asked::read(app, request).await?;
-    let params = asked.params()?;
-    let groups = asked.rules(app).await?;
+    let call = RulerCall::read(app, request).await?;
+    let params = call.params()?;
+    let groups = call.rules(app).await?;
     off_worker(true, move || show(&params, &groups))
 }
 

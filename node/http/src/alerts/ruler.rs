@@ -10,11 +10,11 @@ use quorate_proto::ErrorCode;
 use quorate_query::parse::quote;
 use quorate_ruler_api::{LoadedGroup, RulerRequest, RulerResponse};
 
-use super::{Answered, Asked, not_found, unexpected};
+use super::{HandlerResult, RulerCall, not_found, unexpected};
 use crate::app::App;
 use crate::query;
 
-fn answer(result: Answered) -> Response {
+fn answer(result: HandlerResult) -> Response {
     result.unwrap_or_else(|error| query::failure(&error))
 }
 
@@ -22,8 +22,8 @@ fn yaml(text: String) -> Response {
     ([(CONTENT_TYPE, "application/yaml")], text).into_response()
 }
 
-async fn groups(app: &App, asked: &Asked) -> Result<Vec<LoadedGroup>, ApiError> {
-    match asked.ask(app, RulerRequest::RuleGroups).await? {
+async fn groups(app: &App, call: &RulerCall) -> Result<Vec<LoadedGroup>, ApiError> {
+    match call.ask(app, RulerRequest::RuleGroups).await? {
         RulerResponse::Rules(groups) => Ok(groups),
         other => Err(unexpected(&other)),
     }
@@ -46,8 +46,8 @@ fn show(groups: &[LoadedGroup]) -> String {
 
 pub(crate) async fn all(State(app): State<App>, request: Request) -> Response {
     let shown = async {
-        let asked = Asked::read(&app, request).await?;
-        Ok(yaml(show(&groups(&app, &asked).await?)))
+        let call = RulerCall::read(&app, request).await?;
+        Ok(yaml(show(&groups(&app, &call).await?)))
     };
     answer(shown.await)
 }
@@ -58,8 +58,8 @@ pub(crate) async fn namespace(
     request: Request,
 ) -> Response {
     let shown = async {
-        let asked = Asked::read(&app, request).await?;
-        let mut groups = groups(&app, &asked).await?;
+        let call = RulerCall::read(&app, request).await?;
+        let mut groups = groups(&app, &call).await?;
         groups.retain(|group| group.namespace == namespace);
         match groups.is_empty() {
             true => Err(not_found("no rule groups found")),
@@ -75,8 +75,8 @@ pub(crate) async fn group(
     request: Request,
 ) -> Response {
     let shown = async {
-        let asked = Asked::read(&app, request).await?;
-        let groups = groups(&app, &asked).await?;
+        let call = RulerCall::read(&app, request).await?;
+        let groups = groups(&app, &call).await?;
         let found = groups
             .iter()
             .find(|group| group.namespace == namespace && group.group.name == name);
@@ -90,8 +90,8 @@ pub(crate) async fn group(
 /// Takes one group, or a whole rule file, which replaces the namespace.
 pub(crate) async fn put(State(app): State<App>, Path(namespace): Path<String>, request: Request) -> Response {
     let put = async {
-        let asked = Asked::read(&app, request).await?;
-        let text = asked.text()?;
+        let call = RulerCall::read(&app, request).await?;
+        let text = call.text()?;
         let reading = Reading {
             features: app.limits.features,
             ignores_unknown_keys: false,
@@ -115,7 +115,7 @@ pub(crate) async fn put(State(app): State<App>, Path(namespace): Path<String>, r
             let what = format!("put rule group {:?} into namespace {namespace:?}", group.name);
             (what, RulerRequest::PutRules { namespace, group })
         };
-        asked.change(&app, what, change).await?;
+        call.change(&app, what, change).await?;
         Ok((StatusCode::ACCEPTED, query::constant("null")).into_response())
     };
     answer(put.await)
@@ -137,10 +137,10 @@ pub(crate) async fn delete_group(
     answer(keep(&app, namespace, request, |group| group != name).await)
 }
 
-/// Deletes the groups of a namespace that don't stay.
-async fn keep(app: &App, namespace: String, request: Request, stays: impl Fn(&str) -> bool) -> Answered {
-    let asked = Asked::read(app, request).await?;
-    let groups = groups(app, &asked).await?;
+/// Deletes the groups of a namespace for which `stays` is false.
+async fn keep(app: &App, namespace: String, request: Request, stays: impl Fn(&str) -> bool) -> HandlerResult {
+    let call = RulerCall::read(app, request).await?;
+    let groups = groups(app, &call).await?;
     let own = groups.into_iter().filter(|group| group.namespace == namespace);
     let (kept, gone): (Vec<_>, Vec<_>) = own.map(|own| own.group).partition(|group| stays(&group.name));
     if gone.is_empty() {
@@ -155,6 +155,6 @@ async fn keep(app: &App, namespace: String, request: Request, stays: impl Fn(&st
         namespace,
         groups: kept,
     };
-    asked.change(app, what, change).await?;
+    call.change(app, what, change).await?;
     Ok((StatusCode::ACCEPTED, query::constant("null")).into_response())
 }

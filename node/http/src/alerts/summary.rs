@@ -1,6 +1,6 @@
 //! `/api/v1/alert_summary`: counts of a tenant's alerts, the most urgent ones, and the rules that fail.
 //!
-//! The answer has the same size in a storm, so the page can ask for it every few seconds.
+//! The response has the same size in a storm, so the web UI can ask for it every few seconds.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -16,7 +16,7 @@ use serde::Serialize;
 
 use super::filters::{ReceiverPattern, Search, matchers};
 use super::json::{self, DeliveryJson, LabelSet, Time, exponent};
-use super::{Asked, success};
+use super::{RulerCall, success};
 use crate::app::App;
 use crate::params::{Params, invalid};
 
@@ -27,9 +27,9 @@ const MAX_LISTED: usize = 1_000;
 
 pub(crate) async fn summary(State(app): State<App>, request: Request) -> Response {
     let summary = async {
-        let asked = Asked::read(&app, request).await?;
-        let params = asked.params()?;
-        let (groups, routed) = tokio::try_join!(asked.rules(&app), asked.alerts(&app))?;
+        let call = RulerCall::read(&app, request).await?;
+        let params = call.params()?;
+        let (groups, routed) = tokio::try_join!(call.rules(&app), call.alerts(&app))?;
         off_worker(true, move || show(&params, &groups, &routed))
     };
     success(summary.await)
@@ -179,7 +179,7 @@ struct SummaryJson<'a> {
     failing_rules: Vec<FailingRuleJson<'a>>,
 }
 
-/// Of all alerts and rules, whatever the filters.
+/// Counts of all alerts and rules, regardless of the filters.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Counts {

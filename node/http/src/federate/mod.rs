@@ -48,12 +48,12 @@ fn write(wanted: Wanted, families: Vec<Vec<u8>>, gzip: bool) -> Response {
     response
 }
 
-/// The series with a sample within the lookback that says something, and that sample.
+/// The newest sample of each series that has one within the lookback and is not stale.
 async fn latest(app: &App, request: Request) -> Result<Vec<Newest>, ApiError> {
-    let (asked, _) = query::ask(app, request).await?;
-    let matchers = parse_matches(asked.params.all("match[]")).await?;
+    let (call, _) = query::read_call(app, request).await?;
+    let matchers = parse_matches(call.params.all("match[]")).await?;
     let now_ms = app.clock.now_ms();
-    let lookback_ms = asked.params.lookback_ms()?.unwrap_or(app.limits.lookback_ms);
+    let lookback_ms = call.params.lookback_ms()?.unwrap_or(app.limits.lookback_ms);
     if matchers.is_empty() {
         return Ok(Vec::new());
     }
@@ -61,9 +61,9 @@ async fn latest(app: &App, request: Request) -> Result<Vec<Newest>, ApiError> {
         matchers,
         start_ms: now_ms.saturating_sub(lookback_ms).saturating_add(1),
         end_ms: now_ms,
-        read: asked.params.read_options()?,
+        read: call.params.read_options()?,
     };
-    let answer = asked.apis.query.raw(asked.caller, params).await?;
+    let answer = call.apis.query.raw(call.caller, params).await?;
     let mut found: Vec<Newest> = answer.value.into_iter().filter_map(newest).collect();
     found.sort_by(|a, b| (name_of(&a.labels), &a.labels).cmp(&(name_of(&b.labels), &b.labels)));
     Ok(found)

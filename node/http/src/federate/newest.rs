@@ -21,7 +21,7 @@ pub(super) fn newest(mut series: RawSeries) -> Option<Newest> {
         .histograms
         .pop()
         .filter(|(index, _)| *index == last);
-    // Of a histogram, the value is its sum.
+    // The value of a histogram is its sum.
     let says_something = value.to_bits() != STALE_NAN_BITS && !name_of(&series.labels).is_empty();
     says_something.then(|| Newest {
         labels: series.labels,

@@ -1,14 +1,14 @@
-//! The end of a connection whose last request hyper gave no answer to, or didn't read to its end.
+//! The end of a connection whose last request hyper gave no response to, or didn't read to its end.
 
 use std::io;
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 
-/// How long the client has to read the last answer.
+/// How long the client has to read the last response.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// The answer to a head that didn't come in time.
+/// The response to a head that didn't come in time.
 pub(super) fn timed_out(timeout: Duration) -> Vec<u8> {
     let text = format!(
         "the request's headers took more than the {} ms that http_header_timeout allows; they end with an empty line\n",
@@ -18,7 +18,7 @@ pub(super) fn timed_out(timeout: Duration) -> Vec<u8> {
     format!("{head}\r\ncontent-length: {}\r\n\r\n{text}", text.len()).into_bytes()
 }
 
-/// The answer to a client that begins with HTTP/2, in the frames of RFC 9113: empty SETTINGS, then GOAWAY.
+/// The response to a client that begins with HTTP/2, in the frames of RFC 9113: empty SETTINGS, then GOAWAY.
 pub(super) fn no_http2() -> Vec<u8> {
     const WHY: &[u8] = b"this port speaks HTTP/1.1, not HTTP/2; gRPC has another port (grpc_listen)";
     const SETTINGS: u8 = 0x4;
@@ -36,7 +36,7 @@ pub(super) fn no_http2() -> Vec<u8> {
 }
 
 /// Sends `answer` and reads on for a moment: closing with unread bytes resets the connection, and the client may lose
-/// the answer.
+/// the response.
 pub(super) async fn close(mut stream: impl AsyncRead + AsyncWrite + Unpin, answer: &[u8]) {
     let closed = async {
         if !answer.is_empty() {

@@ -1,4 +1,4 @@
-//! Requests that hyper would refuse without a word: how to know them, and what to tell their senders.
+//! Detects the requests that hyper would refuse with an empty response, and explains what is wrong with them.
 
 use std::mem::MaybeUninit;
 
@@ -44,7 +44,7 @@ impl HeadError {
         HeadError::Coding,
     ];
 
-    /// The route that answers in place of the request. This way the answer comes after those to earlier requests.
+    /// The route that answers in place of the request. This way the response comes after those to earlier requests.
     pub(crate) fn path(self) -> &'static str {
         match self {
             HeadError::TooLarge => "/-/refused/head-too-large",

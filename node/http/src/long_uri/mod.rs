@@ -1,4 +1,4 @@
-//! The heads of requests, seen before hyper parses them.
+//! Adapts long and unescaped URIs for hyper, by inspecting the head of each request before hyper parses it.
 //!
 //! Hyper takes less than Go's server, and refuses the rest with an empty answer. So:
 //!
@@ -171,7 +171,7 @@ impl<S> Heads<S> {
     fn look(&mut self) -> bool {
         if let Next::Refused(error) = self.next {
             if empty_line(&self.held, 0).is_none() {
-                // The client reads no answer before it has sent all of it.
+                // The client reads no response before it has sent all of it.
                 let keep = self.held.len().min(2);
                 self.held = BytesMut::from(&self.held[self.held.len() - keep..]);
                 return false;
@@ -186,7 +186,7 @@ impl<S> Heads<S> {
                 self.look()
             }
             Err(HeadError::Version) if self.held.starts_with(b"PRI * HTTP/2.0") => {
-                // Hyper stops at it without an answer, and leaves the connection open for ours.
+                // Hyper stops at it without a response, and leaves the connection open for ours.
                 (self.next, self.ready) = (Next::Http2, HTTP2_PREFACE.into());
                 self.held.clear();
                 true
@@ -203,7 +203,7 @@ impl<S> Heads<S> {
         // Empty lines before a request mean nothing.
         let empty = self.held.iter().take_while(|byte| matches!(byte, b'\r' | b'\n'));
         self.held.advance(empty.count());
-        // Who speaks another protocol may never send an empty line.
+        // A client of another protocol may never send an empty line.
         if self.held.first() == Some(&TLS_HANDSHAKE) {
             return Err(HeadError::Encrypted);
         }

@@ -1,4 +1,4 @@
-//! What Datadog's agent asks before it sends samples, or sends beside them. It wants an answer; nothing of it is stored.
+//! The requests that Datadog's agent sends beside its samples. They need a response, but nothing is stored.
 
 use axum::Json;
 use axum::extract::Request;

@@ -63,15 +63,15 @@ async fn receive(app: &App, request: Request) -> Result<WriteReport, ApiError> {
         .transpose()?;
     let push = GroupPush {
         body: unpacked.as_deref().unwrap_or(&body),
-        format: page_format(&head),
+        format: exposition_format(&head),
         keeps_others: head.method == Method::POST,
         ttl_ms: ttl_ms(&head)?,
     };
     apis.pushgateway.change(&caller, key, Some(push)).await
 }
 
-/// Text unless the header says otherwise: curl calls it a form.
-fn page_format(head: &Parts) -> ExpositionFormat {
+/// The format is text unless the header names another one, because curl labels any body as a form.
+fn exposition_format(head: &Parts) -> ExpositionFormat {
     let media = head
         .headers
         .get(CONTENT_TYPE)

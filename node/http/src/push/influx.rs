@@ -16,7 +16,7 @@ use crate::{body, write};
 
 /// Clients check that an id has 16 hexadecimal digits, not all of them 0.
 const ID: &str = "0000000000000001";
-/// Each statement can make the answer as long as the request.
+/// Each statement can make the response as long as the request.
 const MAX_STATEMENTS: usize = 20;
 const NO_INFLUXQL: &str = "Quorate answers no InfluxQL; ask in PromQL at /api/v1/query";
 
@@ -128,7 +128,7 @@ pub(crate) async fn create_bucket(State(app): State<App>, request: Request) -> R
     }
 }
 
-/// It has no retention of its own: that of the tenant holds.
+/// A bucket has no retention of its own; the tenant's retention applies.
 fn bucket(name: &str) -> Value {
     json!({"id": ID, "orgID": ID, "type": "user", "name": name, "retentionRules": []})
 }

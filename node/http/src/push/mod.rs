@@ -1,4 +1,4 @@
-//! The routes that agents push to, beside remote write. `docs/reference/protocols.md` is their manual.
+//! Handlers of the write protocols other than remote write. `docs/reference/protocols.md` describes them.
 
 pub(crate) mod datadog;
 mod grouping_key;
@@ -133,7 +133,7 @@ fn encoding(headers: &HeaderMap) -> Result<Option<Encoding>, ApiError> {
     }
 }
 
-/// Two protocols have two formats at one path. For the others, senders say all sorts of types.
+/// OTLP and Datadog have two formats at one path. Clients of the other protocols send arbitrary content types.
 fn by_content_type(format: Format, headers: &HeaderMap) -> Result<Format, ApiError> {
     let header = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let media = header.and_then(|text| text.split(';').next()).unwrap_or_default();
@@ -166,7 +166,7 @@ struct Push<'a> {
     found: &'a mut Found,
 }
 
-/// What the answer needs to know of the body.
+/// What the response needs to know of the body.
 #[derive(Default)]
 struct Found {
     decoded: Decoded,

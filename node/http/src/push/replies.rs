@@ -1,4 +1,4 @@
-//! What each kind of sender is answered. Whatever may still be stored is a 503 with `Retry-After`: the one status
+//! The responses of each write protocol. Whatever may still be stored is a 503 with `Retry-After`: the one status
 //! after which all of them send again (ACK-5).
 
 use axum::Json;
@@ -52,10 +52,10 @@ impl WrongLine {
 
 pub(super) struct Reply {
     pub(super) dialect: Dialect,
-    /// Of OpenTelemetry: the answer is written as the request was, and counts its data points.
+    /// For OpenTelemetry: the response has the encoding of the request, and counts its data points.
     pub(super) is_json: bool,
     pub(super) points: u64,
-    /// Of OpenTSDB.
+    /// For OpenTSDB: whether the response counts successes and failures.
     pub(super) wants_counts: bool,
     pub(super) wrong_line: Option<WrongLine>,
 }

@@ -21,7 +21,7 @@ use quorate_tsdb_chunks::encode::{histogram, xor};
 
 use super::app::App;
 use super::body;
-use super::query::{self, Asked};
+use super::query::{self, QueryCall};
 use super::write::refused;
 use messages::{
     Chunk, ChunkedReadResponse, ChunkedSeries, FLOAT_HISTOGRAM, Label, LabelMatcher, Query, QueryResult,
@@ -47,11 +47,11 @@ async fn answer(app: &App, request: Request) -> Result<Response, ApiError> {
     let request = decode(&bytes, limits.max_bytes)?;
     // The body is no form: what is left are the parameters of the URL.
     parts.method = http::Method::GET;
-    let (asked, _) = query::ask(app, Request::from_parts(parts, Body::empty())).await?;
+    let (call, _) = query::read_call(app, Request::from_parts(parts, Body::empty())).await?;
     let mut results = Vec::with_capacity(request.queries.len());
     let matchers = matchers(&request.queries).await?;
     for (query, matchers) in request.queries.iter().zip(matchers) {
-        results.push(select(&asked, query, matchers).await?);
+        results.push(select(&call, query, matchers).await?);
     }
     let accepted = &request.accepted_response_types;
     let wanted = accepted
@@ -118,7 +118,7 @@ async fn matchers(queries: &[Query]) -> Result<Vec<Vec<Matcher>>, ApiError> {
     .await
 }
 
-async fn select(asked: &Asked, query: &Query, matchers: Vec<Matcher>) -> Result<Vec<RawSeries>, ApiError> {
+async fn select(call: &QueryCall, query: &Query, matchers: Vec<Matcher>) -> Result<Vec<RawSeries>, ApiError> {
     if matchers.iter().all(Matcher::matches_empty) {
         let message = "expected at least one matcher that does not match the empty string";
         return Err(ApiError::new(ErrorCode::BadData, message));
@@ -127,9 +127,9 @@ async fn select(asked: &Asked, query: &Query, matchers: Vec<Matcher>) -> Result<
         matchers: vec![matchers],
         start_ms: query.start_ms,
         end_ms: query.end_ms,
-        read: asked.params.read_options()?,
+        read: call.params.read_options()?,
     };
-    Ok(asked.apis.query.raw(asked.caller.clone(), params).await?.value)
+    Ok(call.apis.query.raw(call.caller.clone(), params).await?.value)
 }
 
 fn matcher(matcher: &LabelMatcher) -> Result<Matcher, ApiError> {

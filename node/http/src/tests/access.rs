@@ -179,7 +179,7 @@ fn no_route_is_open_unless_the_table_says_so() {
     let expired = format!("Bearer {}", token(&mut tokens, "admin@*", NOW_MS));
     let foreign = format!("Bearer {}", NewSecret::random().text);
     server.access.set_tokens(tokens);
-    // Links to a tenant only redirect to the page.
+    // Links to a tenant only redirect to the web UI.
     let page = [
         paths(&crate::ui::routes("")),
         vec!["/tenants/tenant".to_owned(), "/tenants/tenant/view".to_owned()],

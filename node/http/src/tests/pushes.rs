@@ -6,7 +6,7 @@ use quorate_access::Tokens;
 
 use super::*;
 
-/// A sample of value 7, and what its senders do with an answer.
+/// A sample of value 7, and what its senders do with a response.
 struct Sender {
     /// How its paths end.
     path: &'static str,
@@ -14,7 +14,7 @@ struct Sender {
     /// Statuses after which every known client sends again.
     resends_after: &'static [u16],
     stored: u16,
-    /// Status and words of the answer when some samples are refused for good.
+    /// Status and words of the response when some samples are refused for good.
     partly: (u16, &'static str),
 }
 

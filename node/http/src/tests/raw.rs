@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// The answers to bytes that end their connection.
+/// The responses to bytes that end their connection.
 fn answers(server: &Server, sent: &[u8]) -> String {
     let mut stream = server.raw("");
     stream.write_all(sent).unwrap();
@@ -111,7 +111,7 @@ fn a_malformed_request_is_told_what_is_wrong() {
             "400",
             "isn't valid HTTP",
         ),
-        // The client is still sending when the answer is ready.
+        // The client is still sending when the response is ready.
         (
             with("a b: c") + &"x".repeat(4 << 20),
             "400",

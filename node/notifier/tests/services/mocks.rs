@@ -110,7 +110,7 @@ impl Mocks {
             headers: HeaderMap::from_iter([(CONTENT_TYPE, "application/json".parse().unwrap())]),
             body: body.into(),
             timeout: TIMEOUT,
-            max_answer_bytes: 1 << 30,
+            max_response_bytes: 1 << 30,
         };
         self.client.send(request).await.ok()
     }

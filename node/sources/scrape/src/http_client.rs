@@ -107,10 +107,10 @@ impl HttpClient {
         url: &str,
         headers: &[(&'static str, &str)],
         timeout: Duration,
-        max_answer_bytes: usize,
+        max_response_bytes: usize,
     ) -> Result<Response, HttpError> {
         let get = (Method::GET, Bytes::new());
-        let response = self.send(get, url, headers, timeout, max_answer_bytes).await?;
+        let response = self.send(get, url, headers, timeout, max_response_bytes).await?;
         match response.status {
             StatusCode::OK => Ok(response),
             status => Err(HttpError::Status(status)),
@@ -124,7 +124,7 @@ impl HttpClient {
         url: &str,
         headers: &[(&'static str, &str)],
         timeout: Duration,
-        max_answer_bytes: usize,
+        max_response_bytes: usize,
     ) -> Result<Response, HttpError> {
         let client = self.client.get_or_try_init(async || {
             let (config, folder, socket) = (self.config.clone(), self.folder.clone(), self.socket.clone());
@@ -141,7 +141,7 @@ impl HttpClient {
             headers: HeaderMap::new(),
             body,
             timeout,
-            max_answer_bytes,
+            max_response_bytes,
         };
         for (name, value) in headers {
             let value = HeaderValue::from_str(value).map_err(|source| HttpError::Header { name, source })?;

@@ -25,7 +25,7 @@ const COMPRESSED: u8 = 2;
 const LONG_LENGTHS: u8 = 4;
 
 pub(crate) async fn pickles(intake: &Intake, mut stream: TcpStream) -> io::Result<()> {
-    // A pickle that doesn't fit beside its tree would wait in vain.
+    // A pickle that doesn't fit into the budget together with its parsed tree would wait forever.
     let fitting_bytes =
         intake.metrics.bytes_in_flight().limit() / (1 + Format::GraphitePickle.tree_bytes(1) as u64);
     while begins(intake, &stream).await? {
@@ -129,7 +129,7 @@ async fn values(intake: &Intake, message: &[u8]) -> Result<Value, ApiError> {
         report.refused_samples() + decoded.skipped,
     );
     let (total, seconds) = (processed + failed, began.elapsed().as_secs_f64());
-    // Senders scan these very words.
+    // Clients parse exactly this text.
     let info =
         format!("processed: {processed}; failed: {failed}; total: {total}; seconds spent: {seconds:.6}");
     Ok(json!({"response": "success", "info": info}))

@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::metrics::{SocketMetrics, name};
 
-/// Pause after a socket has failed, for want of files perhaps.
+/// The pause after a socket has failed, for example because there are too many open files.
 const FAILURE_PAUSE: Duration = Duration::from_millis(100);
 
 /// The result of storing what a client has sent.
@@ -30,7 +30,7 @@ pub(crate) struct Intake {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) socket_metrics: SocketMetrics,
-    /// One for each connection.
+    /// Each open connection holds one permit.
     pub(crate) connection_permits: Arc<Semaphore>,
     pub(crate) statsd: Mutex<Gathered>,
     pub(crate) stop: CancellationToken,
@@ -59,7 +59,7 @@ impl Intake {
         }
     }
 
-    /// A connection or a datagram, if there is one and its sender may send.
+    /// Returns a connection or a datagram if its source address is allowed.
     pub(crate) async fn admit<T>(
         &self,
         protocol: SocketProtocol,
@@ -86,7 +86,7 @@ impl Intake {
         self.stop.run_until_cancelled(wait).await?.ok()
     }
 
-    /// Until when what comes now is tried again.
+    /// The time until which data that arrives now is retried.
     pub(crate) fn hold_until(&self, protocol: SocketProtocol) -> Instant {
         let patience = match protocol {
             // Agents wait for seconds only, and send again themselves.

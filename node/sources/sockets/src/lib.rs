@@ -62,7 +62,7 @@ impl Sockets {
         Ok(Sockets { config, ports })
     }
 
-    /// Has OpenTSDB's port pass on the connections that speak HTTP.
+    /// Makes OpenTSDB's port pass the connections that speak HTTP to `server`.
     pub fn pass_http_to(&mut self, server: mpsc::Sender<TcpStream>) {
         if let Some(port) = self
             .ports
@@ -73,7 +73,7 @@ impl Sockets {
         }
     }
 
-    /// Has `write` store what comes, until `stop`.
+    /// Stores what arrives through `write`, until `stop` is cancelled.
     pub fn serve(
         self,
         write: Arc<dyn WriteApi>,

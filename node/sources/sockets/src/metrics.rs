@@ -1,4 +1,4 @@
-//! What operators see of the sockets. Senders are told nothing, so what goes wrong is counted and logged.
+//! Metrics and logs of the sockets. Clients get no response, so every failure is counted and logged.
 
 use std::collections::HashMap;
 use std::fmt::Display;

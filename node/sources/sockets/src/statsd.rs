@@ -6,7 +6,7 @@ use quorate_runtime::off_worker;
 
 use crate::intake::Intake;
 
-/// Of one write. With the longest labels they are within the default limits of a request.
+/// The maximum number of series in a write. With the longest labels, they still fit the default limits of a request.
 const SERIES_AT_ONCE: usize = 4_000;
 
 /// Flushes at each interval, and once more when the `readers` have ended.

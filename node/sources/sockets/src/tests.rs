@@ -98,7 +98,7 @@ async fn serve(change: impl FnOnce(&mut Config)) -> Served {
 }
 
 impl Served {
-    /// Returns the answer once the node has closed the connection.
+    /// Returns the response once the node has closed the connection.
     async fn send(&self, bytes: &[u8]) -> io::Result<String> {
         let mut stream = TcpStream::connect(self.address).await?;
         stream.write_all(bytes).await?;

@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use super::status::wanted_receivers;
 use super::{SLOW_TO_PARSE_BYTES, answer, bad, done};
-use crate::alerts::Asked;
+use crate::alerts::RulerCall;
 use crate::alerts::filters::{ReceiverPattern, includes, matchers};
 use crate::alerts::json::{self, DeliveryJson, LabelSet, List, Time};
 use crate::app::App;
@@ -36,8 +36,8 @@ struct Filter {
 }
 
 impl Filter {
-    async fn of(app: &App, asked: &Asked) -> Result<Filter, ApiError> {
-        let params = asked.params()?;
+    async fn of(app: &App, call: &RulerCall) -> Result<Filter, ApiError> {
+        let params = call.params()?;
         // An alert is routed in the step that takes it, so none is ever unprocessed.
         includes(&params, "unprocessed")?;
         Ok(Filter {
@@ -47,7 +47,7 @@ impl Filter {
             silenced: includes(&params, "silenced")?,
             inhibited: includes(&params, "inhibited")?,
             muted: includes(&params, "muted")?,
-            labelled: wanted_receivers(app, asked, &params).await?,
+            labelled: wanted_receivers(app, call, &params).await?,
         })
     }
 
@@ -140,9 +140,9 @@ async fn list(
     request: Request,
     show: fn(&Filter, Vec<ToldAlert>, i64) -> Result<String, ApiError>,
 ) -> Result<String, ApiError> {
-    let asked = Asked::read(app, request).await?;
-    let filter = Filter::of(app, &asked).await?;
-    let mut alerts = asked.alerts(app).await?;
+    let call = RulerCall::read(app, request).await?;
+    let filter = Filter::of(app, &call).await?;
+    let mut alerts = call.alerts(app).await?;
     off_worker(true, move || {
         alerts.retain(|told| filter.wants(told));
         show(&filter, alerts, app.clock.now_ms())
@@ -198,12 +198,12 @@ fn show_groups(filter: &Filter, alerts: &[ToldAlert], now_ms: i64) -> Result<Str
 
 pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
     let put = async {
-        let asked = Asked::read(&app, request).await?;
-        let is_large = asked.body.len() > SLOW_TO_PARSE_BYTES;
-        let posted = off_worker(is_large, || read_alerts(&asked.body, app.clock.now_ms()));
+        let call = RulerCall::read(&app, request).await?;
+        let is_large = call.body.len() > SLOW_TO_PARSE_BYTES;
+        let posted = off_worker(is_large, || read_alerts(&call.body, app.clock.now_ms()));
         let posted = posted.map_err(|error| bad(error.to_string()))?;
         if !posted.alerts.is_empty() {
-            asked.ask(&app, RulerRequest::PutAlerts(posted.alerts)).await?;
+            call.ask(&app, RulerRequest::PutAlerts(posted.alerts)).await?;
         }
         posted.refusal.map_or(Ok(()), |refusal| Err(bad(refusal)))
     };

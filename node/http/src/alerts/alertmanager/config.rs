@@ -13,21 +13,21 @@ use quorate_yaml::{Diagnostics, Fields};
 use serde_json::{Value, json};
 
 use super::bad;
-use crate::alerts::{Answered, Asked, not_found, unexpected};
+use crate::alerts::{HandlerResult, RulerCall, not_found, unexpected};
 use crate::app::App;
 use crate::query;
 
 /// Grafana takes a 404 for an empty configuration only if it has the words in brackets, which are Mimir's.
 const NO_CONFIG: &str = "there is no notification configuration (alertmanager storage object not found)";
 
-/// An answer names at most this many warnings.
+/// A response names at most this many warnings.
 const MAX_WARNINGS: usize = 100;
 
 /// The configuration and its templates, as Grafana and mimirtool exchange them.
 pub(crate) async fn show(State(app): State<App>, request: Request) -> Response {
     let shown = async {
-        let asked = Asked::read(&app, request).await?;
-        let source = asked.config(&app).await?;
+        let call = RulerCall::read(&app, request).await?;
+        let source = call.config(&app).await?;
         let source = source.ok_or_else(|| not_found(NO_CONFIG))?;
         let files = source.templates.iter().map(|file| (&file.name, &file.text));
         let files: BTreeMap<_, _> = files.collect();
@@ -38,14 +38,14 @@ pub(crate) async fn show(State(app): State<App>, request: Request) -> Response {
     answer_yaml(shown.await)
 }
 
-fn answer_yaml(result: Answered) -> Response {
+fn answer_yaml(result: HandlerResult) -> Response {
     result.unwrap_or_else(|error| query::failure(&error))
 }
 
 pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
     let put = async {
-        let asked = Asked::read(&app, request).await?;
-        let read = Diagnostics::gather(asked.text()?, |root, diagnostics| {
+        let call = RulerCall::read(&app, request).await?;
+        let read = Diagnostics::gather(call.text()?, |root, diagnostics| {
             let mut fields = Fields::of(root, diagnostics);
             let files = fields.map("template_files").into_iter();
             let source = NotifySource {
@@ -71,10 +71,9 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
                 "a secret reads <secret>: put the real one in its place, or its file",
             ));
         }
-        asked.grant.check_file_key(file_key(&source.text))?;
+        call.grant.check_file_key(file_key(&source.text))?;
         let what = "change the notification configuration".to_owned();
-        asked
-            .change(&app, what, RulerRequest::PutConfig(source.clone()))
+        call.change(&app, what, RulerRequest::PutConfig(source.clone()))
             .await?;
         let warnings = off_worker(true, || warnings(&source));
         Ok((
@@ -102,10 +101,10 @@ fn warnings(source: &NotifySource) -> Vec<String> {
 
 pub(crate) async fn delete(State(app): State<App>, request: Request) -> Response {
     let deleted = async {
-        let asked = Asked::read(&app, request).await?;
+        let call = RulerCall::read(&app, request).await?;
         let what = "delete the notification configuration".to_owned();
         let change = RulerRequest::PutConfig(NotifySource::default());
-        asked.change(&app, what, change).await?;
+        call.change(&app, what, change).await?;
         Ok(query::constant("null"))
     };
     answer_yaml(deleted.await)
@@ -113,9 +112,9 @@ pub(crate) async fn delete(State(app): State<App>, request: Request) -> Response
 
 pub(crate) async fn test(State(app): State<App>, Path(receiver): Path<String>, request: Request) -> Response {
     let tested = async {
-        let asked = Asked::read(&app, request).await?;
+        let call = RulerCall::read(&app, request).await?;
         let what = format!("send a test to receiver {receiver:?}");
-        match asked.change(&app, what, RulerRequest::Test { receiver }).await? {
+        match call.change(&app, what, RulerRequest::Test { receiver }).await? {
             RulerResponse::Tested(tested) => {
                 let tested = tested.iter().map(|tested| {
                     json!({"integration": tested.integration, "delivered": tested.error.is_none(), "error": tested.error})

@@ -16,7 +16,7 @@ use super::{SLOW_TO_PARSE_BYTES, answer, bad, done};
 use crate::admission::PAGE_HEADER;
 use crate::alerts::filters::{includes, matchers};
 use crate::alerts::json::{self, List, Time};
-use crate::alerts::{Asked, not_found, unexpected};
+use crate::alerts::{RulerCall, not_found, unexpected};
 use crate::app::App;
 use crate::params::Params;
 
@@ -56,8 +56,8 @@ fn show_silence<'a>(id: &'a str, silence: &'a Silence, now_ms: i64) -> SilenceJs
     }
 }
 
-async fn stored(app: &App, asked: &Asked) -> Result<BTreeMap<String, Silence>, ApiError> {
-    match asked.ask(app, RulerRequest::Silences).await? {
+async fn stored(app: &App, call: &RulerCall) -> Result<BTreeMap<String, Silence>, ApiError> {
+    match call.ask(app, RulerRequest::Silences).await? {
         RulerResponse::Silences(silences) => Ok(silences),
         other => Err(unexpected(&other)),
     }
@@ -65,9 +65,9 @@ async fn stored(app: &App, asked: &Asked) -> Result<BTreeMap<String, Silence>, A
 
 pub(crate) async fn all(State(app): State<App>, request: Request) -> Response {
     let all = async {
-        let asked = Asked::read(&app, request).await?;
-        let (params, now_ms) = (asked.params()?, app.clock.now_ms());
-        let silences = stored(&app, &asked).await?;
+        let call = RulerCall::read(&app, request).await?;
+        let (params, now_ms) = (call.params()?, app.clock.now_ms());
+        let silences = stored(&app, &call).await?;
         off_worker(true, move || show_all(&params, &silences, now_ms))
     };
     answer(all.await)
@@ -103,8 +103,8 @@ fn show_all(params: &Params, silences: &BTreeMap<String, Silence>, now_ms: i64) 
 
 pub(crate) async fn one(State(app): State<App>, Path(id): Path<String>, request: Request) -> Response {
     let one = async {
-        let asked = Asked::read(&app, request).await?;
-        let all = stored(&app, &asked).await?;
+        let call = RulerCall::read(&app, request).await?;
+        let all = stored(&app, &call).await?;
         let silence = all
             .get(&id)
             .ok_or_else(|| not_found(format!("silence {id} not found")))?;
@@ -115,20 +115,18 @@ pub(crate) async fn one(State(app): State<App>, Path(id): Path<String>, request:
 
 pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
     let put = async {
-        let asked = Asked::read(&app, request).await?;
-        let posted = off_worker(asked.body.len() > SLOW_TO_PARSE_BYTES, || {
-            read_silence(&asked.body)
-        });
+        let call = RulerCall::read(&app, request).await?;
+        let posted = off_worker(call.body.len() > SLOW_TO_PARSE_BYTES, || read_silence(&call.body));
         let PostedSilence { id, mut silence } = posted.map_err(|error| bad(error.to_string()))?;
-        // The page doesn't know whose credential it sends.
-        if asked.head.headers.contains_key(PAGE_HEADER) && &*asked.grant.who != Grant::ANYBODY {
-            silence.created_by = asked.grant.who.to_string();
+        // The web UI doesn't know whose credential it sends.
+        if call.head.headers.contains_key(PAGE_HEADER) && &*call.grant.who != Grant::ANYBODY {
+            silence.created_by = call.grant.who.to_string();
         }
         let what = match &id {
             Some(id) => format!("change silence {id}"),
             None => format!("silence {}", words(&silence)),
         };
-        match asked
+        match call
             .change(&app, what, RulerRequest::PutSilence { id, silence })
             .await?
         {
@@ -139,7 +137,7 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
     answer(put.await)
 }
 
-/// A silence for the audit.
+/// Describes a silence for the audit log.
 fn words(silence: &Silence) -> String {
     let matchers = silence.matchers.iter().map(|matcher| {
         let operator = match (matcher.is_equal, matcher.is_regex) {
@@ -156,10 +154,9 @@ fn words(silence: &Silence) -> String {
 
 pub(crate) async fn expire(State(app): State<App>, Path(id): Path<String>, request: Request) -> Response {
     let expired = async {
-        let asked = Asked::read(&app, request).await?;
+        let call = RulerCall::read(&app, request).await?;
         let what = format!("end silence {id}");
-        asked
-            .change(&app, what, RulerRequest::ExpireSilence(id))
+        call.change(&app, what, RulerRequest::ExpireSilence(id))
             .await
             .map(drop)
     };

@@ -14,7 +14,7 @@ use serde_json::json;
 
 use super::{SLOW_TO_PARSE_BYTES, answer};
 use crate::alerts::filters::matchers;
-use crate::alerts::{Asked, json};
+use crate::alerts::{RulerCall, json};
 use crate::app::App;
 use crate::params::Params;
 use crate::query;
@@ -25,8 +25,8 @@ const REVISION: &str = concat!("quorate-", env!("CARGO_PKG_VERSION"));
 
 pub(crate) async fn status(State(app): State<App>, request: Request) -> Response {
     let status = async {
-        let asked = Asked::read(&app, request).await?;
-        let text = asked.config(&app).await?.unwrap_or_default().text;
+        let call = RulerCall::read(&app, request).await?;
+        let text = call.config(&app).await?.unwrap_or_default().text;
         let masked = off_worker(text.len() > SLOW_TO_PARSE_BYTES, || mask_secrets(&text));
         json::text(&json!({
             "cluster": {"name": "quorate", "status": "ready", "peers": []},
@@ -60,9 +60,9 @@ struct Receiver {
 
 pub(crate) async fn receivers(State(app): State<App>, request: Request) -> Response {
     let receivers = async {
-        let asked = Asked::read(&app, request).await?;
-        let wanted = matchers(&asked.params()?, "receiver_matchers")?;
-        json::text(&matching(&app, &asked, &wanted).await?)
+        let call = RulerCall::read(&app, request).await?;
+        let wanted = matchers(&call.params()?, "receiver_matchers")?;
+        json::text(&matching(&app, &call, &wanted).await?)
     };
     answer(receivers.await)
 }
@@ -70,21 +70,21 @@ pub(crate) async fn receivers(State(app): State<App>, request: Request) -> Respo
 /// The names of the receivers that `receiver_matchers` asks for; `None` if it is not given.
 pub(super) async fn wanted_receivers(
     app: &App,
-    asked: &Asked,
+    call: &RulerCall,
     params: &Params,
 ) -> Result<Option<BTreeSet<String>>, ApiError> {
     let wanted = matchers(params, "receiver_matchers")?;
     if wanted.is_empty() {
         return Ok(None);
     }
-    let receivers = matching(app, asked, &wanted).await?;
+    let receivers = matching(app, call, &wanted).await?;
     Ok(Some(
         receivers.into_iter().map(|receiver| receiver.name).collect(),
     ))
 }
 
-async fn matching(app: &App, asked: &Asked, wanted: &[Matcher]) -> Result<Vec<Receiver>, ApiError> {
-    let text = asked.config(app).await?.unwrap_or_default().text;
+async fn matching(app: &App, call: &RulerCall, wanted: &[Matcher]) -> Result<Vec<Receiver>, ApiError> {
+    let text = call.config(app).await?.unwrap_or_default().text;
     let mut receivers = off_worker(text.len() > SLOW_TO_PARSE_BYTES, || read_receivers(&text));
     receivers.retain(|receiver| {
         let value = |name: &str| receiver.labels.get(name).map_or("", String::as_str);

@@ -14,48 +14,50 @@ const WAITING: usize = 4;
 
 /// Where the connections of a server come from.
 #[derive(Debug, Default)]
-pub struct Entrances {
-    all: Vec<Entrance>,
-    /// Each is asked first in turn, so that a crowd at one doesn't keep the others waiting.
+pub struct ListenAddrs {
+    all: Vec<ListenAddr>,
+    /// Addresses are polled first in rotation, so that a busy one doesn't starve the others.
     turn: AtomicUsize,
 }
 
 #[derive(Debug)]
-enum Entrance {
+enum ListenAddr {
     Own(TcpListener),
     Shared(Mutex<mpsc::Receiver<TcpStream>>),
 }
 
-impl From<TcpListener> for Entrances {
-    fn from(listener: TcpListener) -> Entrances {
-        let mut entrances = Entrances::default();
-        entrances.add(listener);
-        entrances
+impl From<TcpListener> for ListenAddrs {
+    fn from(listener: TcpListener) -> ListenAddrs {
+        let mut listen_addrs = ListenAddrs::default();
+        listen_addrs.add(listener);
+        listen_addrs
     }
 }
 
-impl Entrances {
+impl ListenAddrs {
     pub(crate) fn add(&mut self, listener: TcpListener) {
-        self.all.push(Entrance::Own(listener));
+        self.all.push(ListenAddr::Own(listener));
     }
 
     /// Lets the owner of another port pass connections on.
     pub fn share(&mut self) -> mpsc::Sender<TcpStream> {
         let (sender, passed) = mpsc::channel(WAITING);
-        self.all.push(Entrance::Shared(Mutex::new(passed)));
+        self.all.push(ListenAddr::Shared(Mutex::new(passed)));
         sender
     }
 
     pub(crate) async fn accept(&self) -> io::Result<TcpStream> {
         let first = self.turn.fetch_add(1, Ordering::Relaxed) % self.all.len().max(1);
         poll_fn(|context| {
-            for entrance in self.all[first..].iter().chain(&self.all[..first]) {
-                let came = match entrance {
-                    Entrance::Own(listener) => listener
+            for listen_addr in self.all[first..].iter().chain(&self.all[..first]) {
+                let came = match listen_addr {
+                    ListenAddr::Own(listener) => listener
                         .poll_accept(context)
                         .map_ok(|(stream, _)| stream)
                         .map(Some),
-                    Entrance::Shared(passed) => passed.lock().poll_recv(context).map(|stream| stream.map(Ok)),
+                    ListenAddr::Shared(passed) => {
+                        passed.lock().poll_recv(context).map(|stream| stream.map(Ok))
+                    }
                 };
                 if let Poll::Ready(Some(stream)) = came {
                     return Poll::Ready(stream);
