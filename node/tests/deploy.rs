@@ -266,6 +266,43 @@ fn prometheus_takes_the_example() {
     );
 }
 
+/// The name and the `runbook_url` of each standard alert.
+fn runbook_urls() -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    for file in ["quorate.yml", "hosts.yml", "watchdog.yml"] {
+        let file: Value = serde_saphyr::from_str(&text(&format!("rules/{file}"))).unwrap();
+        let groups = file["groups"].as_array().unwrap();
+        for rule in groups.iter().flat_map(|group| group["rules"].as_array().unwrap()) {
+            let alert = rule["alert"].as_str().unwrap();
+            let url = rule["annotations"]["runbook_url"].as_str();
+            let url = url.unwrap_or_else(|| panic!("{alert} has no runbook_url"));
+            found.push((alert.to_owned(), url.to_owned()));
+        }
+    }
+    assert!(found.len() > 30, "{found:?}");
+    found
+}
+
+#[test]
+fn every_alert_links_to_its_runbook() {
+    let index = text("../docs/operate/runbooks/README.md");
+    for (alert, url) in runbook_urls() {
+        let path = format!("docs/operate/runbooks/{alert}.md");
+        assert_eq!(url, format!("file:///usr/share/doc/quorate/{path}"));
+        let runbook = std::fs::read_to_string(deploy("..").join(&path));
+        let runbook = runbook.unwrap_or_else(|error| panic!("{path}: {error}"));
+        let sections: Vec<&str> = runbook
+            .lines()
+            .filter_map(|line| line.strip_prefix("## "))
+            .collect();
+        assert_eq!(sections, ["Meaning", "Impact", "Diagnosis", "Remedy"], "{path}");
+        assert!(
+            index.contains(&format!("({alert}.md)")),
+            "the index lacks {alert}"
+        );
+    }
+}
+
 #[test]
 fn the_rules_pass_their_tests() {
     let path = |name: &str| deploy(&format!("rules/{name}")).display().to_string();
@@ -325,6 +362,10 @@ fn the_package_holds_a_node_that_starts() {
     let installed = |path: &str| std::fs::read_to_string(root.join(path)).unwrap();
     assert!(installed("DEBIAN/control").contains(&format!("\nVersion: {}\n", env!("CARGO_PKG_VERSION"))));
     assert!(installed("usr/share/bash-completion/completions/quorate").contains("transfer-leader"));
+    for (alert, url) in runbook_urls() {
+        let runbook = installed(url.strip_prefix("file:///").unwrap());
+        assert!(runbook.starts_with(&format!("# {alert}\n")), "{url}");
+    }
     let unit = installed("usr/lib/systemd/system/quorate.service");
     let started = unit
         .lines()
