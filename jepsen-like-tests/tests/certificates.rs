@@ -231,6 +231,7 @@ async fn holes(program: &Path, mutant: Option<&str>) -> Result<Vec<&'static str>
     Ok(found)
 }
 
+/// Checks ACC-2.
 #[tokio::test(flavor = "multi_thread")]
 async fn nobody_gets_further_than_a_certificate_allows() -> Result<()> {
     let _turn = turn::take()?;

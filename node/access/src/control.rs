@@ -1,4 +1,6 @@
 //! Decides which requests are admitted, by their credentials.
+//!
+//! Enforces ACC-1 and ACC-3.
 
 mod presented;
 

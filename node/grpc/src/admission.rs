@@ -119,6 +119,7 @@ mod tests {
 
     use super::*;
 
+    /// Checks ACC-1.
     #[test]
     fn every_method_says_what_it_needs() {
         for path in METHODS {

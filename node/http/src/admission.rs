@@ -1,4 +1,6 @@
 //! Admits requests by their credentials, and refuses the others in the format that their clients read.
+//!
+//! Enforces ACC-7.
 
 use axum::extract::Request;
 use axum::response::Response;

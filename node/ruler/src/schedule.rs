@@ -1,4 +1,6 @@
 //! Which rule groups are evaluated when, and which of them together.
+//!
+//! Enforces ALR-6.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};

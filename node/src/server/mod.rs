@@ -164,7 +164,7 @@ fn log_start(config: &Config, listeners: &Listeners) {
     if !FAST_CHECKSUMS {
         tracing::warn!(
             "this program was built without SSE4.2 and PCLMUL, so checksums take up to a quarter of its CPU time; \
-             deploy/README.md says how to install it with them"
+             docs/start/install.md says how to install it with them"
         );
     }
 }

@@ -135,6 +135,7 @@ fn revoke_token(dir: &Path, node: &Node, tenant: &str) {
 }
 
 /// `QUORATE_TEST_EXPIRED_SECONDS=600` leaves all four expired for ten minutes.
+/// Checks ACC-3.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_prometheus_loses_nothing_while_its_credentials_change() {

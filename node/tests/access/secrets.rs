@@ -28,6 +28,7 @@ fn stranger() -> String {
     address
 }
 
+/// Checks ACC-5.
 #[test]
 fn no_secret_is_shown_anywhere() {
     let tmp = tempfile::tempdir().unwrap();
@@ -226,6 +227,7 @@ fn assert_no_canary(dir: &Path, mut shown: Vec<String>) {
     assert!(leaks.is_empty(), "{leaks:#?}");
 }
 
+/// Checks ACC-5.
 #[test]
 fn no_secret_of_a_receiver_is_shown_anywhere() {
     let tmp = tempfile::tempdir().unwrap();
@@ -299,6 +301,7 @@ fn scrape_jobs(server: &str) -> Vec<Value> {
     jobs
 }
 
+/// Checks ACC-5.
 #[test]
 fn no_secret_of_a_scrape_job_is_shown_anywhere() {
     let tmp = tempfile::tempdir().unwrap();

@@ -1,4 +1,6 @@
 //! Lets only nodes of the cluster call the internal services.
+//!
+//! Enforces ACC-2.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};

@@ -108,6 +108,7 @@ fn the_token_says_which_tenants_and_the_header_chooses() {
 }
 
 /// Agents drop samples on 401 and 403.
+/// Checks ACC-3.
 #[test]
 fn samples_are_kept_while_a_token_is_replaced() {
     let control = control(Needed::Always);

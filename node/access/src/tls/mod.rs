@@ -1,4 +1,6 @@
 //! How connections are secured: whose certificates count, and whether others are taken.
+//!
+//! Enforces ACC-4.
 
 mod check;
 mod expiry;

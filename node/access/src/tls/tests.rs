@@ -77,6 +77,7 @@ async fn meet(client: &Tls, server: &Tls) -> io::Result<(Socket, Socket)> {
     Ok((near, far))
 }
 
+/// Checks ACC-4.
 #[tokio::test]
 async fn a_revoked_certificate_loses_its_connections_and_gets_no_others() {
     let folders = Folders(tempfile::tempdir().unwrap());

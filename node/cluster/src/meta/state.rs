@@ -1,4 +1,6 @@
 //! What the meta group replicates: nodes, ring, placement, limits. Changed by commands alone.
+//!
+//! Enforces ACC-6.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -492,6 +494,7 @@ pub(crate) mod tests {
         }
     }
 
+    /// Checks ACC-6.
     #[test]
     fn a_record_is_kept_with_its_change_or_not_at_all() {
         let mut state = MetaState {

@@ -111,6 +111,7 @@ impl Server {
     }
 }
 
+/// Checks ACC-1.
 #[test]
 fn each_route_lets_in_who_has_its_role_and_nobody_else() {
     let server = server();
@@ -170,6 +171,7 @@ pub(super) fn paths(router: &impl std::fmt::Debug) -> Vec<String> {
 }
 
 /// Also those paths and methods that the table above lacks.
+/// Checks ACC-1.
 #[test]
 fn no_route_is_open_unless_the_table_says_so() {
     let server = server();
@@ -249,6 +251,7 @@ fn refusals_say_what_is_missing_in_the_form_that_is_read() {
     );
 }
 
+/// Checks ACC-7.
 #[test]
 fn pages_of_other_sites_change_nothing() {
     let server = server();

@@ -1,4 +1,6 @@
 //! A tenant's rule groups at the leader: their evaluations are started, applied, postponed or suspended.
+//!
+//! Enforces ALR-4 and ALR-5.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -44,6 +44,7 @@ async fn another_tenant_goes_on(world: &World) {
     assert_eq!(notified(world).0, before + 1);
 }
 
+/// Checks ALR-4.
 #[test]
 fn a_rule_at_the_limit_is_delivered_and_one_past_it_fails_alone() {
     World::with(1, Setting::USUAL, async |world| {
@@ -68,6 +69,7 @@ fn a_rule_at_the_limit_is_delivered_and_one_past_it_fails_alone() {
     });
 }
 
+/// Checks ALR-4.
 #[test]
 fn large_annotations_fail_their_rule_and_leave_room_for_a_small_one() {
     World::with(1, Setting::USUAL, async |world| {
@@ -165,6 +167,7 @@ fn only_the_recording_rule_whose_samples_are_refused_fails() {
     });
 }
 
+/// Checks ALR-5.
 #[test]
 fn a_group_under_whose_evaluation_three_leaders_die_is_suspended_until_it_is_changed() {
     World::with(1, Setting::USUAL, async |world| {

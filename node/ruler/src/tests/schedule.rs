@@ -7,6 +7,7 @@ use crate::evaluate::Job;
 use crate::schedule::Schedule;
 use crate::tenant::{GroupName, Progress, Tenant};
 
+/// Checks ALR-6.
 #[tokio::test(start_paused = true)]
 async fn slow_and_failing_groups_hold_up_no_others() {
     let ruler = new_ruler(1, VirtualClock(Instant::now()));
