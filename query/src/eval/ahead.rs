@@ -10,7 +10,7 @@ use std::thread;
 use super::column::Column;
 use super::context::Context;
 use super::memory::Charge;
-use super::select::Selected;
+use super::selected::Selected;
 use super::vector::Columns;
 use crate::source::SeriesCursor;
 use crate::value::EvalError;

@@ -6,12 +6,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_series::Labels;
 
+use super::grid::{Grid, Times};
 use super::labelset::drop_metadata;
 use super::memory::Memory;
-use super::part::{self, Part};
-use super::plan::{self, Grouped};
-use super::repeats::Repeated;
-use crate::ast::{DurationValue, Expr, Span, VectorSelector};
+use super::plan::parts::{self, Part};
+use super::plan::{self, Grouped, address};
+use super::repeated::Repeated;
+use super::vector::Vector;
+use crate::ast::{At, DurationValue, Expr, Span, VectorSelector};
 use crate::parse::DurationContext;
 use crate::source::Source;
 use crate::value::{Annotation, EvalError, EvalOptions, EvalStats};
@@ -31,7 +33,12 @@ pub(super) enum Repeats {
     Evaluate,
 }
 
+/// Begins the evaluation of an instant vector expression at every step of a grid.
+pub(super) type Dispatcher = for<'q> fn(&'q Context<'q>, &'q Expr, Grid) -> Result<Vector<'q>, EvalError>;
+
 pub(super) struct Context<'q> {
+    /// Operators evaluate their operands through this pointer, because the dispatcher imports the operators.
+    dispatcher: Dispatcher,
     pub(super) source: &'q dyn Source,
     pub(super) options: &'q EvalOptions<'q>,
     /// The whole query.
@@ -61,6 +68,7 @@ pub(super) struct Context<'q> {
 
 impl<'q> Context<'q> {
     pub(super) fn new(
+        dispatcher: Dispatcher,
         source: &'q dyn Source,
         options: &'q EvalOptions<'q>,
         expr: &'q Expr,
@@ -68,7 +76,7 @@ impl<'q> Context<'q> {
         repeats: Repeats,
     ) -> Context<'q> {
         let parts = if source.evaluates_parts() {
-            part::by_expression(expr)
+            parts::by_expression(expr)
         } else {
             HashMap::new()
         };
@@ -79,6 +87,7 @@ impl<'q> Context<'q> {
         let mut grouped = plan::grouped(expr);
         grouped.retain(|grouped| !repeated.has_vector(grouped.operand));
         Context {
+            dispatcher,
             source,
             options,
             query: expr,
@@ -103,6 +112,13 @@ impl<'q> Context<'q> {
         }
     }
 
+    /// Begins the evaluation of an instant vector expression at every step of `grid`.
+    // Evaluation recurses through this call, so it must not take a stack frame of its own.
+    #[inline(always)]
+    pub(super) fn vector(&'q self, expr: &'q Expr, grid: Grid) -> Result<Vector<'q>, EvalError> {
+        (self.dispatcher)(self, expr, grid)
+    }
+
     /// Whether only count and sum of the selector's histograms are used.
     pub(super) fn uses_totals_only(&self, selector: &VectorSelector) -> bool {
         self.totals_only
@@ -121,7 +137,7 @@ impl<'q> Context<'q> {
 
     /// The part that the source may evaluate for an expression.
     pub(super) fn part(&self, expr: &Expr) -> Option<Part<'q>> {
-        self.parts.get(&part::address(expr.without_parens())).copied()
+        self.parts.get(&address(expr.without_parens())).copied()
     }
 
     /// Counts work, in samples looked at, and asks now and then whether to stop.
@@ -196,6 +212,16 @@ impl<'q> Context<'q> {
             .map_err(|error| EvalError::Execution(error.to_string()))
     }
 
+    /// The times that a selector or a subquery with these `@` and `offset` modifiers reads.
+    pub(super) fn times(&self, at: Option<At>, offset: Option<&DurationValue>) -> Result<Times, EvalError> {
+        let at_ms = at.map(|at| match at {
+            At::Timestamp(time_ms) => time_ms,
+            At::Start => self.start_ms,
+            At::End => self.end_ms,
+        });
+        Ok(Times::new(at_ms, self.offset_ms(offset)?))
+    }
+
     /// An offset, milliseconds; 0 if none was written.
     pub(super) fn offset_ms(&self, duration: Option<&DurationValue>) -> Result<i64, EvalError> {
         duration.map_or(Ok(0), |duration| {
@@ -212,13 +238,6 @@ impl<'q> Context<'q> {
         } else {
             drop_metadata(labels)
         }
-    }
-
-    /// What label sets take in memory.
-    pub(super) fn labels_bytes(labels: &[Labels]) -> usize {
-        // The handle, and the shared block's counters.
-        let overhead = size_of::<Labels>() + 16;
-        labels.iter().map(|set| set.as_bytes().len() + overhead).sum()
     }
 
     fn durations(&self) -> DurationContext {

@@ -2,8 +2,6 @@
 
 use std::ops::Range;
 
-use super::context::Context;
-use crate::ast::{At, Subquery};
 use crate::value::{EvalError, LimitKind};
 
 /// A series with fewer samples than one in this many steps is searched for gaps. For others the search costs more than
@@ -78,16 +76,12 @@ impl Grid {
 
     /// The steps of a subquery whose outer query runs on `outer`: absolute multiples of its own step.
     pub(super) fn of_subquery(
-        ctx: &Context<'_>,
-        subquery: &Subquery,
+        step_ms: i64,
         times: Times,
         range_ms: i64,
         outer: Grid,
+        max_steps: u64,
     ) -> Result<Grid, EvalError> {
-        let step_ms = match &subquery.step {
-            Some(step) => ctx.positive_ms(step)?,
-            None => ctx.options.default_subquery_step_ms.max(1),
-        };
         let Some((first, last)) = outer.span(times) else {
             return Ok(Grid {
                 start_ms: 0,
@@ -102,7 +96,7 @@ impl Grid {
         if start_ms <= before {
             start_ms = start_ms.saturating_add(step_ms);
         }
-        let grid = Grid::range(start_ms, last, step_ms, ctx.options.max_steps)?;
+        let grid = Grid::range(start_ms, last, step_ms, max_steps)?;
         Ok(Grid {
             end_ms: times.reference_ms(outer.end_ms),
             ..grid
@@ -215,12 +209,7 @@ pub(super) struct Times {
 }
 
 impl Times {
-    pub(super) fn new(ctx: &Context<'_>, at: Option<At>, offset_ms: i64) -> Times {
-        let at_ms = at.map(|at| match at {
-            At::Timestamp(time_ms) => time_ms,
-            At::Start => ctx.start_ms,
-            At::End => ctx.end_ms,
-        });
+    pub(super) fn new(at_ms: Option<i64>, offset_ms: i64) -> Times {
         Times { at_ms, offset_ms }
     }
 

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use quorate_series::Labels;
+
 use crate::source::Reservation;
 use crate::value::{EvalError, LimitKind};
 
@@ -172,6 +174,13 @@ impl Drop for Held {
         give_back(&self.memory.bytes, self.bytes);
         give_back(&self.memory.samples, self.samples);
     }
+}
+
+/// How many bytes label sets take in memory.
+pub(super) fn labels_bytes(labels: &[Labels]) -> usize {
+    // The handle, and the shared block's counters.
+    let overhead = size_of::<Labels>() + 16;
+    labels.iter().map(|set| set.as_bytes().len() + overhead).sum()
 }
 
 #[cfg(test)]

@@ -12,9 +12,9 @@ mod ahead;
 mod annotate;
 mod binary;
 mod bits;
-mod build;
 mod column;
 mod context;
+mod dispatch;
 mod even;
 mod format;
 mod functions;
@@ -26,14 +26,20 @@ mod names;
 mod operator;
 mod packed;
 mod part;
+mod part_series;
 mod plan;
+mod pushdown;
 mod quantile;
 mod range;
+mod relabel;
+mod repeated;
 mod repeats;
 mod scalar;
 mod select;
+mod selected;
 mod smoothed;
 mod sparse;
+mod validate;
 mod vector;
 
 use std::sync::Arc;
@@ -45,17 +51,12 @@ use memory::Charge;
 pub use part::eval_part;
 use quorate_series::Labels;
 use range::RangeVector;
+use validate::check;
+pub use validate::{MAX_HEIGHT, check_height};
 
-use crate::ast::{Boundary, Expr, ValueType};
+use crate::ast::{Expr, ValueType};
 use crate::source::Source;
 use crate::value::{EvalError, EvalOptions, Evaluated, LimitKind, MatrixSeries, Value, VectorSample};
-
-/// How many levels an expression may have. Evaluation recurses this deep, which must fit the stack of a thread that
-/// a runtime keeps for blocking work.
-pub const MAX_HEIGHT: usize = 384;
-
-/// Times beyond this, in milliseconds, are refused: room is left for ranges and offsets to be added.
-const MAX_TIME_MS: i64 = i64::MAX / 4;
 
 /// Evaluates an expression at one time, Unix milliseconds.
 pub fn eval_instant(
@@ -113,7 +114,7 @@ fn evaluate(
     repeats: Repeats,
     value: &dyn for<'q> Fn(&'q Context<'q>) -> Result<Value, EvalError>,
 ) -> Result<Evaluated, EvalError> {
-    let ctx = Context::new(source, options, expr, times, repeats);
+    let ctx = Context::new(dispatch::vector, source, options, expr, times, repeats);
     ctx.check_abort()?;
     let evaluated = value(&ctx).map(|value| finish(&ctx, value));
     let keeps_any = ctx.repeated.has_any();
@@ -125,45 +126,6 @@ fn evaluate(
         }) if keeps_any => evaluate(expr, source, times, options, Repeats::Evaluate, value),
         evaluated => evaluated,
     }
-}
-
-/// Refuses what can't be evaluated safely.
-fn check(expr: &Expr, times_ms: &[i64]) -> Result<(), EvalError> {
-    if times_ms
-        .iter()
-        .any(|time_ms| !(-MAX_TIME_MS..=MAX_TIME_MS).contains(time_ms))
-    {
-        return Err(EvalError::BadRequest(
-            "the time of the query is out of range".to_owned(),
-        ));
-    }
-    check_height(expr)?;
-    check_boundaries(expr)
-}
-
-/// Refuses an expression that is nested too deeply, or a chain that is too long, to be evaluated. Evaluation checks
-/// this too. Callers that have work to do before it can check first.
-pub fn check_height(expr: &Expr) -> Result<(), EvalError> {
-    if expr.height() > MAX_HEIGHT {
-        return Err(EvalError::Limit {
-            limit: LimitKind::Nesting,
-            max: MAX_HEIGHT as u64,
-        });
-    }
-    Ok(())
-}
-
-/// Refuses `anchored` and `smoothed` where they mean nothing.
-fn check_boundaries(expr: &Expr) -> Result<(), EvalError> {
-    match expr {
-        Expr::Call(call) => range::check_call(call)?,
-        Expr::VectorSelector(selector) if selector.boundary == Some(Boundary::Anchored) => {
-            let message = "anchored modifier is not supported for instant vector selectors";
-            return Err(EvalError::Execution(message.to_owned()));
-        }
-        _ => {}
-    }
-    expr.children().into_iter().try_for_each(check_boundaries)
 }
 
 fn finish(ctx: &Context<'_>, value: Value) -> Evaluated {
@@ -197,7 +159,7 @@ fn instant_value<'q>(ctx: &'q Context<'q>, expr: &'q Expr, time_ms: i64) -> Resu
             })
         }
         ValueType::Vector => {
-            let mut vector = build::vector(ctx, expr, grid)?;
+            let mut vector = dispatch::vector(ctx, expr, grid)?;
             let mut column = Column::new(&ctx.memory, 1)?;
             let mut samples = Vec::new();
             let mut charge = ctx.memory.nothing();
@@ -280,7 +242,7 @@ fn range_matrix<'q>(
     expr: &'q Expr,
     grid: Grid,
 ) -> Result<Vec<MatrixSeries>, EvalError> {
-    let mut vector = build::vector_or_scalar(ctx, expr, grid)?;
+    let mut vector = dispatch::vector_or_scalar(ctx, expr, grid)?;
     let mut column = Column::new(&ctx.memory, grid.count)?;
     let mut matrix = Vec::new();
     let mut charge = ctx.memory.nothing();

@@ -1,12 +1,12 @@
 //! Expressions that are one number at each step.
 
-use super::build;
 use super::column::Column;
 use super::context::Context;
 use super::grid::Grid;
 use super::memory::Charge;
 use super::operator::{self, Operator};
 use super::plan;
+use super::vector::{Columns, Vector};
 use crate::ast::functions::{Evaluation, ScalarFunction};
 use crate::ast::{Call, Expr, UnaryOp};
 use crate::value::EvalError;
@@ -165,7 +165,7 @@ fn of_two<'q>(
 
 /// `scalar(vector)`: the vector's only sample, or NaN.
 fn of_vector<'q>(ctx: &'q Context<'q>, expr: &'q Expr, grid: Grid) -> Result<Scalar<'q>, EvalError> {
-    let mut vector = build::vector(ctx, expr, grid)?;
+    let mut vector = ctx.vector(expr, grid)?;
     let charge = ctx
         .memory
         .charge(grid.count * (size_of::<f64>() + 1), grid.count)?;
@@ -183,4 +183,23 @@ fn of_vector<'q>(ctx: &'q Context<'q>, expr: &'q Expr, grid: Grid) -> Result<Sca
         values,
         _charge: charge,
     }))
+}
+
+/// A scalar as a series without labels.
+pub(super) fn as_vector<'q>(
+    ctx: &'q Context<'q>,
+    expr: &'q Expr,
+    grid: Grid,
+) -> Result<Vector<'q>, EvalError> {
+    let scalar = evaluate(ctx, expr, grid)?;
+    Vector::new(&ctx.memory, vec![Default::default()], ScalarColumn(scalar))
+}
+
+struct ScalarColumn<'q>(Scalar<'q>);
+
+impl<'q> Columns<'q> for ScalarColumn<'q> {
+    fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
+        (0..out.len()).for_each(|step| out.set(step, self.0.get(step)));
+        Ok(())
+    }
 }

@@ -10,7 +10,7 @@ use super::context::Context;
 use super::grid::{Grid, Times};
 use super::labelset::metric_name;
 use super::range::{interpolate, interpolate_histograms};
-use super::select::{Selected, is_stale};
+use super::selected::{Selected, is_stale};
 use super::vector::{Columns, Vector};
 use crate::ast::Span;
 use crate::value::EvalError;
@@ -33,7 +33,7 @@ pub(super) fn between<'q>(
         span,
         labels: labels.clone().into_iter(),
     };
-    Vector::new(ctx, labels, columns)
+    Vector::new(&ctx.memory, labels, columns)
 }
 
 struct Smoothed<'q> {

@@ -1,12 +1,9 @@
 //! A vector under evaluation: its series' labels are known first, their columns come one at a time.
 
-use std::collections::HashMap;
-
 use quorate_series::Labels;
 
 use super::column::{Cell, Column};
-use super::context::Context;
-use super::memory::Charge;
+use super::memory::{Charge, Memory, labels_bytes};
 use super::packed::Packed;
 use crate::value::EvalError;
 
@@ -33,11 +30,11 @@ pub(super) struct Vector<'q> {
 
 impl<'q> Vector<'q> {
     pub(super) fn new(
-        ctx: &'q Context<'q>,
+        memory: &'q Memory,
         labels: Vec<Labels>,
         columns: impl Columns<'q> + 'q,
     ) -> Result<Vector<'q>, EvalError> {
-        let charge = ctx.memory.charge(Context::labels_bytes(&labels), 0)?;
+        let charge = memory.charge(labels_bytes(&labels), 0)?;
         Ok(Vector {
             labels,
             columns: Box::new(columns),
@@ -46,11 +43,11 @@ impl<'q> Vector<'q> {
     }
 
     /// A vector without series.
-    pub(super) fn empty(ctx: &'q Context<'q>) -> Vector<'q> {
+    pub(super) fn empty(memory: &'q Memory) -> Vector<'q> {
         Vector {
             labels: Vec::new(),
             columns: Box::new(NoColumns),
-            charge: ctx.memory.nothing(),
+            charge: memory.nothing(),
         }
     }
 
@@ -139,14 +136,14 @@ pub(super) struct Broadcast<'q> {
 }
 
 impl<'q> Broadcast<'q> {
-    pub(super) fn over(ctx: &'q Context<'q>, single_step: Vector<'q>) -> Result<Vector<'q>, EvalError> {
+    pub(super) fn over(memory: &'q Memory, single_step: Vector<'q>) -> Result<Vector<'q>, EvalError> {
         let (labels, child) = single_step.split();
         Vector::new(
-            ctx,
+            memory,
             labels,
             Broadcast {
                 child,
-                single: Column::new(&ctx.memory, 1)?,
+                single: Column::new(memory, 1)?,
             },
         )
     }
@@ -166,118 +163,7 @@ impl<'q> Columns<'q> for Broadcast<'q> {
     }
 }
 
-/// The series of `columns` without the metric's name, type and unit: from here on, or from the final result.
-pub(super) fn nameless<'q>(
-    ctx: &'q Context<'q>,
-    labels: Vec<Labels>,
-    columns: impl Columns<'q> + 'q,
-) -> Result<Vector<'q>, EvalError> {
-    let labels = labels.iter().map(|labels| ctx.drop_metadata(labels)).collect();
-    relabel(ctx, labels, Nameless { ctx, columns })
-}
-
-/// Columns of series that have lost their names, or lose them in the final result.
-pub(super) struct Nameless<'q, C> {
-    pub(super) ctx: &'q Context<'q>,
-    pub(super) columns: C,
-}
-
-impl<'q, C: Columns<'q>> Columns<'q> for Nameless<'q, C> {
-    fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
-        self.columns.next(out)?;
-        out.set_loses_metadata(self.ctx.options.delayed_name_removal);
-        Ok(())
-    }
-}
-
 /// Prometheus's text for two samples of one label set.
 pub(super) fn duplicate_labels() -> EvalError {
     EvalError::Execution("vector cannot contain metrics with the same labelset".to_owned())
-}
-
-/// Gives the series of `columns` new labels, one for each. Series whose labels have become equal become one; it is an
-/// error if two have a sample at the same step.
-pub(super) fn relabel<'q>(
-    ctx: &'q Context<'q>,
-    labels: Vec<Labels>,
-    columns: impl Columns<'q> + 'q,
-) -> Result<Vector<'q>, EvalError> {
-    let mut last_of: HashMap<&Labels, usize> = HashMap::with_capacity(labels.len());
-    for (series, set) in labels.iter().enumerate() {
-        last_of.insert(set, series);
-    }
-    if last_of.len() == labels.len() {
-        drop(last_of);
-        return Vector::new(ctx, labels, columns);
-    }
-    let last: Vec<usize> = labels.iter().map(|set| last_of[set]).collect();
-    drop(last_of);
-    let joined = labels
-        .iter()
-        .enumerate()
-        .filter(|(series, _)| last[*series] == *series);
-    let joined: Vec<Labels> = joined.map(|(_, set)| set.clone()).collect();
-    Vector::new(
-        ctx,
-        joined,
-        Joined {
-            ctx,
-            columns,
-            last,
-            next: 0,
-            pending: HashMap::new(),
-        },
-    )
-}
-
-/// Joins series with equal labels. Each joined series comes when the last of its parts does; whether it keeps its name is
-/// up to its first sample.
-struct Joined<'q, C> {
-    ctx: &'q Context<'q>,
-    columns: C,
-    /// For each part, the last part with the same labels.
-    last: Vec<usize>,
-    /// The next part.
-    next: usize,
-    /// What has been joined, by last part.
-    pending: HashMap<usize, Packed<'q>>,
-}
-
-impl<'q, C: Columns<'q>> Columns<'q> for Joined<'q, C> {
-    fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
-        while let Some(last) = self.last.get(self.next).copied() {
-            self.columns.next(out)?;
-            self.next += 1;
-            let is_last = last == self.next - 1;
-            match (self.pending.remove(&last), is_last) {
-                (None, true) => return Ok(()),
-                (None, false) => {
-                    self.pending.insert(last, Packed::of(&self.ctx.memory, out)?);
-                }
-                (Some(mut held), _) => {
-                    join(&mut held, out)?;
-                    if is_last {
-                        return held.unpack(out);
-                    }
-                    self.pending.insert(last, held);
-                }
-            }
-        }
-        out.clear();
-        Ok(())
-    }
-}
-
-/// Adds the samples of `part` to `held`.
-fn join(held: &mut Packed<'_>, part: &Column<'_>) -> Result<(), EvalError> {
-    if part.present().overlaps(|word| held.word(word)) {
-        return Err(duplicate_labels());
-    }
-    if part.loses_metadata() != held.loses_metadata
-        && let Some(first) = part.present().iter().next()
-        && held.first().is_none_or(|held| first < held)
-    {
-        held.loses_metadata = part.loses_metadata();
-    }
-    held.take_in(part)
 }

@@ -6,12 +6,11 @@ use quorate_series::{Labels, LabelsBuilder};
 
 use super::group_labels;
 use crate::ast::{AggregateExpr, Expr, Grouping};
-use crate::eval::build;
 use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::format::decimal;
 use crate::eval::grid::Grid;
-use crate::eval::memory::Charge;
+use crate::eval::memory::{Charge, labels_bytes};
 use crate::eval::packed::Packed;
 use crate::eval::vector::{Ready, Vector};
 use crate::parse::quote;
@@ -29,7 +28,7 @@ pub(super) fn evaluate<'q>(
         Grouping::By(names) => Grouping::By(names.iter().cloned().chain([label.to_owned()]).collect()),
         without => without.clone(),
     };
-    let mut vector = build::vector(ctx, &expr.expr, grid)?;
+    let mut vector = ctx.vector(&expr.expr, grid)?;
     let mut groups = Groups {
         ctx,
         charge: ctx.memory.nothing(),
@@ -64,7 +63,7 @@ pub(super) fn evaluate<'q>(
         }
     }
     drop(groups.charge);
-    Vector::new(ctx, groups.labels, Ready::new(groups.counts))
+    Vector::new(&ctx.memory, groups.labels, Ready::new(groups.counts))
 }
 
 /// The groups found so far, and how many samples each has.
@@ -83,8 +82,7 @@ impl Groups<'_> {
         if let Some(group) = self.index.get(&key) {
             return Ok(*group);
         }
-        self.charge
-            .grow(Context::labels_bytes(std::slice::from_ref(&key)), 0)?;
+        self.charge.grow(labels_bytes(std::slice::from_ref(&key)), 0)?;
         self.counts.push(Packed::new(&self.ctx.memory, false)?);
         self.labels.push(key.clone());
         self.index.insert(key, self.counts.len() - 1);

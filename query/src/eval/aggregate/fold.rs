@@ -242,7 +242,7 @@ pub(super) fn evaluate<'q, F: Fold + 'q>(
         input: Some(input),
         groups: Results(Vec::new().into_iter()),
     };
-    Vector::new(ctx, labels, folded)
+    Vector::new(&ctx.memory, labels, folded)
 }
 
 struct Folded<'q, F: Fold> {

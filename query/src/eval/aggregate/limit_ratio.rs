@@ -6,7 +6,6 @@ use xxhash_rust::xxh64::xxh64;
 use crate::ast::AggregateExpr;
 use crate::eval::annotate;
 use crate::eval::bits::steps_in;
-use crate::eval::build;
 use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
@@ -35,14 +34,14 @@ pub(super) fn evaluate<'q>(
             annotate::invalid_ratio(ctx, smallest, -1.0, span);
         }
     }
-    let (labels, input) = build::vector(ctx, &expr.expr, grid)?.split();
+    let (labels, input) = ctx.vector(&expr.expr, grid)?.split();
     let places: Vec<f64> = labels.iter().map(place).collect();
     let columns = Share {
         input,
         ratio,
         places: places.into_iter(),
     };
-    Vector::new(ctx, labels, columns)
+    Vector::new(&ctx.memory, labels, columns)
 }
 
 struct Share<'q> {

@@ -12,7 +12,6 @@ use std::collections::HashMap;
 
 use quorate_series::Labels;
 
-use super::build;
 use super::context::Context;
 use super::format;
 use super::grid::Grid;
@@ -61,7 +60,7 @@ pub(super) fn evaluate<'q>(
         .map(|param| scalar::evaluate(ctx, param, grid))
         .transpose()?;
     let span = expr.expr.without_parens().span();
-    let input = Grouped::new(build::vector(ctx, &expr.expr, grid)?, &expr.grouping);
+    let input = Grouped::new(ctx.vector(&expr.expr, grid)?, &expr.grouping);
     match expr.op {
         Op::Sum => fold::evaluate::<fold::Summed>(ctx, input, grid, span),
         Op::Avg => fold::evaluate::<fold::Averaged>(ctx, input, grid, span),

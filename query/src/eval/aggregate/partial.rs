@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 
 use quorate_series::Labels;
 
+use super::Grouped;
 use super::fold::{
     self, Averaged, Counted, Fold, Group, Largest, OnHistograms, Present, Results, Smallest, Summed,
 };
-use super::{Grouped, build};
 use crate::ast::{AggregateExpr, AggregateOp};
 use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::kahan::{Mean, Sum};
-use crate::eval::part::{self, Emit};
+use crate::eval::part_series::{Emit, gather, unexpected};
 use crate::eval::vector::{Mapped, Vector};
 use crate::part::PartSeries;
 use crate::value::EvalError;
@@ -142,7 +142,7 @@ pub(in crate::eval) fn fold_part<'q>(
         AggregateOp::Min => fold_as::<Smallest>(ctx, expr, grid, emit),
         AggregateOp::Max => fold_as::<Largest>(ctx, expr, grid, emit),
         AggregateOp::Group => fold_as::<Present>(ctx, expr, grid, emit),
-        _ => Err(part::unexpected()),
+        _ => Err(unexpected()),
     }
 }
 
@@ -152,14 +152,14 @@ fn fold_as<'q, F: Additive>(
     grid: Grid,
     emit: Emit<'_>,
 ) -> Result<(), EvalError> {
-    let mut vector = build::vector(ctx, &expr.expr, grid)?;
+    let mut vector = ctx.vector(&expr.expr, grid)?;
     if matches!(F::ON_HISTOGRAMS, OnHistograms::Gather(_)) {
         let (labels, columns) = vector.split();
         let numbers_only = |column: &mut Column<'q>| match column.histograms().next() {
-            Some(_) => Err(part::gather()),
+            Some(_) => Err(gather()),
             None => Ok(()),
         };
-        vector = Vector::new(ctx, labels, Mapped::new(columns, numbers_only))?;
+        vector = Vector::new(&ctx.memory, labels, Mapped::new(columns, numbers_only))?;
     }
     let input = Grouped::new(vector, &expr.grouping);
     let labels = input.groups.clone();
@@ -199,7 +199,7 @@ pub(in crate::eval) fn merge_parts<'q>(
         AggregateOp::Min => merge_as::<Smallest>(ctx, series),
         AggregateOp::Max => merge_as::<Largest>(ctx, series),
         AggregateOp::Group => merge_as::<Present>(ctx, series),
-        _ => Err(part::unexpected()),
+        _ => Err(unexpected()),
     }
 }
 
@@ -211,7 +211,7 @@ fn merge_as<'q, F: Additive + 'q>(
     for series in series {
         ctx.work(series.steps.len())?;
         if series.columns.len() != F::NUMBERS || !series.histograms.is_empty() {
-            return Err(part::unexpected());
+            return Err(unexpected());
         }
         let group = match groups.entry(series.labels) {
             std::collections::btree_map::Entry::Occupied(known) => known.into_mut(),
@@ -235,5 +235,5 @@ fn merge_as<'q, F: Additive + 'q>(
         group.account()?;
     }
     let (labels, groups): (Vec<_>, Vec<_>) = groups.into_iter().unzip();
-    Vector::new(ctx, labels, Results(groups.into_iter()))
+    Vector::new(&ctx.memory, labels, Results(groups.into_iter()))
 }

@@ -33,7 +33,7 @@ pub(super) fn evaluate<'q>(
     }
     let labels = input.groups.clone();
     Vector::new(
-        ctx,
+        &ctx.memory,
         labels,
         Quantiles {
             ctx,

@@ -183,7 +183,7 @@ fn ranked<'q>(
             out_labels.push(series.labels[picked.series].clone());
         }
     }
-    Vector::new(ctx, out_labels, Ready::new(columns))
+    Vector::new(&ctx.memory, out_labels, Ready::new(columns))
 }
 
 /// The samples of all steps, by series.
@@ -208,7 +208,7 @@ fn by_series<'q>(
         .map(|chunk| series.labels[chunk[0].0].clone())
         .collect();
     Vector::new(
-        ctx,
+        &ctx.memory,
         out_labels,
         Selection {
             samples,

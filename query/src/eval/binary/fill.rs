@@ -14,7 +14,7 @@ use crate::eval::bits::has_step;
 use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
-use crate::eval::memory::Charge;
+use crate::eval::memory::{Charge, labels_bytes};
 use crate::eval::packed::Packed;
 use crate::eval::sparse::SparseSet;
 use crate::eval::vector::{Columns as _, Ready, Vector, duplicate_labels};
@@ -100,7 +100,7 @@ pub(super) fn evaluate<'q>(
             }
         }
     }
-    Vector::new(ctx, outputs.labels, Ready::new(outputs.columns))
+    Vector::new(&ctx.memory, outputs.labels, Ready::new(outputs.columns))
 }
 
 /// The match groups of both sides, those of the "one" side first, and at which steps a "many" series was in them.
@@ -163,7 +163,7 @@ impl Outputs<'_> {
         if let Some(id) = self.ids.get(&labels) {
             return Ok(*id);
         }
-        let bytes = Context::labels_bytes(std::slice::from_ref(&labels)) + size_of::<SparseSet>();
+        let bytes = labels_bytes(std::slice::from_ref(&labels)) + size_of::<SparseSet>();
         self.charge.grow(bytes, 0)?;
         self.columns
             .push(Packed::new(&self.ctx.memory, self.operation.loses_metadata())?);

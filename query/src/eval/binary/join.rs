@@ -13,7 +13,7 @@ use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::labelset::{drop_metadata, only};
-use crate::eval::memory::Charge;
+use crate::eval::memory::{Charge, labels_bytes};
 use crate::eval::packed::Packed;
 use crate::eval::sparse::SparseSet;
 use crate::eval::vector::{Columns, Unlabelled, Vector, duplicate_labels};
@@ -66,9 +66,9 @@ pub(super) fn evaluate<'q>(
     if labels.is_empty() {
         // Nobody will ask for a column, but a side that isn't unique is an error still.
         join.take_until(join.group_of.len(), &mut Column::new(&ctx.memory, grid.count)?)?;
-        return Ok(Vector::empty(ctx));
+        return Ok(Vector::empty(&ctx.memory));
     }
-    Vector::new(ctx, labels, join)
+    Vector::new(&ctx.memory, labels, join)
 }
 
 /// Where to note the steps at which a group has been matched: for one-to-one matching, if several series could.
@@ -135,7 +135,7 @@ impl<'q> Pairs<'q> {
                 let id = match ids.get(&result) {
                     Some(id) => *id,
                     None => {
-                        charge.grow(Context::labels_bytes(std::slice::from_ref(&result)), 0)?;
+                        charge.grow(labels_bytes(std::slice::from_ref(&result)), 0)?;
                         labels.push(result.clone());
                         last_many.push(many);
                         ids.insert(result, labels.len() - 1);

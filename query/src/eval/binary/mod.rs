@@ -12,14 +12,14 @@ use quorate_series::Labels;
 
 use self::one_side::OneSide;
 use self::operation::Operation;
-use super::build;
 use super::column::{Cell, Column};
 use super::context::Context;
 use super::grid::Grid;
 use super::labelset::{only, without_and_nameless};
 use super::operator::Operator;
+use super::relabel::nameless;
 use super::scalar;
-use super::vector::{Mapped, Vector, nameless};
+use super::vector::{Mapped, Vector};
 use crate::ast::{BinaryExpr, ValueType, VectorMatching};
 use crate::value::EvalError;
 
@@ -57,8 +57,8 @@ fn between_vectors<'q>(
     }
     let (many_expr, one_expr, _) = join::sides(expr, matching);
     // Chains of operators recurse here, so this frame is kept small.
-    let many = build::vector(ctx, many_expr, grid)?;
-    let one = build::vector(ctx, one_expr, grid)?;
+    let many = ctx.vector(many_expr, grid)?;
+    let one = ctx.vector(one_expr, grid)?;
     matched(ctx, expr, matching, grid, (many, one))
 }
 
@@ -111,7 +111,7 @@ fn with_scalar<'q>(
         (&expr.rhs, &expr.lhs)
     };
     let scalar = scalar::evaluate(ctx, scalar_side, grid)?;
-    let (labels, columns) = build::vector(ctx, vector_side, grid)?.split();
+    let (labels, columns) = ctx.vector(vector_side, grid)?.split();
     let mapped = Mapped::new(columns, move |column: &mut Column<'q>| {
         let of_number = |step: usize, value: f64| {
             let number = scalar.get(step);
@@ -148,7 +148,7 @@ fn with_scalar<'q>(
         Ok(())
     });
     if !operation.is_arithmetic() && !operation.returns_bool {
-        return Vector::new(ctx, labels, mapped);
+        return Vector::new(&ctx.memory, labels, mapped);
     }
     nameless(ctx, labels, mapped)
 }

@@ -10,7 +10,7 @@ use crate::eval::bits::Bits;
 use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
 use crate::eval::labelset::{display, only};
-use crate::eval::memory::Charge;
+use crate::eval::memory::{Charge, labels_bytes};
 use crate::eval::packed::Packed;
 use crate::eval::sparse::Sparse;
 use crate::eval::vector::{Columns, Unlabelled, Vector};
@@ -50,7 +50,7 @@ impl<'q> OneSide<'q> {
         matching: &VectorMatching,
     ) -> Result<OneSide<'q>, EvalError> {
         let (labels, unread) = vector.split();
-        let charge = ctx.memory.charge(2 * Context::labels_bytes(&labels), 0)?;
+        let charge = ctx.memory.charge(2 * labels_bytes(&labels), 0)?;
         let mut groups: HashMap<Labels, usize> = HashMap::new();
         let mut variants: HashMap<(usize, Labels), usize> = HashMap::new();
         let mut variants_of: Vec<Vec<usize>> = Vec::new();

@@ -4,14 +4,15 @@ use std::collections::HashMap;
 
 use quorate_series::Labels;
 
-use super::{build, signature};
+use super::signature;
 use crate::ast::{BinaryExpr, BinaryOp, VectorMatching};
 use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::memory::Charge;
+use crate::eval::relabel::relabel;
 use crate::eval::sparse::SparseSet;
-use crate::eval::vector::{Columns, Unlabelled, Vector, relabel};
+use crate::eval::vector::{Columns, Unlabelled, Vector};
 use crate::value::EvalError;
 
 /// Begins the evaluation.
@@ -21,8 +22,8 @@ pub(super) fn evaluate<'q>(
     matching: &VectorMatching,
     grid: Grid,
 ) -> Result<Vector<'q>, EvalError> {
-    let (lhs_labels, lhs) = build::vector(ctx, &expr.lhs, grid)?.split();
-    let (rhs_labels, mut rhs) = build::vector(ctx, &expr.rhs, grid)?.split();
+    let (lhs_labels, lhs) = ctx.vector(&expr.lhs, grid)?.split();
+    let (rhs_labels, mut rhs) = ctx.vector(&expr.rhs, grid)?.split();
     if lhs_labels.is_empty() && expr.op != BinaryOp::Or {
         // Nobody will ask for a column, but what fails on the right fails still.
         let mut scratch = Column::new(&ctx.memory, grid.count)?;
@@ -30,7 +31,7 @@ pub(super) fn evaluate<'q>(
             rhs.next(&mut scratch)?;
             ctx.work(scratch.len())?;
         }
-        return Ok(Vector::empty(ctx));
+        return Ok(Vector::empty(&ctx.memory));
     }
     let mut ids: HashMap<Labels, usize> = HashMap::new();
     let mut signatures = |labels: &[Labels]| -> Vec<usize> {
@@ -60,7 +61,7 @@ pub(super) fn evaluate<'q>(
         op => {
             let keep_matched = op == BinaryOp::And;
             Vector::new(
-                ctx,
+                &ctx.memory,
                 lhs_labels,
                 Filter {
                     sides,

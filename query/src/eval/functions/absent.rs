@@ -2,7 +2,7 @@
 
 use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
 
-use super::{build, range};
+use super::range;
 use crate::ast::{Call, Expr};
 use crate::eval::bits::Bits;
 use crate::eval::column::Column;
@@ -19,8 +19,8 @@ pub(super) fn absent<'q>(
     argument: &'q Expr,
     grid: Grid,
 ) -> Result<Vector<'q>, EvalError> {
-    let vector = build::vector(ctx, argument, grid)?;
-    Vector::new(ctx, vec![labels_of(argument)], Absent { ctx, vector })
+    let vector = ctx.vector(argument, grid)?;
+    Vector::new(&ctx.memory, vec![labels_of(argument)], Absent { ctx, vector })
 }
 
 /// `absent_over_time(range vector)`: 1 where no series has a sample in its window.

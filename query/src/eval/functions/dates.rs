@@ -1,12 +1,12 @@
 //! Parts of a date, in UTC.
 
-use super::build;
 use crate::ast::Expr;
 use crate::ast::functions::DatePart;
 use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
-use crate::eval::vector::{Columns, Mapped, Vector, nameless};
+use crate::eval::relabel::nameless;
+use crate::eval::vector::{Columns, Mapped, Vector};
 use crate::value::EvalError;
 
 const SECONDS_PER_DAY: i64 = 86_400;
@@ -116,9 +116,9 @@ pub(super) fn evaluate<'q>(
 ) -> Result<Vector<'q>, EvalError> {
     let part = taker(part);
     let Some(argument) = argument else {
-        return Vector::new(ctx, vec![Default::default()], StepDates { grid, part });
+        return Vector::new(&ctx.memory, vec![Default::default()], StepDates { grid, part });
     };
-    let (labels, columns) = build::vector(ctx, argument, grid)?.split();
+    let (labels, columns) = ctx.vector(argument, grid)?.split();
     let mapped = Mapped::new(columns, move |column: &mut Column<'q>| {
         column.filter_map(|_, value| Some(part(Date::from_epoch_seconds(go_int64(value))) as f64));
         Ok(())

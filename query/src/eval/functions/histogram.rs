@@ -6,7 +6,7 @@ use quorate_series::{Histogram, Labels, LabelsBuilder};
 
 use super::buckets::{self, Bucket};
 use super::labels::name_of;
-use super::{build, native, scalar};
+use super::{native, scalar};
 use crate::ast::{Expr, Span};
 use crate::eval::annotate::{self, ForcedMonotonicity};
 use crate::eval::column::Column;
@@ -15,9 +15,10 @@ use crate::eval::format::open_metrics;
 use crate::eval::grid::Grid;
 use crate::eval::labelset::{BUCKET, metric_name};
 use crate::eval::packed::Packed;
+use crate::eval::relabel::{Nameless, relabel};
 use crate::eval::scalar::Scalar;
 use crate::eval::sparse::across;
-use crate::eval::vector::{Columns, Nameless, Vector, relabel};
+use crate::eval::vector::{Columns, Vector};
 use crate::value::EvalError;
 
 /// How many values one φ of `histogram_quantiles` may have over the steps: each gives a series for each histogram.
@@ -246,7 +247,7 @@ fn over_histograms<'q>(
     outputs: impl Fn(Labels) -> Vec<Labels>,
 ) -> Result<Vector<'q>, EvalError> {
     let span = argument.without_parens().span();
-    let input = build::vector(ctx, argument, grid)?;
+    let input = ctx.vector(argument, grid)?;
     let mut ids: HashMap<Labels, usize> = HashMap::new();
     let mut labels: Vec<Labels> = Vec::new();
     let mut last_series: Vec<usize> = Vec::new();

@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
 
 use crate::ast::{Call, Expr, VectorSelector};
-use crate::eval::build;
 use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::{Grid, Times};
 use crate::eval::labelset::{METRIC_NAME, display, metric_name, only};
-use crate::eval::memory::Charge;
+use crate::eval::memory::{Charge, labels_bytes};
 use crate::eval::packed::Packed;
-use crate::eval::select::{Selected, is_stale};
+use crate::eval::relabel::relabel;
+use crate::eval::selected::{Selected, is_stale};
 use crate::eval::sparse::Sparse;
-use crate::eval::vector::{Ready, Vector, relabel};
+use crate::eval::vector::{Ready, Vector};
 use crate::source::SelectHints;
 use crate::value::EvalError;
 
@@ -33,7 +33,7 @@ pub(super) fn evaluate<'q>(
 ) -> Result<Vector<'q>, EvalError> {
     let args = call.args.as_slice();
     let wanted = Wanted::new(args.get(1))?;
-    let mut base = build::vector(ctx, &args[0], grid)?;
+    let mut base = ctx.vector(&args[0], grid)?;
     let base_labels = std::mem::take(&mut base.labels);
     let described: Vec<bool> = base_labels
         .iter()
@@ -260,7 +260,7 @@ impl<'q> Infos<'q> {
             return Ok(infos);
         };
         infos.labels = selected.labels();
-        let mut charge = ctx.memory.charge(Context::labels_bytes(&infos.labels), 0)?;
+        let mut charge = ctx.memory.charge(labels_bytes(&infos.labels), 0)?;
         let mut groups: HashMap<Labels, usize> = HashMap::new();
         for (series, labels) in infos.labels.iter().enumerate() {
             let named = only(
@@ -337,14 +337,14 @@ fn identity(labels: &Labels) -> Labels {
 
 /// When the described series are looked at: `@` and `offset` of the first selector, and of the subqueries around it.
 fn reference_times(ctx: &Context<'_>, described: &Expr) -> Result<Times, EvalError> {
-    let mut times = Times::new(ctx, None, 0);
+    let mut times = Times::new(None, 0);
     let mut open = vec![(described, times)];
     while let Some((expr, outer)) = open.pop() {
         let selector = match expr {
             Expr::VectorSelector(selector) => &**selector,
             Expr::MatrixSelector(matrix) => &matrix.selector,
             Expr::Subquery(subquery) => {
-                let own = Times::new(ctx, subquery.at, ctx.offset_ms(subquery.offset.as_ref())?);
+                let own = ctx.times(subquery.at, subquery.offset.as_ref())?;
                 open.push((&subquery.expr, own.within(outer)));
                 continue;
             }
@@ -353,7 +353,7 @@ fn reference_times(ctx: &Context<'_>, described: &Expr) -> Result<Times, EvalErr
                 continue;
             }
         };
-        times = Times::new(ctx, selector.at, ctx.offset_ms(selector.offset.as_ref())?).within(outer);
+        times = ctx.times(selector.at, selector.offset.as_ref())?.within(outer);
         break;
     }
     Ok(times)

@@ -2,13 +2,13 @@
 
 use quorate_series::{GoRegex, Labels, LabelsBuilder};
 
-use super::build;
 use crate::ast::Expr;
 use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::labelset::METRIC_NAME;
-use crate::eval::vector::{Columns, Unlabelled, Vector, relabel};
+use crate::eval::relabel::relabel;
+use crate::eval::vector::{Columns, Unlabelled, Vector};
 use crate::value::EvalError;
 
 /// A string argument's bytes.
@@ -62,7 +62,7 @@ pub(super) fn replace<'q>(
         let value = replace.of(labels.get(source).unwrap_or(""))?;
         Some(LabelsBuilder::from(labels).set(destination, &value).build())
     };
-    edited(ctx, build::vector(ctx, &args[0], grid)?, destination, edit)
+    edited(ctx, ctx.vector(&args[0], grid)?, destination, edit)
 }
 
 /// `label_join(vector, destination, separator, source, …)`.
@@ -79,7 +79,7 @@ pub(super) fn join<'q>(ctx: &'q Context<'q>, args: &'q [Expr], grid: Grid) -> Re
         let value = values.collect::<Vec<_>>().join(separator);
         Some(LabelsBuilder::from(labels).set(destination, &value).build())
     };
-    edited(ctx, build::vector(ctx, &args[0], grid)?, destination, edit)
+    edited(ctx, ctx.vector(&args[0], grid)?, destination, edit)
 }
 
 /// The vector with other labels where `edit` gives some. Series that get a name keep it, whatever was to go from the result.

@@ -2,15 +2,16 @@
 
 use std::f64::consts::LN_2;
 
-use super::{build, scalar};
+use super::scalar;
 use crate::ast::Expr;
 use crate::ast::functions::{Adjustment, NumberFunction};
 use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::operator::{go_max, go_min};
+use crate::eval::relabel::nameless;
 use crate::eval::scalar::Scalar;
-use crate::eval::vector::{Mapped, Vector, nameless};
+use crate::eval::vector::{Mapped, Vector};
 use crate::value::EvalError;
 
 /// The code of a function of one number.
@@ -82,7 +83,7 @@ pub(super) fn adjust<'q>(
         .iter()
         .map(|arg| scalar::evaluate(ctx, arg, grid))
         .collect::<Result<_, _>>()?;
-    let (labels, columns) = build::vector(ctx, &args[0], grid)?.split();
+    let (labels, columns) = ctx.vector(&args[0], grid)?.split();
     let mapped = Mapped::new(columns, move |column: &mut Column<'q>| {
         column.filter_map(|step, value| {
             let parameter = |index: usize| parameters.get(index).map(|scalar| scalar.get(step));

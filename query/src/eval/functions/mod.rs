@@ -13,14 +13,14 @@ mod sort;
 
 use quorate_series::Histogram;
 
-use super::build;
 use super::column::{Cell, Column};
 use super::context::Context;
 use super::grid::Grid;
 use super::range;
+use super::relabel::nameless;
 use super::scalar;
 use super::select::{self, Take};
-use super::vector::{Mapped, Vector, nameless};
+use super::vector::{Mapped, Vector};
 use crate::ast::functions::{Evaluation, VectorFunction};
 use crate::ast::{Call, Expr};
 use crate::value::EvalError;
@@ -52,7 +52,7 @@ fn of_vector<'q>(
     use VectorFunction as Function;
     let args = call.args.as_slice();
     match function {
-        Function::FromScalar => build::from_scalar(ctx, &args[0], grid),
+        Function::FromScalar => scalar::as_vector(ctx, &args[0], grid),
         Function::Timestamp => timestamp(ctx, call, grid),
         Function::StartTimestamp => start_timestamp(ctx, call, grid),
         Function::Absent => absent::absent(ctx, &args[0], grid),
@@ -77,7 +77,7 @@ fn map_values<'q>(
     grid: Grid,
     function: fn(f64) -> f64,
 ) -> Result<Vector<'q>, EvalError> {
-    let (labels, columns) = build::vector(ctx, argument, grid)?.split();
+    let (labels, columns) = ctx.vector(argument, grid)?.split();
     nameless(
         ctx,
         labels,
@@ -95,7 +95,7 @@ fn map_histograms<'q>(
     grid: Grid,
     function: fn(&Histogram) -> f64,
 ) -> Result<Vector<'q>, EvalError> {
-    let (labels, columns) = build::vector(ctx, argument, grid)?.split();
+    let (labels, columns) = ctx.vector(argument, grid)?.split();
     nameless(
         ctx,
         labels,
@@ -112,7 +112,7 @@ fn timestamp<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Result<Vec
         Expr::VectorSelector(selector) => {
             select::instant(ctx, selector, grid, Take::Timestamp, Some(call.func.name))?.split()
         }
-        _ => build::vector(ctx, argument, grid)?.split(),
+        _ => ctx.vector(argument, grid)?.split(),
     };
     let is_selector = matches!(argument.without_parens(), Expr::VectorSelector(_));
     let mapped = Mapped::new(columns, move |column: &mut Column<'q>| {
@@ -130,17 +130,17 @@ fn start_timestamp<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Resu
     let argument = &call.args[0];
     if let Expr::VectorSelector(selector) = argument.without_parens() {
         if !ctx.options.use_start_timestamps {
-            return Ok(Vector::empty(ctx));
+            return Ok(Vector::empty(&ctx.memory));
         }
         let starts = select::instant(ctx, selector, grid, Take::Start, Some(call.func.name))?;
         let (labels, columns) = starts.split();
         return nameless(ctx, labels, columns);
     }
     // What fails in the argument fails still.
-    let mut vector = build::vector(ctx, argument, grid)?;
+    let mut vector = ctx.vector(argument, grid)?;
     let mut scratch = Column::new(&ctx.memory, grid.count)?;
     for _ in 0..vector.labels.len() {
         vector.next(&mut scratch)?;
     }
-    Ok(Vector::empty(ctx))
+    Ok(Vector::empty(&ctx.memory))
 }

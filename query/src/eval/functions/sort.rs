@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use quorate_series::Labels;
 
 use super::labels::text_of;
-use super::{build, natural_order};
+use super::natural_order;
 use crate::ast::Call;
 use crate::eval::annotate;
 use crate::eval::column::{Cell, Column};
@@ -23,13 +23,13 @@ pub(super) fn by_value<'q>(
     grid: Grid,
     descending: bool,
 ) -> Result<Vector<'q>, EvalError> {
-    let (labels, columns) = build::vector(ctx, &call.args[0], grid)?.split();
+    let (labels, columns) = ctx.vector(&call.args[0], grid)?.split();
     // Histograms have no order.
     let numbers = Mapped::new(columns, |column: &mut Column<'q>| {
         column.drop_histograms();
         Ok(())
     });
-    let vector = Vector::new(ctx, labels, numbers)?;
+    let vector = Vector::new(&ctx.memory, labels, numbers)?;
     if !grid.is_instant() {
         annotate::sort_over_range(ctx, call.span);
         return Ok(vector);
@@ -52,7 +52,7 @@ pub(super) fn by_labels<'q>(
         .iter()
         .map(|arg| text_of(arg, "sort_by_label()"))
         .collect::<Result<_, _>>()?;
-    let vector = build::vector(ctx, &call.args[0], grid)?;
+    let vector = ctx.vector(&call.args[0], grid)?;
     if !grid.is_instant() {
         annotate::sort_over_range(ctx, call.span);
         return Ok(vector);
@@ -104,5 +104,5 @@ fn reorder<'q>(
         columns.push(column);
         labels.push(set);
     }
-    Vector::new(ctx, labels, Ready::new(columns))
+    Vector::new(&ctx.memory, labels, Ready::new(columns))
 }

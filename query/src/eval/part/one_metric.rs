@@ -4,8 +4,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use quorate_series::Labels;
 
-use super::Gather;
 use crate::eval::labelset::{is_metadata, only_metadata};
+use crate::eval::part_series::Gather;
 use crate::source::{Reservation, SelectRequest, SeriesCursor, Source, SourceError};
 
 /// Passes selections on. If names are dropped, series that differ in nothing else become one, or an error, wherever they

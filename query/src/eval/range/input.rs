@@ -9,10 +9,10 @@ use crate::ast::{Boundary, Expr};
 use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
 use crate::eval::grid::{Grid, Times};
-use crate::eval::memory::Charge;
-use crate::eval::select::{Selected, is_stale};
+use crate::eval::memory::{Charge, labels_bytes};
+use crate::eval::repeats;
+use crate::eval::selected::{Selected, is_stale};
 use crate::eval::vector::{Columns, Unlabelled};
-use crate::eval::{build, repeats};
 use crate::source::SelectHints;
 use crate::value::EvalError;
 
@@ -96,7 +96,7 @@ impl<'q> RangeVector<'q> {
             Expr::MatrixSelector(matrix) => {
                 let selector = &matrix.selector;
                 let range_ms = ctx.positive_ms(&matrix.range)?;
-                let times = Times::new(ctx, selector.at, ctx.offset_ms(selector.offset.as_ref())?);
+                let times = ctx.times(selector.at, selector.offset.as_ref())?;
                 let uses_starts = ctx.options.use_start_timestamps
                     && (uses_starts(function, selector.boundary) || ctx.repeated.has_range(expr));
                 let hints = SelectHints {
@@ -132,9 +132,13 @@ impl<'q> RangeVector<'q> {
             }
             Expr::Subquery(subquery) => {
                 let range_ms = ctx.positive_ms(&subquery.range)?;
-                let times = Times::new(ctx, subquery.at, ctx.offset_ms(subquery.offset.as_ref())?);
-                let inner = Grid::of_subquery(ctx, subquery, times, range_ms, grid)?;
-                let (labels, vector) = build::vector(ctx, &subquery.expr, inner)?.split();
+                let times = ctx.times(subquery.at, subquery.offset.as_ref())?;
+                let step_ms = match &subquery.step {
+                    Some(step) => ctx.positive_ms(step)?,
+                    None => ctx.options.default_subquery_step_ms.max(1),
+                };
+                let inner = Grid::of_subquery(step_ms, times, range_ms, grid, ctx.options.max_steps)?;
+                let (labels, vector) = ctx.vector(&subquery.expr, inner)?.split();
                 let resampled = Resampled {
                     ctx,
                     grid: inner,
@@ -164,7 +168,7 @@ impl<'q> RangeVector<'q> {
         range_ms: i64,
         outside_ms: (i64, i64),
     ) -> Result<RangeVector<'q>, EvalError> {
-        let charge = ctx.memory.charge(Context::labels_bytes(&labels), 0)?;
+        let charge = ctx.memory.charge(labels_bytes(&labels), 0)?;
         Ok(RangeVector {
             labels,
             samples,

@@ -20,7 +20,7 @@ use super::even::Even;
 use super::grid::{Grid, Times};
 use super::labelset::metric_name;
 use super::memory::Charge;
-use super::select::{Reader, advance};
+use super::selected::{Reader, advance};
 use super::vector::{Columns, Ready};
 use crate::ast::Span;
 use crate::source::SeriesCursor;

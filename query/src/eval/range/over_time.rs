@@ -8,7 +8,8 @@ use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::kahan::{Mean, Sum};
-use crate::eval::vector::{Columns, Nameless, Vector};
+use crate::eval::relabel::Nameless;
+use crate::eval::vector::{Columns, Vector};
 use crate::value::EvalError;
 
 /// A function that needs nothing but the window.
@@ -205,7 +206,7 @@ pub(in crate::eval) fn absent_over_time<'q>(
 ) -> Result<Vector<'q>, EvalError> {
     // As of all functions of windows, type and unit go from the final result, whoever named them.
     let columns = AbsentOverTime { ctx, input, grid };
-    Vector::new(ctx, vec![labels], Nameless { ctx, columns })
+    Vector::new(&ctx.memory, vec![labels], Nameless { ctx, columns })
 }
 
 struct AbsentOverTime<'q> {

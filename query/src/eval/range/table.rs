@@ -17,8 +17,9 @@ use crate::ast::{Call, ValueType};
 use crate::eval::context::Context;
 use crate::eval::format::fixed_six;
 use crate::eval::grid::Grid;
+use crate::eval::relabel::nameless;
 use crate::eval::scalar::{self, Scalar};
-use crate::eval::vector::{Vector, nameless};
+use crate::eval::vector::Vector;
 use crate::value::EvalError;
 
 /// Evaluates a function of a range vector.
@@ -202,7 +203,7 @@ fn rolling_over<'q>(
     };
     let columns = rolling.over(input.samples);
     match facts.results {
-        Results::Each { keeps_name: true } => Vector::new(ctx, labels, columns),
+        Results::Each { keeps_name: true } => Vector::new(&ctx.memory, labels, columns),
         _ => nameless(ctx, labels, columns),
     }
 }

@@ -4,24 +4,17 @@ use std::sync::{Arc, OnceLock};
 
 use quorate_series::{Labels, SampleColumns};
 
-use super::Turn;
 use crate::ast::{Expr, VectorSelector};
 use crate::eval::ahead::{Ahead, Worker};
 use crate::eval::column::{Column, samples_of};
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::memory::Held;
-use crate::eval::select::{Selected, bytes_of_numbers};
+use crate::eval::repeated::{KeptSamples, Turn};
+use crate::eval::selected::{Selected, bytes_of_numbers};
 use crate::eval::vector::Columns as _;
 use crate::source::{SeriesCursor, SourceError};
 use crate::value::EvalError;
-
-/// All that a range selector selects.
-pub(super) struct KeptSamples {
-    labels: Vec<Labels>,
-    /// As they came from the source.
-    samples: Vec<OnceLock<(SampleColumns, Held)>>,
-}
 
 /// The series of the range selector `expr`, which `open` selects.
 pub(in crate::eval) fn samples<'q>(

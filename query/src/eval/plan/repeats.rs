@@ -2,17 +2,18 @@
 
 use std::collections::HashMap;
 
+use super::address;
+use super::parts::Part;
 use crate::ast::functions::SelectorUse;
 use crate::ast::{Expr, ValueType};
-use crate::eval::part::{Part, address};
 
 /// An expression that several places of a query ask for.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Repeat<'q> {
+pub(in crate::eval) struct Repeat<'q> {
     /// The first of them, which is evaluated.
-    pub(super) first: &'q Expr,
+    pub(in crate::eval) first: &'q Expr,
     /// How many ask for it.
-    pub(super) count: usize,
+    pub(in crate::eval) count: usize,
 }
 
 /// Numbers expressions: those that are the same have the same number.
@@ -26,7 +27,7 @@ struct Numbers {
 
 /// The number of each expression by its address, and what is repeated by number. What is in a repeated expression counts once
 /// for all, and what is in one of the source's `parts` doesn't count.
-pub(super) fn repeats<'q>(
+pub(in crate::eval) fn repeats<'q>(
     query: &'q Expr,
     parts: &HashMap<usize, Part<'q>>,
 ) -> (HashMap<usize, usize>, HashMap<usize, Repeat<'q>>) {
@@ -116,7 +117,7 @@ impl Numbers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::eval::part::by_expression;
+    use crate::eval::plan::parts::by_expression;
 
     fn found(query: &str, in_parts: bool) -> Vec<String> {
         let query = crate::parse_with(query, crate::Features::ALL).unwrap();

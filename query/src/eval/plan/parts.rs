@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use super::address;
 use crate::ast::functions::Results;
 use crate::ast::{AggregateExpr, Expr, GroupInput, ValueType, VectorSelector};
 
@@ -9,16 +10,16 @@ use crate::ast::{AggregateExpr, Expr, GroupInput, ValueType, VectorSelector};
 #[derive(Clone, Copy, Debug)]
 pub(in crate::eval) struct Part<'q> {
     /// Without parentheses around it.
-    pub(super) expr: &'q Expr,
+    pub(in crate::eval) expr: &'q Expr,
     /// See [`PartSpec::expression`](crate::part::PartSpec::expression).
-    pub(super) number: u32,
+    pub(in crate::eval) number: u32,
     /// The only selector in it.
-    pub(super) selector: &'q VectorSelector,
+    pub(in crate::eval) selector: &'q VectorSelector,
 }
 
 impl<'q> Part<'q> {
     /// The aggregation, if the part is one.
-    pub(super) fn aggregate(&self) -> Option<&'q AggregateExpr> {
+    pub(in crate::eval) fn aggregate(&self) -> Option<&'q AggregateExpr> {
         match self.expr {
             Expr::Aggregate(aggregate) => Some(aggregate),
             _ => None,
@@ -26,7 +27,7 @@ impl<'q> Part<'q> {
     }
 
     /// Whether series may lose their names in it, so that those of different metrics could become one.
-    pub(super) fn drops_names(&self) -> bool {
+    pub(in crate::eval) fn drops_names(&self) -> bool {
         let series = self.aggregate().map_or(self.expr, |aggregate| &aggregate.expr);
         !matches!(series.without_parens(), Expr::VectorSelector(_))
     }
@@ -34,7 +35,7 @@ impl<'q> Part<'q> {
 
 /// The largest parts of a query, and what is aggregated in each of them as one of its own: what some place can't
 /// aggregate alone is aggregated by who asks.
-pub(super) fn parts(query: &Expr) -> Vec<Part<'_>> {
+pub(in crate::eval) fn parts(query: &Expr) -> Vec<Part<'_>> {
     let mut found = Vec::new();
     collect(query, &mut 0, &mut found);
     found
@@ -44,11 +45,6 @@ pub(super) fn parts(query: &Expr) -> Vec<Part<'_>> {
 pub(in crate::eval) fn by_expression(query: &Expr) -> HashMap<usize, Part<'_>> {
     let parts = parts(query).into_iter();
     parts.map(|part| (address(part.expr), part)).collect()
-}
-
-/// Where an expression is.
-pub(in crate::eval) fn address(expr: &Expr) -> usize {
-    std::ptr::from_ref(expr).addr()
 }
 
 /// What an expression reads.

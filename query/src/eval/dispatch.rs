@@ -1,4 +1,4 @@
-//! From an expression to the vector it gives.
+//! The dispatcher, which picks the operator for an expression. Operators call it through [`Context::vector`].
 
 use quorate_series::Histogram;
 
@@ -8,36 +8,37 @@ use super::column::{Cell, Column};
 use super::context::Context;
 use super::functions;
 use super::grid::Grid;
-use super::part;
 use super::plan;
+use super::pushdown;
+use super::relabel::nameless;
 use super::repeats;
-use super::scalar::{self, Scalar};
+use super::scalar;
 use super::select::{self, Take};
-use super::vector::{Broadcast, Columns, Mapped, Vector, nameless};
+use super::vector::{Broadcast, Mapped, Vector};
 use crate::ast::{Expr, UnaryExpr, UnaryOp, ValueType};
 use crate::value::EvalError;
 
 /// Begins the evaluation of an instant vector expression at every step of `grid`.
 pub(super) fn vector<'q>(ctx: &'q Context<'q>, expr: &'q Expr, grid: Grid) -> Result<Vector<'q>, EvalError> {
     if grid.count == 0 {
-        return Ok(Vector::empty(ctx));
+        return Ok(Vector::empty(&ctx.memory));
     }
     if !grid.is_instant() && plan::is_step_invariant(expr) {
         let first = vector(ctx, expr, grid.first_only())?;
         return match grid.count {
             1 => Ok(first),
-            _ => Broadcast::over(ctx, first),
+            _ => Broadcast::over(&ctx.memory, first),
         };
     }
-    if let Some(vector) = repeats::vector(ctx, expr, grid)? {
+    if let Some(vector) = repeats::vector(ctx, expr, grid, uncached)? {
         return Ok(vector);
     }
-    alone(ctx, expr, grid)
+    uncached(ctx, expr, grid)
 }
 
 /// Begins the evaluation of an expression that has been written once, or for the first time.
-pub(super) fn alone<'q>(ctx: &'q Context<'q>, expr: &'q Expr, grid: Grid) -> Result<Vector<'q>, EvalError> {
-    if let Some(vector) = part::evaluate(ctx, expr, grid)? {
+fn uncached<'q>(ctx: &'q Context<'q>, expr: &'q Expr, grid: Grid) -> Result<Vector<'q>, EvalError> {
+    if let Some(vector) = pushdown::evaluate(ctx, expr, grid)? {
         return Ok(vector);
     }
     match expr.without_parens() {
@@ -57,27 +58,8 @@ pub(super) fn vector_or_scalar<'q>(
     grid: Grid,
 ) -> Result<Vector<'q>, EvalError> {
     match expr.value_type() {
-        ValueType::Scalar => from_scalar(ctx, expr, grid),
+        ValueType::Scalar => scalar::as_vector(ctx, expr, grid),
         _ => vector(ctx, expr, grid),
-    }
-}
-
-/// A scalar as a series without labels.
-pub(super) fn from_scalar<'q>(
-    ctx: &'q Context<'q>,
-    expr: &'q Expr,
-    grid: Grid,
-) -> Result<Vector<'q>, EvalError> {
-    let scalar = scalar::evaluate(ctx, expr, grid)?;
-    Vector::new(ctx, vec![Default::default()], ScalarColumn(scalar))
-}
-
-struct ScalarColumn<'q>(Scalar<'q>);
-
-impl<'q> Columns<'q> for ScalarColumn<'q> {
-    fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
-        (0..out.len()).for_each(|step| out.set(step, self.0.get(step)));
-        Ok(())
     }
 }
 

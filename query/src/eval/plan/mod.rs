@@ -1,9 +1,17 @@
 //! What is known about an expression before it is evaluated.
 
+pub(super) mod parts;
+pub(super) mod repeats;
+
 use std::collections::HashSet;
 
 use crate::ast::functions::{HistogramUse, TimeUse};
 use crate::ast::{BinaryOp, Expr, GroupInput, Grouping, VectorSelector};
+
+/// The address of an expression, which tells it from equal expressions elsewhere in the query.
+pub(super) fn address(expr: &Expr) -> usize {
+    std::ptr::from_ref(expr).addr()
+}
 
 /// Whether the expression has the same value at every step, so that one evaluation is enough.
 pub(super) fn is_step_invariant(expr: &Expr) -> bool {

@@ -1,0 +1,80 @@
+//! Series in the form in which parts of a query exchange them, and the errors that end the evaluation of a part.
+
+use std::sync::Arc;
+
+use quorate_series::Labels;
+
+use super::column::{Column, samples_of};
+use super::memory::Charge;
+use crate::part::PartSeries;
+use crate::source::SourceError;
+use crate::value::EvalError;
+
+/// Takes the series of a part's result, one by one.
+pub(super) type Emit<'e> = &'e mut dyn FnMut(PartSeries) -> Result<(), EvalError>;
+
+/// Says that a place can't answer for its series alone, so that they have to be read instead.
+#[derive(Debug, thiserror::Error)]
+#[error("the series have to be gathered")]
+pub(super) struct Gather;
+
+/// Ends a part's evaluation: its series have to be gathered.
+pub(super) fn gather() -> EvalError {
+    EvalError::Source(SourceError::new(Gather))
+}
+
+/// An answer, or a request, that this program would not have made.
+pub(super) fn unexpected() -> EvalError {
+    EvalError::Execution("a part of a query doesn't fit the query".to_owned())
+}
+
+/// Accounts for the samples of a series.
+pub(super) fn account_for(series: &PartSeries, charge: &mut Charge<'_>) -> Result<(), EvalError> {
+    charge.grow(
+        size_of::<PartSeries>() + series.steps.len() * 12,
+        series.steps.len(),
+    )?;
+    for (_, histogram) in &series.histograms {
+        charge.grow(histogram.memory_bytes(), samples_of(histogram))?;
+    }
+    Ok(())
+}
+
+/// Fills `out`, whatever it held, with the samples of a series.
+pub(super) fn unpack(series: &PartSeries, out: &mut Column<'_>) -> Result<(), EvalError> {
+    out.clear();
+    for (step, value) in series.steps.iter().zip(series.columns.iter().flatten()) {
+        out.set(*step as usize, *value);
+    }
+    for (index, histogram) in &series.histograms {
+        out.set_histogram(series.steps[*index as usize] as usize, Arc::clone(histogram))?;
+    }
+    out.set_loses_metadata(series.loses_metadata);
+    Ok(())
+}
+
+/// A series with the samples of `column`.
+pub(super) fn pack(labels: Labels, column: &Column<'_>) -> PartSeries {
+    let count = column.present().count();
+    let mut series = PartSeries {
+        labels,
+        loses_metadata: column.loses_metadata(),
+        steps: Vec::with_capacity(count),
+        ..PartSeries::default()
+    };
+    let mut values = Vec::with_capacity(count);
+    for step in column.present().iter() {
+        let value = match column.histogram(step) {
+            None => column.number(step),
+            Some(histogram) => {
+                let index = series.steps.len() as u32;
+                series.histograms.push((index, Arc::clone(histogram)));
+                0.0
+            }
+        };
+        series.steps.push(step as u32);
+        values.push(value);
+    }
+    series.columns.push(values);
+    series
+}
