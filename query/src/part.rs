@@ -93,7 +93,7 @@ pub struct PartEnd {
     pub warnings: Vec<Annotation>,
     /// As [`Evaluated::infos`](crate::Evaluated::infos).
     pub infos: Vec<Annotation>,
-    /// What it cost.
+    /// The cost of the evaluation.
     pub stats: EvalStats,
 }
 
@@ -102,6 +102,6 @@ pub struct PartEnd {
 pub struct PartAnswer {
     /// In any order.
     pub series: Vec<PartSeries>,
-    /// What comes after them.
+    /// The metadata, annotations and statistics that follow the series.
     pub end: PartEnd,
 }

@@ -34,7 +34,7 @@ pub struct SelectHints<'a> {
     pub range_ms: i64,
     /// The function called on the selector, if it is an argument of one.
     pub function: Option<&'a str>,
-    /// What of the series is looked at.
+    /// Which labels and samples the query uses.
     pub needs: Needs<'a>,
 }
 
@@ -49,7 +49,7 @@ pub trait Source: Send + Sync {
         false
     }
 
-    /// Has a part of the query evaluated with [`eval_part`](crate::eval_part) in every place that holds series of it. The
+    /// Evaluates a part of the query with [`eval_part`](crate::eval_part) in every place that holds series of it. The
     /// answers come in the order of the places, which decides the last bits of sums. `None` if the series are to be
     /// selected instead.
     fn evaluate(&self, request: &PartRequest<'_>) -> Result<Option<Vec<PartAnswer>>, SourceError> {

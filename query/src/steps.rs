@@ -1,5 +1,5 @@
-//! Which queries can be answered in stretches of steps, at different times, and what each step looks at: for whoever
-//! keeps answers and wants to use them again for other ranges.
+//! Which queries can be answered in stretches of steps, at different times, and what each step looks at: the query
+//! cache needs both to reuse results for other ranges.
 
 use quorate_series::{MatchOp, Matcher};
 
@@ -47,11 +47,11 @@ impl Reach {
 }
 
 /// What the steps of a range query look at, if each of them comes to the same bits whatever other steps the query has.
-/// `None` if that can't be told of the expression, or if it reads nothing. Prometheus's experimental functions and `@` are
-/// not looked into.
+/// `None` if that isn't known of the expression, or if it reads nothing. Prometheus's experimental functions and `@`
+/// are not looked into.
 ///
 /// It holds for evaluations that read no native histograms, whose hints about resets depend on the samples before, and
-/// that tell the user nothing, as annotations are of all steps together.
+/// that have no annotations, because those apply to all steps together.
 pub fn reach(expr: &Expr, lookback_ms: i64) -> Option<Reach> {
     looks(expr, lookback_ms)?.reach
 }
@@ -86,7 +86,7 @@ impl Looks {
         }
     }
 
-    /// Of series that may have lost their names.
+    /// The same facts for series that may have lost their names.
     fn nameless(self) -> Looks {
         self.in_order(self.in_order && self.of_one_metric)
     }

@@ -24,13 +24,13 @@ pub struct EvalOptions<'a> {
     pub max_memory_bytes: u64,
     /// Drop metric names from the final result instead of from the results of functions and operators.
     pub delayed_name_removal: bool,
-    /// Let `rate` and its like use since when counters count, and `start_timestamp` show it, where that is known.
+    /// Lets `rate` and similar functions use start timestamps, and `start_timestamp` return them, where they are known.
     pub use_start_timestamps: bool,
     /// The most steps of the query and of each subquery in it.
     pub max_steps: u64,
     /// The most threads that compute columns of series at a time; results don't depend on it.
     pub threads: usize,
-    /// Asked every few thousand samples; an answer ends the evaluation with [`EvalError::Aborted`].
+    /// Called every few thousand samples; `Some` ends the evaluation with [`EvalError::Aborted`].
     pub abort: &'a (dyn Fn() -> Option<Abort> + Sync),
 }
 
@@ -63,7 +63,7 @@ impl fmt::Debug for EvalOptions<'_> {
     }
 }
 
-/// Why an evaluation was told to stop.
+/// Why an evaluation was aborted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Abort {
     /// The client is gone.
@@ -125,7 +125,7 @@ pub enum EvalError {
     /// The source failed.
     #[error("{0}")]
     Source(#[source] SourceError),
-    /// The evaluation was told to stop.
+    /// The evaluation was aborted.
     #[error("{0}")]
     Aborted(Abort),
     /// The query can't be evaluated over these series; the text is Prometheus's.
@@ -141,7 +141,7 @@ pub enum EvalError {
 pub struct Annotation {
     message: String,
     start: Option<u32>,
-    /// How often it was due, if that is told; else 0.
+    /// How often it occurred, or 0 if occurrences are not counted.
     occurrences: u32,
 }
 
@@ -155,12 +155,12 @@ impl Annotation {
         }
     }
 
-    /// The same, told once for all that it is due for, with their number if there are several.
+    /// This annotation, reported once for all its occurrences, with their number if there are several.
     pub fn counted(self, occurrences: u32) -> Annotation {
         Annotation { occurrences, ..self }
     }
 
-    /// The same about the part of the query that begins at this byte.
+    /// This annotation, moved to the part of the query that begins at this byte.
     pub(crate) fn moved(&self, start: Option<u32>) -> Annotation {
         Annotation {
             start,
@@ -168,18 +168,18 @@ impl Annotation {
         }
     }
 
-    /// How often it was due, if that is told; else 0.
+    /// How often it occurred, or 0 if occurrences are not counted.
     pub fn occurrences(&self) -> u32 {
         self.occurrences
     }
 
-    /// Takes in another one with the same text that is counted too. The first place in the query is told.
+    /// Merges another counted annotation with the same text. The earlier position in the query is reported.
     pub(crate) fn merge(&mut self, other: &Annotation) {
         self.occurrences = self.occurrences.saturating_add(other.occurrences);
         self.start = self.start.into_iter().chain(other.start).min();
     }
 
-    /// The byte of the query at which the part begins that it is about.
+    /// The byte offset in the query of the expression that it is about.
     pub fn start(&self) -> Option<u32> {
         self.start
     }
@@ -253,7 +253,7 @@ pub enum Value {
 }
 
 impl Value {
-    /// About what it takes in memory.
+    /// Roughly how many bytes it takes in memory.
     pub fn memory_bytes(&self) -> usize {
         match self {
             Value::Scalar { .. } => 0,
@@ -301,7 +301,7 @@ pub struct Evaluated {
     pub warnings: Vec<Annotation>,
     /// Each once, in order of their texts.
     pub infos: Vec<Annotation>,
-    /// What it cost.
+    /// The cost of the evaluation.
     pub stats: EvalStats,
 }
 

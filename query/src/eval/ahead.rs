@@ -20,7 +20,7 @@ use crate::value::EvalError;
 const WORK_PER_THREAD: usize = 200_000;
 /// With less work than this left, other threads aren't worth it.
 const WORK_FOR_THREADS: usize = 50_000;
-/// Series with less work than this are computed faster than handed over.
+/// A series with less work than this is computed faster than it is passed to another thread.
 const WORK_OF_SERIES: usize = 64;
 /// Parts for each thread, so that none waits long for another.
 const PARTS_PER_THREAD: usize = 4;
@@ -35,7 +35,7 @@ pub(super) trait Worker<'q>: Send + Sized {
         out: &mut Column<'q>,
     ) -> Result<usize, EvalError>;
 
-    /// The same for another thread.
+    /// A copy of this worker for another thread.
     fn another(&self) -> Self;
 }
 
@@ -49,9 +49,9 @@ pub(super) struct Ahead<'q, W> {
     workers: Vec<W>,
     /// Samples and steps of the series computed last.
     work: usize,
-    /// Computed, the next one last.
+    /// The computed columns in reverse order, so that the next one is last.
     ready: Vec<Column<'q>>,
-    /// To be filled again.
+    /// Used columns, which are filled again.
     spare: Vec<Column<'q>>,
     _charge: Charge<'q>,
 }
@@ -97,7 +97,7 @@ impl<'q, W: Worker<'q>> Ahead<'q, W> {
         }
     }
 
-    /// Has all threads compute some series, if those that are left are worth it.
+    /// Computes the next series on all threads, if enough work is left.
     fn compute_ahead(&mut self, steps: usize) -> Result<(), EvalError> {
         let (threads, left) = (self.workers.len(), self.cursors.len());
         if threads < 2 || self.work < WORK_OF_SERIES || self.work.saturating_mul(left) < WORK_FOR_THREADS {
@@ -133,7 +133,7 @@ impl<'q, W: Worker<'q>> Ahead<'q, W> {
         share(&mut self.workers, &parts);
         for part in parts {
             let part = part.into_inner().unwrap_or_else(PoisonError::into_inner);
-            // The first series that fails says why, as if there were one thread.
+            // The error is that of the first series that fails, as it would be with one thread.
             part.result?;
             self.ready.extend(part.columns);
         }
@@ -157,7 +157,7 @@ fn share<'q, W: Worker<'q>>(workers: &mut [W], parts: &[Mutex<Part<'q>>]) {
     };
     thread::scope(|scope| {
         for worker in others {
-            // If there is no thread to be had, the others do its work.
+            // If a thread can't be started, the others do its work.
             let _ = thread::Builder::new()
                 .name("query".to_owned())
                 .spawn_scoped(scope, || work(worker));

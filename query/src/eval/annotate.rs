@@ -34,7 +34,7 @@ pub(super) fn sort_over_range(ctx: &Context<'_>, span: Span) {
     ctx.warn(message.to_owned(), span);
 }
 
-/// Tells of a rate over a metric whose name is not a counter's.
+/// Adds an info about a rate over a metric whose name is not a counter's.
 pub(super) fn possible_non_counter(ctx: &Context<'_>, name: &str, span: Span) {
     if !name.is_empty() && !COUNTER_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) {
         let name = quote(name.as_bytes());
@@ -115,12 +115,12 @@ pub(super) fn not_a_gauge(ctx: &Context<'_>, name: &str, span: Span) {
     );
 }
 
-/// Tells that an aggregation left histograms out.
+/// Adds an info that an aggregation left histograms out.
 pub(super) fn ignored_in_aggregation(ctx: &Context<'_>, op: AggregateOp, span: Span) {
     ctx.info(format!("ignored histogram in {} aggregation", op.as_str()), span);
 }
 
-/// Tells that a function left the histograms of a window with numbers out.
+/// Adds an info that a function left the histograms of a window with numbers out.
 pub(super) fn ignored_in_mixed_range(ctx: &Context<'_>, name: &str, span: Span) {
     let message = format!(
         "ignored histograms in a range containing both floats and histograms{}",
@@ -129,7 +129,7 @@ pub(super) fn ignored_in_mixed_range(ctx: &Context<'_>, name: &str, span: Span) 
     ctx.info(message, span);
 }
 
-/// What is done to histograms when something is worth telling.
+/// The operation on histograms that an annotation names.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum HistogramOperation {
     Addition,
@@ -147,7 +147,7 @@ impl HistogramOperation {
     }
 }
 
-/// Tells that histograms with different custom buckets were reduced to the bounds they share.
+/// Adds an info that histograms with different custom buckets were reduced to the bounds they share.
 pub(super) fn custom_bounds_reconciled(ctx: &Context<'_>, operation: HistogramOperation, span: Span) {
     let operation = operation.as_str();
     ctx.info(
@@ -165,7 +165,7 @@ pub(super) fn counter_reset_collision(ctx: &Context<'_>, operation: HistogramOpe
     );
 }
 
-/// Tells that an operator doesn't apply to these kinds of samples, `float` or `histogram`.
+/// Adds an info that an operator doesn't apply to these kinds of samples, `float` or `histogram`.
 pub(super) fn incompatible_types(ctx: &Context<'_>, left: &str, operator: &str, right: &str, span: Span) {
     let message = format!(
         "incompatible sample types encountered for binary operator {}: {left} {operator} {right}",
@@ -190,7 +190,7 @@ pub(super) enum NanObservations {
     LeftOutOfFractions,
 }
 
-/// Tells of NaN among the observations of a histogram.
+/// Adds an info about NaN among the observations of a histogram.
 pub(super) fn nan_observations(ctx: &Context<'_>, effect: NanObservations, name: &str, span: Span) {
     let what = match effect {
         NanObservations::QuantileIsNan => "histogram_quantile has NaN observations, result is NaN",
@@ -222,7 +222,7 @@ pub(super) struct ForcedMonotonicity {
 }
 
 impl ForcedMonotonicity {
-    /// Takes another changed histogram in.
+    /// Records another changed histogram.
     pub(super) fn merge(&mut self, other: ForcedMonotonicity) {
         self.min_bucket = self.min_bucket.min(other.min_bucket);
         self.max_bucket = self.max_bucket.max(other.max_bucket);
@@ -232,8 +232,8 @@ impl ForcedMonotonicity {
         self.last_ms = self.last_ms.max(other.last_ms);
     }
 
-    /// Tells of the changes to histograms of this name.
-    pub(super) fn tell(&self, ctx: &Context<'_>, name: &str, span: Span) {
+    /// Adds an info about the changes to histograms of this name.
+    pub(super) fn report(&self, ctx: &Context<'_>, name: &str, span: Span) {
         let message = format!(
             "input to histogram_quantile needed to be fixed for monotonicity (see \
              https://prometheus.io/docs/prometheus/latest/querying/functions/#histogram_quantile){}, from buckets \

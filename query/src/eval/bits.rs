@@ -57,7 +57,7 @@ impl Bits {
         }
     }
 
-    /// What a set over `steps` steps takes.
+    /// How many bytes a set over `steps` steps takes.
     pub(super) fn bytes(steps: usize) -> usize {
         steps.div_ceil(64) * size_of::<u64>()
     }

@@ -76,7 +76,7 @@ impl HistogramSlots {
 }
 
 /// One sample for each step, and for which steps there is one. Most columns hold numbers alone, and those are all that
-/// numeric functions touch; histograms stand aside.
+/// numeric functions touch; histograms are stored separately.
 #[derive(Debug)]
 pub(super) struct Column<'q> {
     /// Values of steps without a number are arbitrary.

@@ -11,14 +11,14 @@ use super::labelset::drop_metadata;
 use super::memory::Memory;
 use super::plan::parts::{self, Part};
 use super::plan::{self, Grouped, address};
-use super::repeated::Repeated;
+use super::repeat_cache::RepeatCache;
 use super::vector::Vector;
 use crate::ast::{At, DurationValue, Expr, Span, VectorSelector};
 use crate::parse::DurationContext;
 use crate::source::Source;
 use crate::value::{Annotation, EvalError, EvalOptions, EvalStats};
 
-/// How much work goes by between two questions whether to stop.
+/// How much work is done between two checks for cancellation.
 const WORK_BETWEEN_ABORT_CHECKS: u64 = 4096;
 
 /// The most distinct warnings, and infos, that are kept. The HTTP API shows ten of each.
@@ -27,8 +27,8 @@ const MAX_ANNOTATIONS: usize = 1000;
 /// What to do with an expression that is written several times.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Repeats {
-    /// Evaluate it once and keep what it gives.
-    Keep,
+    /// Evaluate it once and cache the result.
+    Cache,
     /// Evaluate it each time.
     Evaluate,
 }
@@ -50,11 +50,11 @@ pub(super) struct Context<'q> {
     /// Distance of the whole query's steps, milliseconds; 0 for an instant query.
     pub(super) step_ms: i64,
     pub(super) memory: Arc<Memory>,
-    /// What is written several times in the query and evaluated once.
-    pub(super) repeated: Repeated<'q>,
+    /// The results of expressions that occur several times in the query.
+    pub(super) repeated: RepeatCache<'q>,
     /// Selectors whose histograms are used only for their totals.
     totals_only: Vec<&'q VectorSelector>,
-    /// What the source may evaluate, by the addresses of the expressions.
+    /// The parts that the source may evaluate, by the addresses of their expressions.
     parts: HashMap<usize, Part<'q>>,
     /// Selectors whose series are used with only some of their labels.
     grouped: Vec<Grouped<'q>>,
@@ -81,8 +81,8 @@ impl<'q> Context<'q> {
             HashMap::new()
         };
         let repeated = match repeats {
-            Repeats::Keep => Repeated::of(expr, &parts),
-            Repeats::Evaluate => Repeated::default(),
+            Repeats::Cache => RepeatCache::of(expr, &parts),
+            Repeats::Evaluate => RepeatCache::default(),
         };
         let mut grouped = plan::grouped(expr);
         grouped.retain(|grouped| !repeated.has_vector(grouped.operand));
@@ -140,11 +140,11 @@ impl<'q> Context<'q> {
         self.parts.get(&address(expr.without_parens())).copied()
     }
 
-    /// Counts work, in samples looked at, and asks now and then whether to stop.
+    /// Counts work, in samples read, and periodically checks for cancellation.
     #[inline]
     pub(super) fn work(&self, samples: usize) -> Result<(), EvalError> {
         let samples = samples as u64 + 1;
-        // Threads may count over one another, which only moves the next question.
+        // Threads may overwrite each other's counts, which only delays the next check.
         match self.work_left.load(Relaxed).checked_sub(samples) {
             Some(left) => {
                 self.work_left.store(left, Relaxed);
@@ -154,7 +154,7 @@ impl<'q> Context<'q> {
         }
     }
 
-    /// Asks whether to stop.
+    /// Fails if the query was cancelled or has timed out.
     pub(super) fn check_abort(&self) -> Result<(), EvalError> {
         self.work_left.store(WORK_BETWEEN_ABORT_CHECKS, Relaxed);
         (self.options.abort)().map_or(Ok(()), |abort| Err(EvalError::Aborted(abort)))
@@ -194,7 +194,7 @@ impl<'q> Context<'q> {
         self.infos.insert("PromQL info: ", &message, span);
     }
 
-    /// Takes over what was told elsewhere.
+    /// Adds the annotations of another evaluation.
     pub(super) fn adopt_annotations(&self, warnings: Vec<Annotation>, infos: Vec<Annotation>) {
         self.warnings.adopt(warnings);
         self.infos.adopt(infos);
@@ -250,12 +250,12 @@ impl<'q> Context<'q> {
 
 /// Distinct annotations.
 #[derive(Default)]
-struct Annotations(Mutex<Told>);
+struct Annotations(Mutex<AnnotationSet>);
 
 #[derive(Default)]
-struct Told {
+struct AnnotationSet {
     each: BTreeSet<Annotation>,
-    /// Those that are told once with their number, by their texts.
+    /// Annotations that are reported once with a count of their occurrences, by message.
     counted: BTreeMap<String, Annotation>,
 }
 
@@ -265,33 +265,33 @@ impl Annotations {
     }
 
     fn adopt(&self, more: impl IntoIterator<Item = Annotation>) {
-        let mut told = self.lock();
+        let mut set = self.lock();
         for annotation in more {
             if annotation.occurrences() == 0 {
-                told.each.insert(annotation);
-            } else if let Some(same) = told.counted.get_mut(annotation.message()) {
+                set.each.insert(annotation);
+            } else if let Some(same) = set.counted.get_mut(annotation.message()) {
                 same.merge(&annotation);
             } else {
-                told.counted.insert(annotation.message().to_owned(), annotation);
+                set.counted.insert(annotation.message().to_owned(), annotation);
             }
-            // The kept ones don't depend on the order in which threads added them.
-            if told.each.len() > MAX_ANNOTATIONS {
-                told.each.pop_last();
+            // Which annotations remain doesn't depend on the order in which threads added them.
+            if set.each.len() > MAX_ANNOTATIONS {
+                set.each.pop_last();
             }
-            if told.counted.len() > MAX_ANNOTATIONS {
-                told.counted.pop_last();
+            if set.counted.len() > MAX_ANNOTATIONS {
+                set.counted.pop_last();
             }
         }
     }
 
-    /// All in order of their texts.
+    /// Removes and returns all annotations, sorted by message.
     fn take(&self) -> Vec<Annotation> {
-        let Told { mut each, counted } = std::mem::take(&mut *self.lock());
+        let AnnotationSet { mut each, counted } = std::mem::take(&mut *self.lock());
         each.extend(counted.into_values());
         each.into_iter().collect()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Told> {
+    fn lock(&self) -> MutexGuard<'_, AnnotationSet> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

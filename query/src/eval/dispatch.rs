@@ -36,7 +36,7 @@ pub(super) fn vector<'q>(ctx: &'q Context<'q>, expr: &'q Expr, grid: Grid) -> Re
     uncached(ctx, expr, grid)
 }
 
-/// Begins the evaluation of an expression that has been written once, or for the first time.
+/// Begins the evaluation of an expression without looking it up in the cache of repeated expressions.
 fn uncached<'q>(ctx: &'q Context<'q>, expr: &'q Expr, grid: Grid) -> Result<Vector<'q>, EvalError> {
     if let Some(vector) = pushdown::evaluate(ctx, expr, grid)? {
         return Ok(vector);

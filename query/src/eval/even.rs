@@ -1,5 +1,5 @@
-//! Most series are sampled evenly, and most steps are a multiple of that interval. Then the window of a step lies to its
-//! samples as the window before did, and nothing has to be searched.
+//! Most series are sampled evenly, and most steps are a multiple of that interval. Then each window is the previous one
+//! shifted by a fixed number of samples, and no search is needed.
 
 /// Follows the windows of one series over stretches of evenly spaced samples.
 pub(super) struct Even {
@@ -24,20 +24,20 @@ impl Even {
         }
     }
 
-    /// Goes on to the next window. If that is the one before but for some samples further on, tells how many.
+    /// Moves to the next window. If that is the previous one shifted by some samples, returns by how many.
     #[inline(always)]
     pub(super) fn shift(&mut self) -> Option<usize> {
         self.end = self.end.saturating_add(self.stride);
         (self.end <= self.last).then_some(self.stride)
     }
 
-    /// Takes note that steps were left out: the next window has to be searched for.
+    /// Records that steps were left out: the next window has to be searched for.
     pub(super) fn skip(&mut self) {
         self.end = usize::MAX;
     }
 
-    /// Takes note of a window that was searched for: it has the samples `first..end`. Its neighbours on both sides have to
-    /// be in the stretch too, because they show that it has no more.
+    /// Records a window that was searched for: it has the samples `first..end`. Its neighbours on both sides have to be
+    /// in the stretch too, because they show that it has no more.
     #[inline(always)]
     pub(super) fn found(&mut self, timestamps: &[i64], first: usize, end: usize) {
         // Each stretch is measured once.
@@ -67,7 +67,7 @@ mod tests {
 
     use super::*;
 
-    /// Checks each shifted window against a search. Tells how many there were.
+    /// Checks each shifted window against a search. Returns how many there were.
     fn shifted(timestamps: &[i64], step_ms: i64, range_ms: i64) -> usize {
         let (mut even, mut shifts) = (Even::new(step_ms), 0);
         let mut before = (0, 0, 0);

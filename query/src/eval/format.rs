@@ -1,6 +1,6 @@
 //! Numbers as Go writes them.
 
-/// Not a number or infinite: these Go writes alike in all formats.
+/// The text of NaN or an infinity, which Go writes alike in all formats.
 fn special(value: f64) -> Option<&'static str> {
     if value.is_nan() {
         Some("NaN")

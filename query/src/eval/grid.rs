@@ -12,7 +12,7 @@ const STEPS_PER_SAMPLE_WITH_GAPS: usize = 8;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Grid {
     start_ms: i64,
-    /// Until when there would be steps. The last one may be earlier.
+    /// The end of the range. The last one may be earlier.
     end_ms: i64,
     /// Above zero if there is more than one step.
     step_ms: i64,
@@ -213,7 +213,7 @@ impl Times {
         Times { at_ms, offset_ms }
     }
 
-    /// These, where the step's time is what `outer` looks at.
+    /// These modifiers inside a subquery that has the modifiers `outer`.
     pub(super) fn within(self, outer: Times) -> Times {
         match (self.at_ms, outer.at_ms) {
             (Some(_), _) => self,

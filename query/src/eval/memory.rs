@@ -138,7 +138,7 @@ impl Charge<'_> {
         self.grow(bytes, samples)
     }
 
-    /// The same for what isn't bound to the evaluation. `memory` is where this is accounted for.
+    /// Converts this charge, which must be of `memory`, into one that doesn't borrow from the evaluation.
     pub(super) fn held(mut self, memory: &Arc<Memory>) -> Held {
         Held {
             memory: Arc::clone(memory),

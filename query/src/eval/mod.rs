@@ -32,7 +32,7 @@ mod pushdown;
 mod quantile;
 mod range;
 mod relabel;
-mod repeated;
+mod repeat_cache;
 mod repeats;
 mod scalar;
 mod select;
@@ -67,7 +67,7 @@ pub fn eval_instant(
 ) -> Result<Evaluated, EvalError> {
     check(expr, &[time_ms])?;
     let times = (time_ms, time_ms, 0);
-    evaluate(expr, source, times, options, Repeats::Keep, &|ctx| {
+    evaluate(expr, source, times, options, Repeats::Cache, &|ctx| {
         instant_value(ctx, ctx.query, time_ms)
     })
 }
@@ -100,12 +100,13 @@ pub fn eval_range(
     }
     let grid = Grid::range(start_ms, end_ms, step_ms, options.max_steps)?;
     let times = (start_ms, end_ms, step_ms);
-    evaluate(expr, source, times, options, Repeats::Keep, &|ctx| {
+    evaluate(expr, source, times, options, Repeats::Cache, &|ctx| {
         range_matrix(ctx, ctx.query, grid).map(Value::Matrix)
     })
 }
 
-/// Works out `value`. What would be refused for the memory that kept results take is evaluated without them.
+/// Computes `value`. A query that exceeds a memory limit while it caches repeated expressions is evaluated again
+/// without the cache.
 fn evaluate(
     expr: &Expr,
     source: &dyn Source,
@@ -117,13 +118,13 @@ fn evaluate(
     let ctx = Context::new(dispatch::vector, source, options, expr, times, repeats);
     ctx.check_abort()?;
     let evaluated = value(&ctx).map(|value| finish(&ctx, value));
-    let keeps_any = ctx.repeated.has_any();
+    let caches_any = ctx.repeated.has_any();
     drop(ctx);
     match evaluated {
         Err(EvalError::Limit {
             limit: LimitKind::Samples | LimitKind::MemoryBytes,
             ..
-        }) if keeps_any => evaluate(expr, source, times, options, Repeats::Evaluate, value),
+        }) if caches_any => evaluate(expr, source, times, options, Repeats::Evaluate, value),
         evaluated => evaluated,
     }
 }

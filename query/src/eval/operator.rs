@@ -10,7 +10,7 @@ use crate::value::EvalError;
 pub(super) enum Operator {
     /// Gives a number.
     Arithmetic(fn(f64, f64) -> f64),
-    /// Says yes or no.
+    /// Gives true or false.
     Comparison(fn(f64, f64) -> bool),
     /// Trims a histogram; there is nothing to trim of a number.
     Trim(Keep),

@@ -13,7 +13,8 @@ use crate::value::EvalError;
 /// Takes the series of a part's result, one by one.
 pub(super) type Emit<'e> = &'e mut dyn FnMut(PartSeries) -> Result<(), EvalError>;
 
-/// Says that a place can't answer for its series alone, so that they have to be read instead.
+/// The error of a source that can't evaluate a part over its own series alone. The caller then reads the series
+/// instead.
 #[derive(Debug, thiserror::Error)]
 #[error("the series have to be gathered")]
 pub(super) struct Gather;
@@ -23,7 +24,7 @@ pub(super) fn gather() -> EvalError {
     EvalError::Source(SourceError::new(Gather))
 }
 
-/// An answer, or a request, that this program would not have made.
+/// The error for a request or an answer that doesn't match the query.
 pub(super) fn unexpected() -> EvalError {
     EvalError::Execution("a part of a query doesn't fit the query".to_owned())
 }

@@ -14,8 +14,8 @@ use crate::ast::Expr;
 use crate::part::{PartAnswer, PartRequest, PartSeries, PartSpec};
 use crate::value::EvalError;
 
-/// Has an expression evaluated where its series are, if it is a part and the source does so. `None` if the expression has to
-/// be evaluated here.
+/// Pushes an expression down to the source, if it is a part and the source evaluates parts. `None` if the expression
+/// has to be evaluated here.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     expr: &'q Expr,
@@ -96,7 +96,7 @@ fn is_consistent(series: &PartSeries, grid: Grid) -> bool {
             .is_none_or(|(last, _)| (*last as usize) < series.steps.len())
 }
 
-/// The series of all places, in the order that they would have here.
+/// The series of all answers, in the order that a local evaluation would give them.
 fn joined<'q>(ctx: &'q Context<'q>, mut series: Vec<PartSeries>) -> Result<Vector<'q>, EvalError> {
     if series.iter().any(|series| series.columns.len() != 1) {
         return Err(unexpected());
@@ -110,19 +110,19 @@ fn joined<'q>(ctx: &'q Context<'q>, mut series: Vec<PartSeries>) -> Result<Vecto
     relabel(
         ctx,
         labels,
-        Answered {
+        AnswerColumns {
             series: series.into_iter(),
             _charge: charge,
         },
     )
 }
 
-struct Answered<'q> {
+struct AnswerColumns<'q> {
     series: std::vec::IntoIter<PartSeries>,
     _charge: Charge<'q>,
 }
 
-impl<'q> Columns<'q> for Answered<'q> {
+impl<'q> Columns<'q> for AnswerColumns<'q> {
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         match self.series.next() {
             Some(series) => unpack(&series, out),

@@ -42,7 +42,7 @@ struct Rank {
 }
 
 impl Rank {
-    /// The error is the answer for a φ, or for no values, that no rank belongs to.
+    /// If φ is out of range or there are no values, there is no rank, and `Err` holds the quantile.
     fn of(phi: f64, count: usize) -> Result<Rank, f64> {
         if count == 0 || phi.is_nan() {
             return Err(f64::NAN);
@@ -76,7 +76,7 @@ pub(super) struct SlidingQuantile {
 }
 
 impl SlidingQuantile {
-    /// Forgets all: other values follow.
+    /// Resets the state for another series.
     pub(super) fn restart(&mut self) {
         self.window = 0..0;
         self.is_sorted = false;

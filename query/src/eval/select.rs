@@ -23,7 +23,7 @@ pub(super) enum Take {
     Value,
     /// Its time in seconds.
     Timestamp,
-    /// Since when its counter counts, in seconds; 0 if that isn't known.
+    /// Its start timestamp in seconds; 0 if that isn't known.
     Start,
     /// How many series have it: the source may give several as one.
     Count,

@@ -107,7 +107,7 @@ impl<'q> Selected<'q> {
         }
     }
 
-    /// Reads series of this selector, apart from this one.
+    /// A separate reader for the series of this selector.
     pub(super) fn reader(&self) -> Reader<'q> {
         self.reader.another()
     }
@@ -119,7 +119,7 @@ impl<'q> Selected<'q> {
 }
 
 impl<'q> Reader<'q> {
-    /// The same with a buffer of its own.
+    /// A copy of this reader with a buffer of its own.
     pub(super) fn another(&self) -> Reader<'q> {
         Reader {
             ctx: self.ctx,
@@ -137,7 +137,7 @@ impl<'q> Reader<'q> {
     ) -> Result<&mut SampleColumns, EvalError> {
         self.samples.clear();
         cursor.samples(&mut self.samples).map_err(EvalError::Source)?;
-        // A source may give them unasked.
+        // A source may return start timestamps although they were not requested.
         if !self.ctx.options.use_start_timestamps {
             self.samples.starts.clear();
         }
@@ -172,7 +172,7 @@ pub(super) fn bytes_of_numbers(samples: &SampleColumns) -> usize {
     samples.timestamps.capacity() * 16 + samples.starts.capacity() * 8
 }
 
-/// Drops the buckets, after having looked at them for what they tell of counter resets.
+/// Drops the buckets, after using them to detect counter resets.
 fn reduce_to_totals(samples: &mut SampleColumns) {
     let mut previous: Option<Arc<Histogram>> = None;
     for (_, slot) in &mut samples.histograms {

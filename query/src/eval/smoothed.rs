@@ -100,7 +100,7 @@ impl<'q> Columns<'q> for Smoothed<'q> {
 }
 
 impl Smoothed<'_> {
-    /// The value between two samples; none, of which the user is told, if they are of different kinds.
+    /// The value between two samples; if they are of different kinds, there is none, and a warning is added.
     fn between_points(
         &self,
         (from_ms, from): &(i64, Cell),

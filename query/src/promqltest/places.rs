@@ -14,7 +14,7 @@ use crate::source::{SelectRequest, SeriesCursor, Source, SourceError};
 pub struct Places(Vec<Memory>);
 
 impl Places {
-    /// So many, all empty.
+    /// Creates this many empty places.
     pub fn new(count: usize) -> Places {
         Places((0..count).map(|_| Memory::default()).collect())
     }

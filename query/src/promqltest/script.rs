@@ -185,7 +185,7 @@ fn ends_eval(line: &str) -> bool {
     matches!(word(line).0, "expected_fail_message" | "expected_fail_regexp") || number(line).is_some()
 }
 
-/// Reads the series of a `load`; those that can't be read are left out and told.
+/// Reads the series of a `load`; those that can't be read are left out and reported.
 fn read_load(
     line: usize,
     step: &str,

@@ -18,7 +18,7 @@ pub struct Facts {
     pub boundaries: &'static [Boundary],
     /// Whether it looks at since when counters count.
     pub start_times: StartTimeUse,
-    /// Whether it is meant for counters, so that the user is told if a metric doesn't look like one.
+    /// Whether it is meant for counters, so that an info is added if a metric doesn't look like one.
     pub expects_counters: bool,
 }
 

@@ -1,7 +1,7 @@
 //! Aggregations that keep a fixed state for each group and step.
 
 use super::Grouped;
-use super::fold_histograms::{Gathered, Kind};
+use super::fold_histograms::{GroupHistograms, Kind};
 use crate::ast::{AggregateOp, Span};
 use crate::eval::annotate;
 use crate::eval::bits::{has_step, mask_of};
@@ -18,7 +18,7 @@ use crate::value::EvalError;
 /// What an aggregation does with histograms.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum OnHistograms {
-    /// It leaves them out; the user is told that this one does.
+    /// It leaves them out, and an info names this aggregation.
     Ignore(AggregateOp),
     /// It doesn't look at values.
     TakeAlike,
@@ -34,7 +34,7 @@ pub(super) trait Fold {
     type State: Copy + Default;
     /// The state after the first value.
     fn first(value: f64) -> Self::State;
-    /// Takes another value in.
+    /// Adds another value.
     fn add(state: &mut Self::State, value: f64);
     /// The result.
     fn finish(state: &Self::State) -> f64;
@@ -249,7 +249,7 @@ struct Folded<'q, F: Fold> {
     ctx: &'q Context<'q>,
     grid: Grid,
     span: Span,
-    /// What is to be aggregated, until it was.
+    /// The input, until it has been aggregated.
     input: Option<Grouped<'q>>,
     groups: Results<'q, F>,
 }
@@ -257,7 +257,7 @@ struct Folded<'q, F: Fold> {
 pub(super) struct Group<'q, F: Fold> {
     /// For the steps at which there is a number.
     pub(super) states: Sparse<F::State>,
-    histograms: Option<Box<Gathered<'q>>>,
+    histograms: Option<Box<GroupHistograms<'q>>>,
     /// At which steps one of its series loses the metric's name, type and unit.
     pub(super) nameless: SparseSet,
     charge: Charge<'q>,
@@ -310,7 +310,7 @@ impl<'q, F: Fold> Group<'q, F> {
         }
     }
 
-    /// Takes in the histograms of the column of a series with this name. The column's numbers come after them.
+    /// Adds the histograms of the column of a series with this name. The column's numbers come after them.
     fn add_histograms(
         &mut self,
         ctx: &'q Context<'q>,
@@ -331,7 +331,7 @@ impl<'q, F: Fold> Group<'q, F> {
             OnHistograms::Gather(kind) => {
                 let gathered = self
                     .histograms
-                    .get_or_insert_with(|| Box::new(Gathered::new(ctx, kind, span)));
+                    .get_or_insert_with(|| Box::new(GroupHistograms::new(ctx, kind, span)));
                 for (step, histogram) in histograms {
                     gathered.add(step, histogram, self.states.get(step).is_some(), name)?;
                 }

@@ -13,7 +13,7 @@ use crate::eval::annotate::{self, HistogramOperation};
 use crate::eval::column::Column;
 use crate::eval::context::Context;
 use crate::eval::memory::Charge;
-use crate::eval::range::Noticed;
+use crate::eval::range::Conflicts;
 use crate::value::EvalError;
 
 /// What they become.
@@ -66,13 +66,13 @@ struct AtStep {
     total: Option<Total>,
     /// Whether histograms with exponential and with custom buckets met.
     incompatible: bool,
-    noticed: Noticed,
+    conflicts: Conflicts,
     /// What `total` is accounted for.
     charged_bytes: usize,
 }
 
 /// The histograms of a group by step.
-pub(super) struct Gathered<'q> {
+pub(super) struct GroupHistograms<'q> {
     ctx: &'q Context<'q>,
     kind: Kind,
     /// Where the aggregated vector was written.
@@ -81,9 +81,9 @@ pub(super) struct Gathered<'q> {
     charge: Charge<'q>,
 }
 
-impl<'q> Gathered<'q> {
-    pub(super) fn new(ctx: &'q Context<'q>, kind: Kind, span: Span) -> Gathered<'q> {
-        Gathered {
+impl<'q> GroupHistograms<'q> {
+    pub(super) fn new(ctx: &'q Context<'q>, kind: Kind, span: Span) -> GroupHistograms<'q> {
+        GroupHistograms {
             ctx,
             kind,
             span,
@@ -92,7 +92,7 @@ impl<'q> Gathered<'q> {
         }
     }
 
-    /// Takes in a histogram of a series with this name. If the step has a number already, it will have no result.
+    /// Adds a histogram of a series with this name. If the step has a number already, it will have no result.
     pub(super) fn add(
         &mut self,
         step: usize,
@@ -105,18 +105,18 @@ impl<'q> Gathered<'q> {
         let at = self.steps.entry(step).or_insert_with(|| AtStep {
             total: None,
             incompatible: false,
-            noticed: Noticed::default(),
+            conflicts: Conflicts::default(),
             charged_bytes: 0,
         });
         if at.incompatible {
             return Ok(());
         }
-        at.noticed.hint(histogram);
+        at.conflicts.hint(histogram);
         match &mut at.total {
             None if has_number => return Ok(()),
             None => at.total = Some(Total::first(self.kind, histogram)),
             Some(total) => match total.add(histogram) {
-                Ok(reconciled) => at.noticed.reconciled(reconciled),
+                Ok(reconciled) => at.conflicts.reconciled(reconciled),
                 Err(IncompatibleSchemas) => {
                     annotate::mixed_schemas(self.ctx, name, self.span);
                     at.incompatible = true;
@@ -133,7 +133,7 @@ impl<'q> Gathered<'q> {
         Ok(())
     }
 
-    /// Puts the results out. Steps that have numbers as well have none.
+    /// Writes the results to the column. Steps that have numbers as well have none.
     pub(super) fn finish(
         mut self,
         has_number: impl Fn(usize) -> bool,
@@ -144,7 +144,7 @@ impl<'q> Gathered<'q> {
                 out.present_mut().remove(step);
                 continue;
             }
-            if at.noticed.custom_bounds() {
+            if at.conflicts.custom_bounds() {
                 annotate::custom_bounds_reconciled(self.ctx, HistogramOperation::Aggregation, self.span);
             }
             if has_number(step) {
@@ -152,7 +152,7 @@ impl<'q> Gathered<'q> {
                 out.present_mut().remove(step);
                 continue;
             }
-            if at.noticed.counter_reset_collision() {
+            if at.conflicts.counter_reset_collision() {
                 annotate::counter_reset_collision(self.ctx, HistogramOperation::Aggregation, self.span);
             }
             if let Some(total) = at.total {

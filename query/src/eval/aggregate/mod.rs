@@ -41,7 +41,7 @@ pub(super) fn evaluate<'q>(
             let (ratio, _) = required(expr, ratio.transpose()?)?;
             return limit_ratio::evaluate(ctx, expr, ratio, grid);
         }
-        // At one time, a source can count its series for less than it takes to hand each over.
+        // For a single step, it is cheaper for a source to count its series than to return each.
         Op::Count if grid.count == 1 => {
             if let Expr::VectorSelector(selector) = expr.expr.without_parens()
                 && ctx.labels_used(selector).is_some()

@@ -30,7 +30,7 @@ trait Additive: Fold {
     fn to_numbers(state: &Self::State) -> [f64; MAX_NUMBERS];
     /// The inverse.
     fn from_numbers(numbers: [f64; MAX_NUMBERS]) -> Self::State;
-    /// Takes in what was folded elsewhere.
+    /// Merges a state that another source folded.
     fn merge(state: &mut Self::State, other: Self::State);
 }
 
@@ -186,7 +186,7 @@ fn fold_as<'q, F: Additive>(
     Ok(())
 }
 
-/// Puts together what places gave for an aggregation, in their order.
+/// Merges the states that the sources returned for an aggregation, in the order of the sources.
 pub(in crate::eval) fn merge_parts<'q>(
     ctx: &'q Context<'q>,
     op: AggregateOp,

@@ -20,7 +20,7 @@ pub(super) fn evaluate<'q>(
     span: Span,
     vector_span: Span,
 ) -> Result<Vector<'q>, EvalError> {
-    // Of all that are wrong the user hears of NaN, of the largest and of the smallest.
+    // Of the invalid values of φ, only NaN, the largest and the smallest get a warning.
     let (smallest, largest) = phi.extremes();
     if phi.has_nan() {
         annotate::invalid_quantile(ctx, f64::NAN, span);

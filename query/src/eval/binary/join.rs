@@ -64,7 +64,7 @@ pub(super) fn evaluate<'q>(
         charge,
     };
     if labels.is_empty() {
-        // Nobody will ask for a column, but a side that isn't unique is an error still.
+        // No column will be read, but a side that isn't unique is still an error.
         join.take_until(join.group_of.len(), &mut Column::new(&ctx.memory, grid.count)?)?;
         return Ok(Vector::empty(&ctx.memory));
     }
@@ -271,7 +271,7 @@ impl<'q> Join<'q> {
         Ok(())
     }
 
-    /// Adds what the next output got before it was asked for.
+    /// Adds the samples that the next output received before it was read.
     #[inline(never)]
     fn complete(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         let earlier = self
@@ -315,7 +315,7 @@ impl<'q> Join<'q> {
             }
             for (word, met) in one.present().words() {
                 // A match that a comparison filters away is a match still.
-                let again = Again {
+                let duplicates = Duplicates {
                     group: matched.as_mut().map_or(0, |matched| matched.mark(word, met)),
                     output: if held.began_by == group {
                         held.matched.mark(word, met)
@@ -325,7 +325,7 @@ impl<'q> Join<'q> {
                     sample: into.present().word(word)
                         | held.samples.as_ref().map_or(0, |held| held.word(word)),
                 };
-                apply(self.operation, sides, (word, met), again, into)?;
+                apply(self.operation, sides, (word, met), duplicates, into)?;
             }
             matched.map_or(Ok(()), |matched| matched.account(&mut self.charge))?;
             held.matched.account(&mut held.charge)?;
@@ -341,7 +341,7 @@ impl<'q> Join<'q> {
 
 /// The steps of a word at which a pair comes second, which is an error.
 #[derive(Clone, Copy)]
-struct Again {
+struct Duplicates {
     /// Its group was matched, and may be only once.
     group: u64,
     /// Another pair of its group met for the same output.
@@ -355,17 +355,17 @@ fn apply(
     operation: Operation<'_>,
     (lhs, rhs): (&Column<'_>, &Column<'_>),
     (word, met): (usize, u64),
-    again: Again,
+    duplicates: Duplicates,
     out: &mut Column<'_>,
 ) -> Result<(), EvalError> {
     let may_hold_histograms = lhs.may_hold_histograms() || rhs.may_hold_histograms();
     for step in steps_in(word, met) {
-        if has_step(again.group, step) {
+        if has_step(duplicates.group, step) {
             return Err(ambiguous(
                 "many-to-one matching must be explicit (group_left/group_right)",
             ));
         }
-        if has_step(again.output, step) {
+        if has_step(duplicates.output, step) {
             return Err(ambiguous("grouping labels must ensure unique matches"));
         }
         let result = if may_hold_histograms {
@@ -377,7 +377,7 @@ fn apply(
                 .map(Cell::Number)
         };
         let Some(result) = result else { continue };
-        if has_step(again.sample, step) {
+        if has_step(duplicates.sample, step) {
             return Err(duplicate_labels());
         }
         out.set_cell(step, result)?;
@@ -387,7 +387,7 @@ fn apply(
 
 /// A result that may get samples of several pairs.
 struct Output<'q> {
-    /// What it got before it was asked for.
+    /// The samples that it received before it was read.
     samples: Option<Packed<'q>>,
     /// The group of the first pair. The others mostly are of it too.
     began_by: usize,

@@ -67,7 +67,8 @@ impl<'q> Operation<'q> {
         self.returns_bool && self.ctx.options.delayed_name_removal
     }
 
-    /// The result of samples that may be histograms. There is none if the operator isn't for them; the user is told.
+    /// The result of samples that may be histograms. There is none if the operator doesn't apply to them, and an
+    /// annotation says so.
     pub(super) fn apply_cells(self, lhs: &Cell, rhs: &Cell) -> Option<Cell> {
         match (lhs, rhs) {
             (Cell::Number(lhs), Cell::Number(rhs)) => self.apply(*lhs, *rhs).map(Cell::Number),

@@ -25,7 +25,7 @@ pub(super) fn evaluate<'q>(
     let (lhs_labels, lhs) = ctx.vector(&expr.lhs, grid)?.split();
     let (rhs_labels, mut rhs) = ctx.vector(&expr.rhs, grid)?.split();
     if lhs_labels.is_empty() && expr.op != BinaryOp::Or {
-        // Nobody will ask for a column, but what fails on the right fails still.
+        // No column will be read, but an error on the right side must still be reported.
         let mut scratch = Column::new(&ctx.memory, grid.count)?;
         for _ in &rhs_labels {
             rhs.next(&mut scratch)?;
@@ -88,7 +88,7 @@ impl<'q> Presence<'q> {
         })
     }
 
-    /// Takes note of a series.
+    /// Records the steps of a series.
     fn add(&mut self, signature: usize, column: &Column<'_>) -> Result<(), EvalError> {
         self.steps_of[signature].union(column.present());
         self.steps_of[signature].account(&mut self.charge)

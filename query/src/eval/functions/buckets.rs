@@ -124,8 +124,8 @@ fn sort_and_merge(buckets: &mut Vec<Bucket>) -> bool {
     true
 }
 
-/// Raises counts that are below the bucket before. Tiny differences in either direction are rounding, of which
-/// nobody is told.
+/// Raises counts that are below the bucket before. Tiny differences in either direction are rounding errors and get no
+/// annotation.
 fn force_monotonic(buckets: &mut [Bucket]) -> Option<Forced> {
     let mut forced: Option<Forced> = None;
     let mut previous = buckets.first()?.count;

@@ -94,7 +94,7 @@ fn outputs_of(phis: &[Scalar<'_>], grid: Grid) -> Result<Vec<(usize, f64)>, Eval
     Ok(outputs)
 }
 
-/// A φ argument, of which the user is warned if it is no share, even if there is no histogram.
+/// Evaluates a φ argument and warns if it is outside of [0, 1], even if there is no histogram.
 fn phi<'q>(ctx: &'q Context<'q>, arg: &'q Expr, grid: Grid) -> Result<Scalar<'q>, EvalError> {
     let phi = scalar::evaluate(ctx, arg, grid)?;
     let steps = if matches!(phi, Scalar::Constant(_)) {
@@ -231,7 +231,7 @@ impl OfHistogram for Quantiles<'_> {
 
     fn finish(&mut self, span: Span) {
         for (name, forced) in std::mem::take(&mut self.forced) {
-            forced.tell(self.ctx, &name, span);
+            forced.report(self.ctx, &name, span);
         }
     }
 }
@@ -300,7 +300,7 @@ fn parse_bound(text: &str) -> Option<f64> {
     match unsigned.to_ascii_lowercase().as_str() {
         "inf" | "infinity" if text.starts_with('-') => Some(f64::NEG_INFINITY),
         "inf" | "infinity" => Some(f64::INFINITY),
-        // Rust reads what Go reads in decimals, but for its words.
+        // Rust and Go accept the same decimals, but differ in the words for infinity and NaN.
         _ if unsigned.starts_with(|first: char| first.is_ascii_digit() || first == '.') => text.parse().ok(),
         "nan" if unsigned == text => Some(f64::NAN),
         _ => None,

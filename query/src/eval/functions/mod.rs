@@ -105,7 +105,7 @@ fn map_histograms<'q>(
     )
 }
 
-/// `timestamp(vector)`: a selector's samples know when they were taken, all else is as old as the step.
+/// `timestamp(vector)`: a selector gives the times of its samples, and any other expression the time of the step.
 fn timestamp<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Result<Vector<'q>, EvalError> {
     let argument = &call.args[0];
     let (labels, columns) = match argument.without_parens() {
@@ -124,8 +124,8 @@ fn timestamp<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Result<Vec
     nameless(ctx, labels, mapped)
 }
 
-/// `start_timestamp(vector)`: since when the counters of a selector's samples count. Nothing else knows, and nobody does if
-/// start timestamps aren't used.
+/// `start_timestamp(vector)`: the start timestamps of a selector's samples. Other expressions have none, nor do
+/// selectors if the feature is off.
 fn start_timestamp<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Result<Vector<'q>, EvalError> {
     let argument = &call.args[0];
     if let Expr::VectorSelector(selector) = argument.without_parens() {
@@ -136,7 +136,7 @@ fn start_timestamp<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Resu
         let (labels, columns) = starts.split();
         return nameless(ctx, labels, columns);
     }
-    // What fails in the argument fails still.
+    // An error in the argument must still be reported.
     let mut vector = ctx.vector(argument, grid)?;
     let mut scratch = Column::new(&ctx.memory, grid.count)?;
     for _ in 0..vector.labels.len() {

@@ -16,7 +16,7 @@ use crate::eval::vector::{Mapped, Ready, Vector};
 use crate::value::EvalError;
 
 /// Orders an instant vector by value, NaN last. What is evaluated over a range is always in order of labels, so there
-/// this changes nothing, and the user is told.
+/// this changes nothing, and a warning is added.
 pub(super) fn by_value<'q>(
     ctx: &'q Context<'q>,
     call: &'q Call,

@@ -16,8 +16,8 @@ use crate::part::{PartEnd, PartSeries, PartSpec};
 use crate::source::Source;
 use crate::value::{Abort, EvalError, EvalOptions, LimitKind};
 
-/// Evaluates a part of `query` over the series of one place, and gives its result series by series to `emit`. `None`
-/// if the place can't answer alone; what was given out then means nothing.
+/// Evaluates a part of `query` over the series of one source, and passes the result to `emit`, series by series.
+/// Returns `None` if the source can't answer alone; the emitted series must then be discarded.
 pub fn eval_part(
     query: &Expr,
     spec: &PartSpec,
@@ -41,7 +41,7 @@ pub fn eval_part(
         delayed_name_removal: spec.delayed_name_removal,
         use_start_timestamps: spec.use_start_timestamps,
         max_steps: spec.max_steps,
-        // Several places work at a time already.
+        // The sources already work in parallel.
         threads: 1,
         abort,
     };

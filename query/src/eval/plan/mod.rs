@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use crate::ast::functions::{HistogramUse, TimeUse};
 use crate::ast::{BinaryOp, Expr, GroupInput, Grouping, VectorSelector};
 
-/// The address of an expression, which tells it from equal expressions elsewhere in the query.
+/// The address of an expression, which distinguishes it from equal expressions elsewhere in the query.
 pub(super) fn address(expr: &Expr) -> usize {
     std::ptr::from_ref(expr).addr()
 }
@@ -27,9 +27,8 @@ pub(super) fn is_step_invariant(expr: &Expr) -> bool {
     }
 }
 
-/// The selectors of whose histograms nothing but count and sum is asked, because `histogram_count` or its like is
-/// called on what becomes of them. One that is written elsewhere too, where more is asked, isn't among them, since one
-/// may be read for the other.
+/// The selectors whose histograms are used only for their count and sum, by functions such as `histogram_count`. A
+/// selector is left out if it also occurs where buckets are needed, since both occurrences may share one read.
 pub(super) fn of_totals_only(expr: &Expr) -> Vec<&VectorSelector> {
     let (mut found, mut others) = (Vec::new(), Vec::new());
     collect_of_totals_only(expr, false, &mut found, &mut others);

@@ -33,15 +33,15 @@ impl<'q> Part<'q> {
     }
 }
 
-/// The largest parts of a query, and what is aggregated in each of them as one of its own: what some place can't
-/// aggregate alone is aggregated by who asks.
+/// The largest parts of a query. The operand of an aggregation is a part too, so that the caller can aggregate what a
+/// source can't.
 pub(in crate::eval) fn parts(query: &Expr) -> Vec<Part<'_>> {
     let mut found = Vec::new();
     collect(query, &mut 0, &mut found);
     found
 }
 
-/// The parts of a query by where their expressions are.
+/// The parts of a query, by the addresses of their expressions.
 pub(in crate::eval) fn by_expression(query: &Expr) -> HashMap<usize, Part<'_>> {
     let parts = parts(query).into_iter();
     parts.map(|part| (address(part.expr), part)).collect()

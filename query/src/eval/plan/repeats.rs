@@ -7,12 +7,12 @@ use super::parts::Part;
 use crate::ast::functions::SelectorUse;
 use crate::ast::{Expr, ValueType};
 
-/// An expression that several places of a query ask for.
+/// An expression that occurs several times in a query.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::eval) struct Repeat<'q> {
-    /// The first of them, which is evaluated.
+    /// The first occurrence, which is evaluated.
     pub(in crate::eval) first: &'q Expr,
-    /// How many ask for it.
+    /// How often it occurs.
     pub(in crate::eval) count: usize,
 }
 
@@ -36,7 +36,7 @@ pub(in crate::eval) fn repeats<'q>(
     let mut found: HashMap<usize, Repeat<'q>> = HashMap::new();
     let mut open = vec![query];
     while let Some(expr) = open.pop() {
-        if is_kept(expr) {
+        if is_cacheable(expr) {
             let number = numbers.of[&address(expr)];
             let repeat = found.entry(number).or_insert(Repeat {
                 first: expr,
@@ -53,8 +53,8 @@ pub(in crate::eval) fn repeats<'q>(
     (numbers.of, found)
 }
 
-/// Whether what the expression gives may be kept.
-fn is_kept(expr: &Expr) -> bool {
+/// Whether the expression's result may be cached.
+fn is_cacheable(expr: &Expr) -> bool {
     match expr {
         Expr::Paren(_) | Expr::Subquery(_) => false,
         Expr::MatrixSelector(_) => true,
@@ -183,7 +183,7 @@ mod tests {
             ["2 a[5m]"]
         );
         assert_eq!(found("sum(a) / count(a)", false), ["2 a"]);
-        // Whoever has the series evaluates these.
+        // The source evaluates these.
         assert_eq!(
             found("max_over_time(a[5m]) - min_over_time(a[5m])", true),
             [""; 0]

@@ -1,7 +1,7 @@
 //! Windows with a value at each bound: `anchored` takes the last sample before it, `smoothed` interpolates.
 //!
 //! Both see samples up to the lookback outside of the window; `Window` then holds those too, and its `start_ms` and
-//! `end_ms` are the bounds as written. Since when counters count is looked at by `resets` alone, as in Prometheus.
+//! `end_ms` are the bounds as written. Only `resets` uses start timestamps, as in Prometheus.
 
 use std::sync::Arc;
 

@@ -23,11 +23,11 @@ pub(super) struct Extrapolated {
     is_plain: bool,
     /// How many windows of the series had such samples.
     overlapping_windows: u32,
-    /// The reach of the window before: the next one mostly lies to its samples alike.
+    /// The reach of the window before: the next one is mostly aligned with its samples in the same way.
     last: Option<(Placement, Reach)>,
 }
 
-/// Some samples of a series, of which windows that move forward ask for theirs.
+/// Marked samples of a series, which are looked up window by window in ascending time.
 #[derive(Clone, Default)]
 struct Marked {
     indices: Vec<usize>,
@@ -58,7 +58,7 @@ impl Marked {
     }
 }
 
-/// How a window lies to its samples, in milliseconds.
+/// How a window is aligned with its samples, in milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Placement {
     /// From its start to the first sample.
@@ -105,13 +105,13 @@ impl Extrapolated {
         gain
     }
 
-    /// Takes note of a window in which samples overlap.
+    /// Records a window in which samples overlap.
     #[inline(always)]
     fn note_overlaps(&mut self, window: &Window<'_>) {
         self.overlapping_windows += u32::from(!self.overlaps.within(window).is_empty());
     }
 
-    /// Since when the counter counts, if that is known to be within the window.
+    /// The counter's start timestamp, if it is within the window.
     fn counts_since_ms(&self, window: &Window<'_>) -> Option<i64> {
         window.counts_since_ms().filter(|_| self.is_counter)
     }
@@ -135,7 +135,8 @@ impl Extrapolated {
         reach.factor
     }
 
-    /// Whether zero is no bound for sure. Most counters are far from it, which shows without a division.
+    /// Whether the extrapolation certainly stays above zero. Most counters are far from it, which shows without a
+    /// division.
     #[inline(always)]
     fn stays_above_zero(&self, reach: &Reach, gain: f64, first_value: f64) -> bool {
         !self.is_counter || first_value >= gain && reach.sampled >= reach.to_start
@@ -145,7 +146,7 @@ impl Extrapolated {
         let mut to_start = placement.to_first_ms as f64 / 1000.0;
         let mut to_end = placement.to_end_ms as f64 / 1000.0;
         let sampled = placement.sampled_ms as f64 / 1000.0;
-        // One sample has no distance from others, so it reaches nowhere.
+        // A single sample has no interval, so nothing is extrapolated.
         let average = match placement.samples {
             1 => 0.0,
             samples => sampled / (samples - 1) as f64,
@@ -165,7 +166,7 @@ impl Extrapolated {
         }
     }
 
-    /// The same where the counter is known to have begun within the window: from then on nothing is left to be guessed.
+    /// The same where the counter is known to have begun within the window: the start then needs no extrapolation.
     #[inline(always)]
     fn factor_since(&self, start_ms: i64, window: &Window<'_>) -> f64 {
         let placement = Placement::of(window);
@@ -202,7 +203,7 @@ impl Kernel for Extrapolated {
     fn begin(&mut self, samples: &SampleColumns) {
         self.overlapping_windows = 0;
         let has_starts = !samples.starts.is_empty();
-        // Without an early end, several pairs are compared at a time.
+        // Without an early exit, the loop is vectorised.
         let pairs = samples.values.windows(2);
         let has_resets = self.is_counter && pairs.fold(false, |any, pair| any | (pair[1] < pair[0]));
         self.is_plain = !has_starts && !has_resets;
@@ -358,7 +359,7 @@ mod tests {
         // 80 s are covered, and 20 s to the end are nearer than the 40 s between the samples.
         let rows = [(60, 9.0, 20), (100, 12.0, 20)];
         assert_eq!(increase(&rows, 0, 120), Some(12.0 * (100.0 / 80.0)));
-        // Nobody asks a gauge.
+        // Start timestamps are ignored for gauges.
         let gauge = Extrapolated::new(false, false, 120_000);
         assert_eq!(
             evaluate(gauge, &with_starts(&rows), 0, 120_000),

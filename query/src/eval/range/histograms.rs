@@ -12,7 +12,7 @@ use crate::eval::annotate::{self, HistogramOperation};
 use crate::eval::column::Cell;
 
 /// What the histograms gained from the first to the last, resets of a counter counted from zero: Prometheus's
-/// `histogramRate`. `None` if there are less than two, or if they can't be subtracted, of which the user is told.
+/// `histogramRate`. `None` if there are less than two, or if they can't be subtracted, which adds a warning.
 pub(super) fn gain(window: &Window<'_>, is_counter: bool, series: &Series<'_>) -> Option<Histogram> {
     let points = window.histograms();
     let is_reset = |(index, current): &(usize, Arc<Histogram>), previous: &Histogram| {
@@ -124,22 +124,22 @@ pub(super) fn last_gain(
     Some(gain)
 }
 
-/// What is noticed while histograms become one.
+/// The conflicts that are found while histograms are merged.
 #[derive(Clone, Copy, Default, Debug)]
-pub(in crate::eval) struct Noticed {
+pub(in crate::eval) struct Conflicts {
     resets: bool,
     non_resets: bool,
     custom_bounds: bool,
 }
 
-impl Noticed {
-    /// Takes note of a histogram's hint.
+impl Conflicts {
+    /// Records a histogram's counter reset hint.
     pub(in crate::eval) fn hint(&mut self, histogram: &Histogram) {
         self.resets |= histogram.counter_reset_hint == CounterResetHint::Reset;
         self.non_resets |= histogram.counter_reset_hint == CounterResetHint::NotReset;
     }
 
-    /// Takes note of what an addition had to settle.
+    /// Records what an addition had to reconcile.
     pub(in crate::eval) fn reconciled(&mut self, reconciled: Reconciled) {
         self.custom_bounds |= reconciled.custom_bounds;
     }
@@ -190,21 +190,21 @@ fn over_time<S, E>(
         return None;
     }
     let ((_, first), rest) = points.split_first()?;
-    let mut noticed = Noticed::default();
-    noticed.hint(first);
+    let mut conflicts = Conflicts::default();
+    conflicts.hint(first);
     let mut state = begin(first);
     for (_, histogram) in rest {
-        noticed.hint(histogram);
+        conflicts.hint(histogram);
         let Ok(reconciled) = add(&mut state, histogram) else {
             annotate::mixed_schemas(series.ctx, series.name, series.span);
             return None;
         };
-        noticed.reconciled(reconciled);
+        conflicts.reconciled(reconciled);
     }
-    if noticed.counter_reset_collision() {
+    if conflicts.counter_reset_collision() {
         annotate::counter_reset_collision(series.ctx, HistogramOperation::Aggregation, series.span);
     }
-    if noticed.custom_bounds() {
+    if conflicts.custom_bounds() {
         annotate::custom_bounds_reconciled(series.ctx, HistogramOperation::Aggregation, series.span);
     }
     Some(Cell::histogram(finish(&state)))

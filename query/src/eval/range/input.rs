@@ -43,7 +43,7 @@ pub(super) struct Resampled<'q> {
     _charge: Charge<'q>,
 }
 
-/// A sample of a subquery: nobody looked at what lies between it and the one before.
+/// A sample of a subquery. What happened between it and the previous one is unknown.
 fn resampled(histogram: &Arc<Histogram>) -> Arc<Histogram> {
     match histogram.counter_reset_hint {
         CounterResetHint::Unknown | CounterResetHint::Gauge => Arc::clone(histogram),
@@ -208,7 +208,7 @@ impl<'q> RangeVector<'q> {
     }
 }
 
-/// Whether a function of a selector with this modifier looks at since when counters count.
+/// Whether a function of a selector with this modifier uses start timestamps.
 fn uses_starts(function: Option<&FunctionSpec>, boundary: Option<Boundary>) -> bool {
     function.is_some_and(|func| match func.facts.start_times {
         StartTimeUse::Never => false,
@@ -218,7 +218,7 @@ fn uses_starts(function: Option<&FunctionSpec>, boundary: Option<Boundary>) -> b
 }
 
 pub(super) fn drop_stale(samples: &mut SampleColumns) {
-    // Without an early end, several values are looked at at a time.
+    // Without an early exit, the loop is vectorised.
     if samples
         .values
         .iter()

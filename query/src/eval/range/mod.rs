@@ -29,7 +29,7 @@ use input::{Resampled, Samples, drop_stale};
 use quorate_series::{Histogram, Labels, SampleColumns};
 
 pub(super) use extended::{check_call, interpolate, interpolate_histograms};
-pub(super) use histograms::Noticed;
+pub(super) use histograms::Conflicts;
 pub(super) use input::RangeVector;
 pub(super) use over_time::absent_over_time;
 pub(super) use table::call;
@@ -47,7 +47,8 @@ trait Kernel: Clone + Send {
     /// The function's value over a window, which holds at least one sample.
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64>;
 
-    /// A short way for a window that lies to its samples as the one before did. `None`: it has to be evaluated.
+    /// A fast path for a window that is aligned with its samples like the previous one. `None` if it has to be
+    /// evaluated.
     fn evaluate_shifted(&self, values: &[f64]) -> Option<f64> {
         let _ = values;
         None
@@ -90,7 +91,7 @@ enum OnHistograms {
     EvaluateApart,
 }
 
-/// The series a window is of, and where the user is told of it.
+/// The series that a window belongs to, and where its annotations go.
 struct Series<'a> {
     ctx: &'a Context<'a>,
     name: &'a str,
@@ -129,8 +130,7 @@ impl<'a> Window<'a> {
         self.end - self.first
     }
 
-    /// Since when the first sample's counter counts, if that is known to be within the window and before the sample: it was
-    /// zero then.
+    /// The first sample's start timestamp, if it is within the window and before the sample. The counter was zero then.
     fn counts_since_ms(&self) -> Option<i64> {
         let start_ms = self.samples.starts.get(self.first).copied();
         start_ms.filter(|start_ms| {
@@ -197,7 +197,7 @@ struct Rolling<'q, K> {
     kernel: K,
     /// Where the range vector was written.
     span: Span,
-    /// Tells the user of series that gave a number but don't look like counters.
+    /// Adds an info about series that gave a number but don't look like counters.
     counters: Option<CounterNames>,
     /// The numbers of a series that holds histograms too.
     numbers: SampleColumns,
@@ -397,20 +397,23 @@ impl<'q, K: Kernel + 'q> Columns<'q> for RollingSubquery<'q, K> {
     }
 }
 
-/// Tells the user when a series that gave a rate doesn't look like a counter.
+/// Adds an info when a series that gave a rate doesn't look like a counter.
 #[derive(Clone)]
 struct CounterNames {
     /// Where the range vector was written.
     span: Span,
-    /// The series told of last: those of one name mostly come together.
-    told: Option<usize>,
+    /// The series that was annotated last. Series of one name are mostly adjacent.
+    annotated: Option<usize>,
 }
 
 impl CounterNames {
     fn see(&mut self, ctx: &Context<'_>, labels: &[Labels], series: usize) {
         let name = metric_name(&labels[series]);
-        if self.told.is_none_or(|told| metric_name(&labels[told]) != name) {
-            self.told = Some(series);
+        if self
+            .annotated
+            .is_none_or(|annotated| metric_name(&labels[annotated]) != name)
+        {
+            self.annotated = Some(series);
             annotate::possible_non_counter(ctx, name, self.span);
         }
     }

@@ -204,7 +204,7 @@ pub(in crate::eval) fn absent_over_time<'q>(
     input: RangeVector<'q>,
     grid: Grid,
 ) -> Result<Vector<'q>, EvalError> {
-    // As of all functions of windows, type and unit go from the final result, whoever named them.
+    // As with all range functions, type and unit are dropped from the final result, even if matchers name them.
     let columns = AbsentOverTime { ctx, input, grid };
     Vector::new(&ctx.memory, vec![labels], Nameless { ctx, columns })
 }

@@ -61,7 +61,7 @@ pub(super) struct MedianAbsoluteDeviation {
 
 impl Kernel for MedianAbsoluteDeviation {
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64> {
-        // For the quantiles NaN is but a small number; here nothing is known any more.
+        // Quantiles sort NaN below all numbers, but here it makes the result unknown.
         if window.values().iter().any(|value| value.is_nan()) {
             return Some(f64::NAN);
         }

@@ -82,7 +82,7 @@ pub(in crate::eval) fn call<'q>(
     }
 }
 
-/// What `rate`, `increase` and `delta` tell of a window.
+/// What `rate`, `increase` and `delta` compute from a window.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Gain {
     PerSecond,
@@ -183,9 +183,10 @@ fn rolling_over<'q>(
         .first()
         .map_or(call.span, |argument| argument.without_parens().span());
     let facts = &call.func.facts;
-    let counters = facts
-        .expects_counters
-        .then_some(CounterNames { span, told: None });
+    let counters = facts.expects_counters.then_some(CounterNames {
+        span,
+        annotated: None,
+    });
     let rolling = Rolling {
         ctx,
         grid,

@@ -1,5 +1,5 @@
-//! Expressions that a query contains several times, like the rate in `rate(a[5m]) / (rate(a[5m]) + rate(b[5m]))`,
-//! are evaluated once. The result is kept until its last use.
+//! Expressions that a query contains several times, like the rate in `rate(a[5m]) / (rate(a[5m]) + rate(b[5m]))`, are
+//! evaluated once. The result is cached until its last use.
 
 mod samples;
 
@@ -13,7 +13,7 @@ use super::context::{Context, Dispatcher};
 use super::grid::Grid;
 use super::memory::labels_bytes;
 use super::part_series;
-use super::repeated::{KeptVector, Turn};
+use super::repeat_cache::{CachedVector, Lookup};
 use super::vector::{Columns, Vector};
 use crate::ast::Expr;
 use crate::value::{Annotation, EvalError};
@@ -28,15 +28,15 @@ pub(super) fn vector<'q>(
     grid: Grid,
     uncached: Dispatcher,
 ) -> Result<Option<Vector<'q>>, EvalError> {
-    let Some(shared) = ctx.repeated.vector(expr) else {
+    let Some(entry) = ctx.repeated.vector(expr) else {
         return Ok(None);
     };
-    let kept = match shared.ask(grid) {
-        Turn::Evaluate => return Ok(None),
-        Turn::Keep => shared.keep(grid, evaluate(ctx, shared.first, grid, uncached)?),
-        Turn::Take(kept) => kept,
+    let cached = match entry.look_up(grid) {
+        Lookup::Bypass => return Ok(None),
+        Lookup::Miss => entry.store(grid, evaluate(ctx, entry.first, grid, uncached)?),
+        Lookup::Hit(cached) => cached,
     };
-    replay(ctx, kept, shared.first, expr.without_parens()).map(Some)
+    replay(ctx, cached, entry.first, expr.without_parens()).map(Some)
 }
 
 #[inline(never)]
@@ -45,8 +45,8 @@ fn evaluate<'q>(
     expr: &'q Expr,
     grid: Grid,
     uncached: Dispatcher,
-) -> Result<KeptVector, EvalError> {
-    // Nothing else is evaluated meanwhile, so what is told is told of this.
+) -> Result<CachedVector, EvalError> {
+    // Nothing else is evaluated meanwhile, so all new annotations belong to this expression.
     let (warnings, infos) = ctx.take_annotations();
     let mut vector = uncached(ctx, expr, grid)?;
     let mut charge = ctx.memory.charge(labels_bytes(&vector.labels), 0)?;
@@ -60,7 +60,7 @@ fn evaluate<'q>(
     }
     let (own_warnings, own_infos) = ctx.take_annotations();
     ctx.adopt_annotations(warnings, infos);
-    Ok(KeptVector {
+    Ok(CachedVector {
         series,
         warnings: own_warnings,
         infos: own_infos,
@@ -68,15 +68,15 @@ fn evaluate<'q>(
     })
 }
 
-/// What `first` gave, for `expr`, which is the same in another place of the query.
+/// The cached result of `first` as the result of `expr`, which is another occurrence of it.
 #[inline(never)]
 fn replay<'q>(
     ctx: &'q Context<'q>,
-    kept: Arc<KeptVector>,
+    cached: Arc<CachedVector>,
     first: &Expr,
     expr: &Expr,
 ) -> Result<Vector<'q>, EvalError> {
-    if !kept.warnings.is_empty() || !kept.infos.is_empty() {
+    if !cached.warnings.is_empty() || !cached.infos.is_empty() {
         let places: HashMap<u32, u32> = starts(first).into_iter().zip(starts(expr)).collect();
         let moved = |annotations: &[Annotation]| {
             let moved = annotations.iter().map(|annotation| {
@@ -85,10 +85,10 @@ fn replay<'q>(
             });
             moved.collect()
         };
-        ctx.adopt_annotations(moved(&kept.warnings), moved(&kept.infos));
+        ctx.adopt_annotations(moved(&cached.warnings), moved(&cached.infos));
     }
-    let labels: Vec<Labels> = kept.series.iter().map(|series| series.labels.clone()).collect();
-    Vector::new(&ctx.memory, labels, Replay { kept, next: 0 })
+    let labels: Vec<Labels> = cached.series.iter().map(|series| series.labels.clone()).collect();
+    Vector::new(&ctx.memory, labels, Replay { cached, next: 0 })
 }
 
 /// Where an expression and all in it begin, in the same order for expressions that are the same.
@@ -102,13 +102,13 @@ fn starts(expr: &Expr) -> Vec<u32> {
 }
 
 struct Replay {
-    kept: Arc<KeptVector>,
+    cached: Arc<CachedVector>,
     next: usize,
 }
 
 impl<'q> Columns<'q> for Replay {
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
-        let Some(series) = self.kept.series.get(self.next) else {
+        let Some(series) = self.cached.series.get(self.next) else {
             out.clear();
             return Ok(());
         };

@@ -10,7 +10,7 @@ use crate::eval::column::{Column, samples_of};
 use crate::eval::context::Context;
 use crate::eval::grid::Grid;
 use crate::eval::memory::Held;
-use crate::eval::repeated::{KeptSamples, Turn};
+use crate::eval::repeat_cache::{CachedSamples, Lookup};
 use crate::eval::selected::{Selected, bytes_of_numbers};
 use crate::eval::vector::Columns as _;
 use crate::source::{SeriesCursor, SourceError};
@@ -24,51 +24,51 @@ pub(in crate::eval) fn samples<'q>(
     selector: &VectorSelector,
     open: impl FnOnce() -> Result<Option<Selected<'q>>, EvalError>,
 ) -> Result<Option<Selected<'q>>, EvalError> {
-    let Some(shared) = ctx.repeated.range(expr) else {
+    let Some(entry) = ctx.repeated.range(expr) else {
         return open();
     };
-    let (kept, is_first) = match shared.ask(grid) {
-        Turn::Evaluate => return open(),
-        Turn::Keep => match open()? {
-            Some(selected) => (shared.keep(grid, read(ctx, selected)?), true),
+    let (cached, is_first) = match entry.look_up(grid) {
+        Lookup::Bypass => return open(),
+        Lookup::Miss => match open()? {
+            Some(selected) => (entry.store(grid, read(ctx, selected)?), true),
             None => return Ok(None),
         },
-        Turn::Take(kept) => (kept, false),
+        Lookup::Hit(cached) => (cached, false),
     };
     let cursor = |series| {
-        let kept = Arc::clone(&kept);
-        Box::new(Again { kept, series }) as Box<dyn SeriesCursor>
+        let cached = Arc::clone(&cached);
+        Box::new(CachedCursor { cached, series }) as Box<dyn SeriesCursor>
     };
-    let cursors = (0..kept.labels.len()).map(cursor).collect();
+    let cursors = (0..cached.labels.len()).map(cursor).collect();
     Selected::new(ctx, selector, cursors, is_first).map(Some)
 }
 
 /// Reads all series, on all threads.
-fn read<'q>(ctx: &'q Context<'q>, selected: Selected<'q>) -> Result<KeptSamples, EvalError> {
+fn read<'q>(ctx: &'q Context<'q>, selected: Selected<'q>) -> Result<CachedSamples, EvalError> {
     let labels = selected.labels();
     let samples = Arc::new(labels.iter().map(|_| OnceLock::new()).collect::<Vec<_>>());
-    let reading = Reading {
+    let filler = CacheFiller {
         ctx,
         into: Arc::clone(&samples),
     };
-    let mut ahead = Ahead::new(ctx, selected, reading);
+    let mut ahead = Ahead::new(ctx, selected, filler);
     let mut nothing = Column::new(&ctx.memory, 0)?;
     for _ in &labels {
         ahead.next(&mut nothing)?;
     }
     drop(ahead);
     let samples = Arc::into_inner(samples).unwrap_or_default();
-    Ok(KeptSamples { labels, samples })
+    Ok(CachedSamples { labels, samples })
 }
 
-struct Reading<'q> {
+struct CacheFiller<'q> {
     ctx: &'q Context<'q>,
     into: Arc<Vec<OnceLock<(SampleColumns, Held)>>>,
 }
 
-impl<'q> Worker<'q> for Reading<'q> {
+impl<'q> Worker<'q> for CacheFiller<'q> {
     fn another(&self) -> Self {
-        Reading {
+        CacheFiller {
             ctx: self.ctx,
             into: Arc::clone(&self.into),
         }
@@ -95,18 +95,18 @@ impl<'q> Worker<'q> for Reading<'q> {
 }
 
 /// A series whose samples were read already.
-struct Again {
-    kept: Arc<KeptSamples>,
+struct CachedCursor {
+    cached: Arc<CachedSamples>,
     series: usize,
 }
 
-impl SeriesCursor for Again {
+impl SeriesCursor for CachedCursor {
     fn labels(&self) -> &Labels {
-        &self.kept.labels[self.series]
+        &self.cached.labels[self.series]
     }
 
     fn samples(&mut self, out: &mut SampleColumns) -> Result<(), SourceError> {
-        if let Some((samples, _)) = self.kept.samples[self.series].get() {
+        if let Some((samples, _)) = self.cached.samples[self.series].get() {
             out.timestamps.extend_from_slice(&samples.timestamps);
             out.values.extend_from_slice(&samples.values);
             out.histograms.extend_from_slice(&samples.histograms);
