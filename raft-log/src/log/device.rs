@@ -2,10 +2,15 @@
 
 use std::io;
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::record::Record;
 use crate::position::{LogKey, LogPosition, ReplicaId};
+
+/// Called once when a write or sync failed, with the reason. Production aborts the process: after a
+/// failed fsync the kernel may have dropped the pages, so trying again would acknowledge lost data.
+pub(crate) type OnFatal = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// A replica's vote: which leader it accepts in which term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

@@ -10,6 +10,7 @@ mod journal;
 mod mem;
 mod queue;
 mod record;
+mod request;
 mod rocks;
 #[cfg(test)]
 mod rocks_tests;
@@ -25,6 +26,7 @@ mod watchdog;
 mod writer;
 
 pub use database::{DatabaseError, open_database};
+pub(crate) use device::OnFatal;
 pub use device::{DeviceOp, LogDevice, RecoveredLog, RiderRow, StoredVote};
 pub use inspect::{LogReport, inspect_logs};
 pub use journal::{JournalDevice, check_synced};
@@ -36,4 +38,4 @@ pub use stats::{Histogram, WriterStats};
 pub(crate) use store::LogStore;
 pub(crate) use view::LogView;
 pub use wal::{LogDamage, TornTail, torn_tail};
-pub(crate) use writer::{LogWriter, OnFatal};
+pub(crate) use writer::LogWriter;

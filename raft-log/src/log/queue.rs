@@ -11,7 +11,7 @@ use openraft::AsyncRuntime;
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
-use super::writer::Request;
+use super::request::Request;
 
 /// How long operations without urgency wait for one that has it, about.
 const MAX_DELAY: Duration = Duration::from_secs(1);

@@ -7,8 +7,8 @@ use std::time::Duration;
 use openraft::AsyncRuntime;
 use tokio::sync::watch;
 
+use super::device::OnFatal;
 use super::stats::Counters;
-use super::writer::OnFatal;
 use crate::config::LogOptions;
 
 /// Looks per stall timeout.

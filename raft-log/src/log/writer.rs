@@ -13,45 +13,14 @@ use parking_lot::Mutex;
 use quorate_fault::{crash_point, mutant};
 use tokio::sync::{Semaphore, watch};
 
-use super::device::{DeviceOp, LogDevice};
+use super::device::{DeviceOp, LogDevice, OnFatal};
 use super::queue::Queue;
+use super::request::{Done, Request};
 use super::stats::{Counters, WriterStats};
 use super::view::LogView;
 use super::watchdog;
 use crate::config::{LogOptions, WriterMode};
 use crate::position::LogKey;
-
-/// Called once when a write or sync failed, with the reason. Production aborts the process: after a
-/// failed fsync the kernel may have dropped the pages, so trying again would acknowledge lost data.
-pub(crate) type OnFatal = Arc<dyn Fn(&str) + Send + Sync>;
-
-/// Told when the operation is written and, if it asked for it, durable.
-pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
-
-pub(super) struct Request {
-    op: DeviceOp,
-    /// Whether somebody waits until it is durable.
-    pub(super) sync: bool,
-    pub(super) bytes: usize,
-    /// Permits of the queue this request holds.
-    permits: u32,
-    /// The view to tell which append is written.
-    append: Option<(Arc<LogView>, u64)>,
-    done: Option<Done>,
-}
-
-impl Request {
-    pub(super) fn new(op: DeviceOp, sync: bool, bytes: usize) -> Request {
-        Request {
-            op,
-            sync,
-            bytes,
-            permits: 0,
-            append: None,
-            done: None,
-        }
-    }
-}
 
 /// The sending side of the writer.
 pub(crate) struct LogWriter {

@@ -1,7 +1,6 @@
 //! Escaped characters: `\n`, `\x41`, `\x{1F600}`, `\101`, `\.`.
 
-use super::GoRegexError;
-use super::parse::syntax;
+use super::error::{GoRegexError, syntax};
 
 pub(super) fn class_char<'p>(text: &'p str, class: &'p str) -> Result<(char, &'p str), GoRegexError> {
     let mut chars = text.chars();

@@ -7,6 +7,7 @@
 mod alternatives;
 mod build;
 mod class;
+mod error;
 mod escape;
 mod expand;
 mod frame;
@@ -25,6 +26,7 @@ use regex_syntax::hir::{Hir, Look};
 
 pub use alternatives::Start;
 use build::ToHir;
+pub use error::GoRegexError;
 use list::Lister;
 use parse::Parsed;
 pub use replace::Replacement;
@@ -40,33 +42,6 @@ pub const MAX_AUTOMATON_PATTERN_BYTES: usize = 128 << 10;
 const NFA_BYTES_MAX: usize = 8 << 20;
 /// The lazy DFA's cache per thread that searches.
 const HYBRID_CACHE_BYTES: usize = 1 << 20;
-
-/// Why an expression is refused.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum GoRegexError {
-    /// The text is not Go regexp syntax. `reason` uses Go's wording.
-    #[error("error parsing regexp: {reason}: `{fragment}`")]
-    Syntax {
-        /// What is wrong, in Go's words.
-        reason: &'static str,
-        /// The part of the expression it is about.
-        fragment: String,
-    },
-    /// The text is longer than [`MAX_PATTERN_BYTES`].
-    #[error("the regular expression has {0} bytes, more than {MAX_PATTERN_BYTES}; shorten it")]
-    TooLong(usize),
-    /// The text is longer than [`MAX_AUTOMATON_PATTERN_BYTES`] and takes an automaton.
-    #[error(
-        "the regular expression has {0} bytes; more than {MAX_AUTOMATON_PATTERN_BYTES} may only have one that lists \
-         alternatives, without repetitions within them"
-    )]
-    TooComplex(usize),
-    /// The automaton would take too much memory.
-    #[error(
-        "the regular expression needs more than {NFA_BYTES_MAX} bytes of memory once compiled; use fewer repetitions"
-    )]
-    TooLarge,
-}
 
 /// A compiled expression; a clone shares it.
 #[derive(Clone)]

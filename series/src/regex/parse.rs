@@ -4,9 +4,9 @@
 
 use regex_syntax::hir::{ClassUnicode, ClassUnicodeRange, Look};
 
-use super::GoRegexError;
 use super::build::{Build, Count};
 use super::class::{dot, posix_ranges, property_class, ranges_class};
+use super::error::{GoRegexError, syntax};
 use super::escape::{class_char, escape};
 use super::frame::{Flags, Frame, Node};
 
@@ -33,13 +33,6 @@ struct Parser<'p, 'b, B: Build> {
     flags: Flags,
     stack: Vec<Frame<B>>,
     group_names: Vec<Option<String>>,
-}
-
-pub(super) fn syntax(reason: &'static str, fragment: &str) -> GoRegexError {
-    GoRegexError::Syntax {
-        reason,
-        fragment: fragment.to_owned(),
-    }
 }
 
 impl<'p, 'b, B: Build> Parser<'p, 'b, B> {

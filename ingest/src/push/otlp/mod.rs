@@ -3,12 +3,14 @@
 mod attributes;
 mod histograms;
 mod json;
+mod kind;
 mod names;
 mod points;
 mod reply;
 
 use self::attributes::{Resource, Shared};
-use self::points::{Kind, Metric, Points};
+use self::kind::Kind;
+use self::points::{Metric, Points};
 pub use self::reply::{response, status};
 use super::sink::{PushError, Sink};
 use crate::message::{Field, Message};

@@ -1,7 +1,7 @@
 //! Names of metrics and labels: `http.server.duration` in `s` is `http_server_duration_seconds`.
 
 use super::Translation;
-use super::points::Kind;
+use super::kind::Kind;
 use crate::push::labels::put_escaped;
 use crate::push::scan::split_once;
 

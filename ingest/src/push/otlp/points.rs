@@ -2,6 +2,7 @@
 
 use super::attributes::{PointLabels, Shared, sorted};
 use super::histograms::{Explicit, Native};
+use super::kind::Kind;
 use crate::DecodeError;
 use crate::message::Message;
 use crate::push::datadog::NEGATIVE_COUNT;
@@ -14,38 +15,6 @@ const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 const MAX_EXEMPLAR_CHARS: usize = 128;
 /// Exemplars of a point beyond these are left out. SDKs send at most one for each bucket.
 const MAX_EXEMPLARS: usize = 1_024;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    Gauge,
-    Counter,
-    UpDownCounter,
-    Histogram,
-    Exponential,
-    Summary,
-}
-
-impl Kind {
-    /// As in [`crate::MetadataRef::kind`].
-    pub(super) fn metadata(self) -> i32 {
-        match self {
-            Kind::Counter => 1,
-            Kind::Gauge | Kind::UpDownCounter => 2,
-            Kind::Histogram | Kind::Exponential => 3,
-            Kind::Summary => 5,
-        }
-    }
-
-    /// In which fields its points have attributes, flags and exemplars.
-    fn fields(self) -> [u32; 3] {
-        match self {
-            Kind::Gauge | Kind::Counter | Kind::UpDownCounter => [7, 8, 5],
-            Kind::Histogram => [9, 10, 8],
-            Kind::Exponential => [1, 10, 11],
-            Kind::Summary => [7, 8, 0],
-        }
-    }
-}
 
 /// What the points of a metric have in common.
 #[derive(Clone, Copy)]

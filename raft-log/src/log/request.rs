@@ -1,0 +1,35 @@
+//! An operation queued for the log writer.
+
+use std::io;
+use std::sync::Arc;
+
+use super::device::DeviceOp;
+use super::view::LogView;
+
+/// Called when the operation is written and, if it asked for a sync, durable.
+pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
+
+pub(super) struct Request {
+    pub(super) op: DeviceOp,
+    /// Whether a caller waits until it is durable.
+    pub(super) sync: bool,
+    pub(super) bytes: usize,
+    /// Permits of the queue this request holds.
+    pub(super) permits: u32,
+    /// The view to notify once this append is written, and the number of the append.
+    pub(super) append: Option<(Arc<LogView>, u64)>,
+    pub(super) done: Option<Done>,
+}
+
+impl Request {
+    pub(super) fn new(op: DeviceOp, sync: bool, bytes: usize) -> Request {
+        Request {
+            op,
+            sync,
+            bytes,
+            permits: 0,
+            append: None,
+            done: None,
+        }
+    }
+}
