@@ -46,7 +46,7 @@ pub use remote_write::{decode_snappy_write_request, decode_write_request};
 pub use remote_write_2::decode_snappy_write_request_2;
 pub use snappy::decompress_snappy;
 pub use starts::Start;
-pub use text::page::{
+pub use text::exposition::{
     ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample, ExpositionValue, read_exposition,
 };
 pub use text::{

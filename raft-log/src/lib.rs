@@ -29,7 +29,7 @@ mod test_machine;
 
 pub use config::{ConfigError, GroupConfig, LogOptions, WriterMode};
 pub use group::{
-    Allegiance, Committed, Group, GroupStatus, MembershipChangeError, OpenError, ProposeError, PurgeError,
+    LastVote, Committed, Group, GroupStatus, MembershipChangeError, OpenError, ProposeError, PurgeError,
     ReadError, Role, TransferError, WaitError,
 };
 pub use log::{

@@ -288,7 +288,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             Control::Vote | Control::PreVote => server.vote(kind, payload).await,
             Control::TransferLeader => server.transfer_leader(payload).await,
             Control::ReadIndex => open.answer_read_index(payload).await,
-            Control::Allegiance => open.tell_allegiance(),
+            Control::LastVote => open.answer_last_vote(),
             Control::Left => open.answer_left(payload).await,
             Control::Hurry => {
                 open.inner.peers.spares.hurry();

@@ -23,7 +23,7 @@ enum Op {
     Flush,
     /// Begins a flush and loses the process; the flag says whether the meta row was durable.
     Crash(bool),
-    Merge,
+    Compact,
     Move,
 }
 
@@ -35,7 +35,7 @@ fn op() -> impl Strategy<Value = Op> {
         1 => (0usize..12).prop_map(Op::Delete),
         3 => Just(Op::Flush),
         1 => any::<bool>().prop_map(Op::Crash),
-        1 => Just(Op::Merge),
+        1 => Just(Op::Compact),
         1 => Just(Op::Move),
     ]
 }
@@ -136,8 +136,8 @@ impl World {
             Op::Delete(series) => self.delete(*series),
             Op::Flush => self.replica.node.flush(),
             Op::Crash(durable) => self.crash(*durable),
-            Op::Merge => {
-                self.replica.node.merge_and_swap();
+            Op::Compact => {
+                self.replica.node.compact_and_swap();
             }
             Op::Move => self.replica.move_to_another_disk(),
         }

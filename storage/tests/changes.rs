@@ -28,7 +28,7 @@ enum Op {
     /// Minutes.
     Retention(i64),
     Flush,
-    Merge,
+    Compact,
     Crash,
     Move,
 }
@@ -45,7 +45,7 @@ fn op() -> impl Strategy<Value = Op> {
         2 => (0usize..3, 0i64..300, 0i64..100).prop_map(|(series, from, length)| Op::Delete(series, from, length)),
         1 => (60i64..600).prop_map(Op::Retention),
         2 => Just(Op::Flush),
-        1 => Just(Op::Merge),
+        1 => Just(Op::Compact),
         1 => Just(Op::Crash),
         1 => Just(Op::Move),
     ]
@@ -109,8 +109,8 @@ impl World {
                 self.replica.append(encode_retentions_entry(self.now_ms, &own));
             }
             Op::Flush => self.replica.node.flush(),
-            Op::Merge => {
-                self.replica.node.merge_and_swap();
+            Op::Compact => {
+                self.replica.node.compact_and_swap();
             }
             Op::Crash => self.replica.crash(),
             Op::Move => self.replica.move_to_another_disk(),

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use crate::support::{BASE_MS, Disk, Node, labels};
 use quorate_series::{Histogram, MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
-    CF_CHUNKS, LogPosition, Merge, PartBuilder, SelectLimits, SelectedSeries, encode_write_entry,
+    CF_CHUNKS, LogPosition, Compaction, PartBuilder, SelectLimits, SelectedSeries, encode_write_entry,
 };
 
 const DAY_MS: i64 = 24 * 3600 * 1000;
@@ -85,13 +85,13 @@ fn a_merge_keeps_every_sample_and_its_inputs_go() {
     fill(&node, 6);
     let (before, content) = (read(&select(&node)), node.shard.checksum().unwrap());
     assert_eq!(node.shard.stats().generations, 6);
-    assert!(node.merge_and_swap());
+    assert!(node.compact_and_swap());
     let stats = node.shard.stats();
     assert_eq!((stats.generations, stats.flushed_samples), (1, content.samples));
     assert_eq!(read(&select(&node)), before);
     assert_eq!(node.shard.checksum().unwrap(), content);
     assert_eq!(generations_on_disk(&node).len(), 1, "the inputs are gone");
-    assert!(node.merge().is_none(), "nothing is left to merge");
+    assert!(node.compact().is_none(), "nothing is left to merge");
     drop(node);
     let node = disk.open();
     assert_eq!(node.shard.checksum().unwrap(), content);
@@ -105,7 +105,7 @@ fn a_crash_at_any_step_leaves_the_old_or_the_new_generations() {
     let content = node.shard.checksum().unwrap();
     let mut left = Vec::new();
     // While it is written, after each series.
-    let merged = node.shard.merge(Merge::All, &mut |_| {
+    let merged = node.shard.compact(Compaction::All, &mut |_| {
         left.push(("writing", 3, disk.after_a_crash()));
         ControlFlow::Continue(())
     });
@@ -126,7 +126,7 @@ fn a_crash_at_any_step_leaves_the_old_or_the_new_generations() {
         // It goes on from there.
         write(&node, (0..10).map(|t| MORNING_MS + 3 * 600_000 + t));
         node.flush();
-        assert!(node.merge_and_swap());
+        assert!(node.compact_and_swap());
         assert_eq!(node.shard.stats().flushed_samples, content.samples + 50, "{step}");
     }
 }
@@ -137,7 +137,7 @@ fn an_aborted_swap_changes_nothing() {
     let node = disk.open();
     fill(&node, 3);
     let content = node.shard.checksum().unwrap();
-    let pending = node.shard.begin_swap(node.merge().unwrap()).unwrap().unwrap();
+    let pending = node.shard.begin_swap(node.compact().unwrap()).unwrap().unwrap();
     assert!(
         node.shard.begin_flush().unwrap().is_none(),
         "one change at a time"
@@ -145,7 +145,7 @@ fn an_aborted_swap_changes_nothing() {
     node.shard.abort_flush(pending).unwrap();
     assert_eq!(node.shard.checksum().unwrap(), content);
     assert_eq!(generations_on_disk(&node).len(), 3);
-    assert!(node.merge_and_swap());
+    assert!(node.compact_and_swap());
     assert_eq!(node.shard.checksum().unwrap(), content);
 }
 
@@ -155,7 +155,7 @@ fn a_merge_that_is_broken_off_leaves_nothing() {
     let node = disk.open();
     fill(&node, 3);
     let mut told = 0;
-    let broken = node.shard.merge(Merge::All, &mut |bytes| {
+    let broken = node.shard.compact(Compaction::All, &mut |bytes| {
         told += bytes;
         ControlFlow::Break(())
     });
@@ -170,7 +170,7 @@ fn a_reader_keeps_the_inputs_of_a_merge() {
     fill(&node, 4);
     let selected = select(&node);
     let before = read(&select(&node));
-    assert!(node.merge_and_swap());
+    assert!(node.compact_and_swap());
     assert_eq!(generations_on_disk(&node).len(), 5);
     assert_eq!(read(&selected), before);
     drop(selected);
@@ -184,7 +184,7 @@ fn what_is_written_during_a_merge_stays() {
     let disk = Disk::new();
     let node = disk.open();
     fill(&node, 4);
-    let merged = node.merge().unwrap();
+    let merged = node.compact().unwrap();
     // A flush, with samples between those that are merged.
     write(
         &node,
@@ -201,7 +201,7 @@ fn what_is_written_during_a_merge_stays() {
     node.shard.commit_flush(pending).unwrap();
     assert_eq!(node.shard.stats().generations, 2);
     assert_eq!(node.shard.checksum().unwrap(), content);
-    assert!(node.merge_and_swap());
+    assert!(node.compact_and_swap());
     assert_eq!(node.shard.checksum().unwrap(), content);
 }
 
@@ -211,7 +211,7 @@ fn a_merge_of_what_a_snapshot_replaced_is_given_up() {
     let (source, node) = (source_disk.open(), disk.open());
     fill(&source, 6);
     fill(&node, 3);
-    let merged = node.merge().unwrap();
+    let merged = node.compact().unwrap();
     node.install(&mut source.shard.snapshot().unwrap());
     assert!(node.shard.begin_swap(merged).unwrap().is_none());
     assert_eq!(node.shard.checksum().unwrap(), source.shard.checksum().unwrap());
@@ -229,7 +229,7 @@ fn generations_end_with_their_day() {
     write(&node, (100..120).map(|step| midnight + step * 15_000));
     node.flush();
     assert_eq!(node.shard.stats().generations, 3);
-    assert!(node.merge_and_swap());
+    assert!(node.compact_and_swap());
     assert_eq!(node.shard.stats().generations, 2);
     assert_eq!(read(&select(&node)).len(), 220);
 }

@@ -137,7 +137,7 @@ proptest! {
                 0..=2 => replica.node.flush(),
                 3 => replica.crash(),
                 4 => replica.move_to_another_disk(),
-                5 => _ = replica.node.merge_and_swap(),
+                5 => _ = replica.node.compact_and_swap(),
                 _ => {}
             }
         }

@@ -293,7 +293,7 @@ fn readers_and_snapshots_keep_a_replica_in_use() {
     let limits = SelectLimits::default();
     let selected = shard.select("acme", &[], BASE_MS, i64::MAX, &limits).unwrap();
     assert!(shard.is_used(), "by a selection");
-    node.merge_and_swap();
+    node.compact_and_swap();
     assert!(shard.is_used(), "by a selection of what was replaced");
     drop(selected);
     assert!(!shard.is_used());

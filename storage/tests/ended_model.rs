@@ -42,7 +42,7 @@ enum Op {
     FlushStep,
     Flush,
     AbortFlush,
-    Merge,
+    Compact,
     Crash,
     Move,
 }
@@ -70,7 +70,7 @@ fn op() -> impl Strategy<Value = Op> {
         4 => Just(Op::FlushStep),
         4 => Just(Op::Flush),
         1 => Just(Op::AbortFlush),
-        2 => Just(Op::Merge),
+        2 => Just(Op::Compact),
         1 => Just(Op::Crash),
         1 => Just(Op::Move),
     ]
@@ -264,7 +264,7 @@ impl World {
                 self.busy.node.flush();
             }
             Op::AbortFlush => self.abort(),
-            Op::Merge => _ = self.busy.node.merge_and_swap(),
+            Op::Compact => _ = self.busy.node.compact_and_swap(),
             Op::Crash => {
                 self.pending = None;
                 self.busy.crash();

@@ -162,7 +162,7 @@ fn a_series_may_hold_floats_and_histograms_in_turn() {
     );
     node.flush();
     let content = node.shard.checksum().unwrap();
-    assert!(node.merge_and_swap());
+    assert!(node.compact_and_swap());
     assert_eq!(node.shard.checksum().unwrap(), content);
     assert_eq!(read(&node, 0, time(140), time(170)), expected(140..171), "merged");
     drop(node);
@@ -236,7 +236,7 @@ fn histograms_are_deleted_wherever_they_lie() {
     let left = [expected(50..70), expected(91..99)].concat();
     assert_eq!(read(&node, 0, i64::MIN, i64::MAX), left);
     node.flush();
-    assert!(node.merge_and_swap());
+    assert!(node.compact_and_swap());
     assert_eq!(read(&node, 0, i64::MIN, i64::MAX), left);
     assert_eq!(node.shard.stats().flushed_histograms, left.len() as u64);
     assert_eq!(problems(&disk, node), Vec::<String>::new());

@@ -50,7 +50,7 @@ fn a_sound_database_has_no_problems() {
     assert_eq!(report.problems, Vec::<String>::new());
     assert_eq!((report.series, report.generations, report.samples), (20, 3, 1800));
     assert!(report.leftovers.is_empty());
-    let merged = node.merge().unwrap();
+    let merged = node.compact().unwrap();
     // The result of a merge that has not taken effect is left over.
     assert_eq!(verify(&node).leftovers, [CF_CHUNKS]);
     node.commit(node.shard.begin_swap(merged).unwrap().unwrap());

@@ -63,7 +63,7 @@ impl World {
     }
 
     fn merge(&self) {
-        if let Some(merged) = self.node.merge() {
+        if let Some(merged) = self.node.compact() {
             self.node
                 .commit(self.node.shard.begin_swap(merged).unwrap().unwrap());
         }

@@ -5,7 +5,7 @@ use std::ops::{ControlFlow, Range};
 use crate::support::{BASE_MS, Replica, labels};
 use quorate_series::{MatchOp, Matcher};
 use quorate_storage::{
-    Deletion, Merge, MergedGeneration, PartBuilder, Urgency, encode_deletion_entry, encode_retentions_entry,
+    Deletion, Compaction, CompactedGeneration, PartBuilder, Urgency, encode_deletion_entry, encode_retentions_entry,
     encode_write_entry,
 };
 
@@ -49,9 +49,9 @@ fn delete(replica: &mut Replica, series: usize, start_ms: i64, end_ms: i64) {
     replica.append(encode_deletion_entry(NOW_MS, &deletion));
 }
 
-fn merge(replica: &Replica, day: i64) -> Option<MergedGeneration> {
+fn merge(replica: &Replica, day: i64) -> Option<CompactedGeneration> {
     let mut pace = |_| ControlFlow::Continue(());
-    replica.node.shard.merge(Merge::Hidden(day), &mut pace).unwrap()
+    replica.node.shard.compact(Compaction::Hidden(day), &mut pace).unwrap()
 }
 
 /// Flushes, and goes over the days that wait. Those that were rewritten, counted from the first.

@@ -22,7 +22,7 @@ enum Op {
     /// Minutes, by tenant.
     Retentions(BTreeMap<usize, i64>),
     Flush,
-    Merge,
+    Compact,
     Crash,
     Move,
 }
@@ -34,7 +34,7 @@ fn op() -> impl Strategy<Value = Op> {
         10 => write.prop_map(|(pause, series, age)| Op::Write(pause, series, age)),
         2 => proptest::collection::btree_map(0usize..3, 60i64..3600, 0..3).prop_map(Op::Retentions),
         3 => Just(Op::Flush),
-        2 => Just(Op::Merge),
+        2 => Just(Op::Compact),
         1 => Just(Op::Crash),
         1 => Just(Op::Move),
     ]
@@ -101,8 +101,8 @@ impl World {
                 self.pass(0);
             }
             Op::Flush => self.replica.node.flush(),
-            Op::Merge => {
-                self.replica.node.merge_and_swap();
+            Op::Compact => {
+                self.replica.node.compact_and_swap();
             }
             Op::Crash => self.replica.crash(),
             Op::Move => self.replica.move_to_another_disk(),
@@ -213,8 +213,8 @@ fn merges_drop_what_a_tenant_does_not_keep() {
     );
     world.check();
     // The bucket may end in between.
-    world.step(&Op::Merge);
-    world.step(&Op::Merge);
+    world.step(&Op::Compact);
+    world.step(&Op::Compact);
     assert_eq!(world.replica.node.shard.stats().flushed_samples, 11);
     world.check();
 }

@@ -33,7 +33,7 @@ pub(crate) enum Decoder {
     Snappy,
     RemoteWrite,
     RemoteWrite2,
-    Page(ExpositionFormat),
+    Exposition(ExpositionFormat),
 }
 
 /// By the folder of their seeds.
@@ -59,11 +59,11 @@ pub(crate) const DECODERS: &[(&str, Decoder)] = &[
     ("snappy", Snappy),
     ("remote_write", RemoteWrite),
     ("remote_write_2", RemoteWrite2),
-    ("page_text", Page(ExpositionFormat::Text)),
-    ("page_openmetrics", Page(ExpositionFormat::OpenMetrics)),
+    ("exposition_text", Exposition(ExpositionFormat::Text)),
+    ("exposition_openmetrics", Exposition(ExpositionFormat::OpenMetrics)),
     (
-        "page_protobuf",
-        Page(ExpositionFormat::Protobuf {
+        "exposition_protobuf",
+        Exposition(ExpositionFormat::Protobuf {
             native_histograms: true,
             classic_too: true,
         }),
@@ -117,8 +117,8 @@ impl Decoder {
             Push(format @ (Format::Graphite | Format::OpenTsdb | Format::Text)) => {
                 lines_stand_alone(format, body, &context)
             }
-            Page(ExpositionFormat::Text) => a_page_reads_as_a_file(body),
-            Page(ExpositionFormat::OpenMetrics) => String::from_utf8_lossy(body)
+            Exposition(ExpositionFormat::Text) => a_scrape_reads_as_a_file(body),
+            Exposition(ExpositionFormat::OpenMetrics) => String::from_utf8_lossy(body)
                 .lines()
                 .for_each(|line| _ = black_box(parse_openmetrics_line(line, 1))),
             _ => {}
@@ -141,7 +141,7 @@ impl Decoder {
                 let packed = snap::raw::Encoder::new().compress_vec(body).unwrap();
                 decode_snappy_write_request_2(&packed, &LIMITS, &mut batch)
             }
-            Page(format) => return page(body, format).map_or(0, |samples| samples.len()),
+            Exposition(format) => return exposition(body, format).map_or(0, |samples| samples.len()),
         };
         assert!(outcome.is_ok() || (batch.is_empty() && batch.samples() == 0));
         assert!(batch.len() <= LIMITS.max_series_per_request);
@@ -188,8 +188,8 @@ fn lines_stand_alone(format: Format, body: &[u8], context: &Context<'_>) {
 }
 
 /// A scraper finds the end of a series by a shortcut. An import takes none.
-fn a_page_reads_as_a_file(body: &[u8]) {
-    if let Ok(scraped) = page(body, ExpositionFormat::Text) {
+fn a_scrape_reads_as_a_file(body: &[u8]) {
+    if let Ok(scraped) = exposition(body, ExpositionFormat::Text) {
         let text = std::str::from_utf8(body).unwrap().trim_start_matches('\u{feff}');
         let imported = parse_text(text, NOW_MS).unwrap().into_iter();
         assert!(
@@ -203,7 +203,7 @@ fn a_page_reads_as_a_file(body: &[u8]) {
 /// Of each sample: the number of labels, the time, and the bits of the value.
 type Samples = Vec<(usize, i64, u64)>;
 
-fn page(body: &[u8], format: ExpositionFormat) -> Result<Samples, ExpositionError> {
+fn exposition(body: &[u8], format: ExpositionFormat) -> Result<Samples, ExpositionError> {
     let mut scraper = Scraper(Vec::new());
     read_exposition(body, format, &mut scraper).map(|()| scraper.0)
 }

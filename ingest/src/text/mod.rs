@@ -9,7 +9,7 @@
 
 mod line;
 mod openmetrics;
-pub(crate) mod page;
+pub(crate) mod exposition;
 
 use std::borrow::Cow;
 

@@ -23,7 +23,7 @@ use quorate_raft_log::{
 };
 use quorate_series::Labels;
 use quorate_storage::{
-    LogicalChecksum, Merge, PartBuilder, PendingFlush, Shard, Store, StoreOptions, encode_write_entry,
+    LogicalChecksum, Compaction, PartBuilder, PendingFlush, Shard, Store, StoreOptions, encode_write_entry,
 };
 use rocksdb::{ColumnFamilyDescriptor, DBWithThreadMode, MultiThreaded, Options};
 
@@ -134,7 +134,7 @@ impl Node {
 
     /// Compacts as a replica does: a failed compaction changes nothing.
     fn merge(&self, shard: &Arc<Shard>) -> Result<(), quorate_storage::StorageError> {
-        let merged = shard.merge(Merge::All, &mut |_| ControlFlow::Continue(()))?;
+        let merged = shard.compact(Compaction::All, &mut |_| ControlFlow::Continue(()))?;
         match merged
             .map(|merged| shard.begin_swap(merged))
             .transpose()?

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use quorate_raft_log::ReplicaId;
-use quorate_storage::{Merge, MergedGeneration, Urgency};
+use quorate_storage::{Compaction, CompactedGeneration, Urgency};
 use tokio::task::JoinHandle;
 
 use super::cleanings::CleaningError;
@@ -67,7 +67,7 @@ pub trait LogSpace: Send + Sync {
 }
 
 /// What a job leaves to be put in place, or why it failed.
-type Outcome = Result<Option<(Arc<ShardReplica>, MergedGeneration)>, String>;
+type Outcome = Result<Option<(Arc<ShardReplica>, CompactedGeneration)>, String>;
 
 /// Work on a thread that may block.
 struct Job {
@@ -187,12 +187,12 @@ impl Merges {
     fn begin_ordinary(&mut self, all: &[Arc<ShardReplica>]) -> bool {
         let (behind, ahead): (Vec<_>, Vec<_>) = all.iter().partition(|replica| replica.id() > self.last);
         let mut turns = behind.into_iter().chain(ahead);
-        let Some(replica) = turns.find(|replica| replica.storage().merge_due()) else {
+        let Some(replica) = turns.find(|replica| replica.storage().compaction_due()) else {
             return false;
         };
         self.last = replica.id();
         self.ordinary += 1;
-        self.begin_merge(replica.clone(), Merge::Due, None);
+        self.begin_compaction(replica.clone(), Compaction::Due, None);
         true
     }
 
@@ -207,7 +207,7 @@ impl Merges {
             }
             Step::Rewrite(id, day) => {
                 if let Some(replica) = find(id) {
-                    self.begin_merge(replica, Merge::Hidden(day), Some(step));
+                    self.begin_compaction(replica, Compaction::Hidden(day), Some(step));
                 }
             }
             Step::FlushIndex(id, left) => {
@@ -281,10 +281,10 @@ impl Merges {
         });
     }
 
-    fn begin_merge(&mut self, replica: Arc<ShardReplica>, merge: Merge, step: Option<Step>) {
+    fn begin_compaction(&mut self, replica: Arc<ShardReplica>, compaction: Compaction, step: Option<Step>) {
         let mut pace = self.throttle.pace();
         self.begin(step, move || {
-            let merged = replica.storage().merge(merge, &mut |bytes| pace.read(bytes));
+            let merged = replica.storage().compact(compaction, &mut |bytes| pace.read(bytes));
             let merged = merged.map_err(|error| error.to_string())?;
             Ok(merged.map(|merged| (replica, merged)))
         });
@@ -322,7 +322,7 @@ impl Merges {
     }
 
     /// Returns whether it took effect.
-    async fn put_in_place(&self, replica: &ShardReplica, merged: MergedGeneration) -> bool {
+    async fn put_in_place(&self, replica: &ShardReplica, merged: CompactedGeneration) -> bool {
         if merged.needs_flush() {
             flush_and_purge(replica, &self.log).await;
         }

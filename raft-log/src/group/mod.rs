@@ -1,6 +1,6 @@
 //! One group, as this node takes part in it.
 
-mod allegiance;
+mod read_quorum;
 mod departure;
 mod members;
 mod pace;
@@ -25,13 +25,13 @@ use crate::contact::Contact;
 use crate::log::{DeviceOp, LogDevice, LogStore, LogView, LogWriter, RecoveredLog};
 use crate::machine::{Machine, MachineState, StateMachine};
 use crate::net::{
-    Contradictions, Network, OnContradiction, PeerFactory, Peers, PurgeHolds, Server, Spares, ToldCommitted,
+    Contradictions, Network, OnContradiction, PeerFactory, Peers, PurgeHolds, Server, Spares, SentCommitted,
 };
 use crate::position::{GroupId, LogKey, LogPosition, ReplicaId};
 use crate::runtime::TokioRuntime;
 use crate::type_config::TypeConfig;
 
-pub use allegiance::Allegiance;
+pub use read_quorum::LastVote;
 pub use members::{MembershipChangeError, TransferError};
 pub use propose::{Committed, ProposeError};
 pub use purge::PurgeError;
@@ -160,7 +160,7 @@ impl<R: AsyncRuntime> Group<R> {
             holds: PurgeHolds::new(Duration::from_millis(config.purge_hold_ms)),
             config: config.clone(),
             missed: Arc::default(),
-            told: ToldCommitted::default(),
+            told: SentCommitted::default(),
             spares: Arc::new(Spares::new(
                 Duration::from_millis(config.spare_lag_ms),
                 node_start,

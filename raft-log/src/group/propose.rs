@@ -11,7 +11,7 @@ use thiserror::Error;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::Group;
-use super::quorum::Hopeless;
+use super::quorum::Unavailable;
 use crate::position::{LogPosition, ReplicaId};
 use crate::type_config::{Command, PermitResponder, position};
 
@@ -143,14 +143,14 @@ impl<R: AsyncRuntime> Group<R> {
         }
         let unknown = |why: String| Try::Done(Err(ProposeError::OutcomeUnknown(why)));
         let outcome = R::timeout_at(deadline, self.inner.peers.spares.hurry_if_slow(outcome));
-        let (result, permit) = match R::select2(outcome, self.inner.until_hopeless()).await {
+        let (result, permit) = match R::select2(outcome, self.inner.until_unavailable()).await {
             Select2::First(Ok(Ok(outcome))) => outcome,
             Select2::First(Ok(Err(_))) => return unknown("the group stopped".into()),
             Select2::First(Err(_)) => return unknown(format!("not applied within {timeout:?}")),
-            Select2::Second(Hopeless::QuorumLost(age)) => {
+            Select2::Second(Unavailable::QuorumLost(age)) => {
                 return unknown(format!("no majority of the replicas was heard of for {age:?}"));
             }
-            Select2::Second(Hopeless::Stalled) => {
+            Select2::Second(Unavailable::Stalled) => {
                 return unknown("the device of this node's log does not answer".into());
             }
         };

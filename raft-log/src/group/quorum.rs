@@ -13,7 +13,7 @@ use super::{Group, GroupInner};
 
 /// Why waiting makes no sense.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Hopeless {
+pub(super) enum Unavailable {
     /// No sign of a quorum for this time.
     QuorumLost(Duration),
     /// The device of the log does not answer.
@@ -54,7 +54,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
     }
 
     /// Waits until this replica can't do anything as leader, and tells why.
-    pub(super) async fn until_hopeless(&self) -> Hopeless {
+    pub(super) async fn until_unavailable(&self) -> Unavailable {
         let mut stalled = self.stalled.clone();
         // A closed channel means that the log is shutting down, which others notice.
         let until_stalled = async move {
@@ -63,8 +63,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
             }
         };
         match R::select2(until_stalled, self.until_quorum_lost()).await {
-            Select2::First(()) => Hopeless::Stalled,
-            Select2::Second(age) => Hopeless::QuorumLost(age),
+            Select2::First(()) => Unavailable::Stalled,
+            Select2::Second(age) => Unavailable::QuorumLost(age),
         }
     }
 }

@@ -9,8 +9,8 @@ use openraft::{AsyncRuntime, Instant};
 use parking_lot::Mutex;
 use thiserror::Error;
 
-use super::quorum::Hopeless;
-use super::{Allegiance, Group};
+use super::quorum::Unavailable;
+use super::{LastVote, Group};
 use crate::net::{Control, NetworkError, Target, frame};
 use crate::position::ReplicaId;
 
@@ -98,7 +98,7 @@ impl<R: AsyncRuntime> Group<R> {
             replica: leader,
         };
         let millis = timeout.as_millis().min(u128::from(u64::MAX)) as u64;
-        let ask = frame::encode(&(millis, self.allegiance()))
+        let ask = frame::encode(&(millis, self.last_vote()))
             .map_err(|e| ReadError::Unreachable(NetworkError::Refused(e.to_string())))?;
         let call = self
             .inner
@@ -126,34 +126,34 @@ impl<R: AsyncRuntime> Group<R> {
         let deadline = R::Instant::now() + timeout;
         loop {
             if self.inner.is_stalled() {
-                return Err(self.unreadable(Hopeless::Stalled));
+                return Err(self.unreadable(Unavailable::Stalled));
             }
             let ask = R::timeout_at(deadline, self.ask_voters());
-            match R::select2(ask, self.inner.until_hopeless()).await {
+            match R::select2(ask, self.inner.until_unavailable()).await {
                 Select2::First(Ok(Ok(Some(index)))) => return Ok(index),
                 // Messages get lost, and a leader that was replaced hears of it soon.
                 Select2::First(Ok(Ok(None))) if R::Instant::now() < deadline => R::sleep(self.pause()).await,
                 Select2::First(Ok(Err(error))) => return Err(error),
                 Select2::First(_) => return Err(ReadError::NoQuorum(timeout)),
-                Select2::Second(hopeless) => return Err(self.unreadable(hopeless)),
+                Select2::Second(cause) => return Err(self.unreadable(cause)),
             }
         }
     }
 
     /// Another replica may lead although this one's quorum or device is gone: then it is to be asked.
-    fn unreadable(&self, hopeless: Hopeless) -> ReadError {
+    fn unreadable(&self, cause: Unavailable) -> ReadError {
         let leader = self.inner.status.borrow().leader;
-        match hopeless {
+        match cause {
             _ if leader != Some(self.replica()) => ReadError::NotLeader { leader },
-            Hopeless::QuorumLost(age) => ReadError::QuorumLost(age),
-            Hopeless::Stalled => ReadError::Stalled,
+            Unavailable::QuorumLost(age) => ReadError::QuorumLost(age),
+            Unavailable::Stalled => ReadError::Stalled,
         }
     }
 
     /// Answers a read-index question of another replica.
     pub(crate) async fn answer_read_index(&self, payload: Bytes) -> Result<Bytes, NetworkError> {
         let refused = |e: frame::FrameError| NetworkError::Refused(e.to_string());
-        let (millis, asker): (u64, Option<Allegiance>) = frame::decode(&payload).map_err(refused)?;
+        let (millis, asker): (u64, Option<LastVote>) = frame::decode(&payload).map_err(refused)?;
         if let Some(index) = asker.and_then(|asker| self.read_index_with(&[asker])) {
             return frame::encode(&frame::ReadAnswer::Index(index)).map_err(refused);
         }

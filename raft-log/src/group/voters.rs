@@ -9,8 +9,8 @@ use futures_util::stream::FuturesUnordered;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{AsyncRuntime, ServerState};
 
-use super::allegiance::Lead;
-use super::{Allegiance, Group, ReadError};
+use super::read_quorum::Leadership;
+use super::{LastVote, Group, ReadError};
 use crate::log::StoredVote;
 use crate::net::frame::{self, VoteAnswer, VoteAsk};
 use crate::net::{Control, NetworkError, Target};
@@ -26,7 +26,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
         let voters: BTreeSet<ReplicaId> = lead.voters.iter().flatten().copied().collect();
         let others = voters.into_iter().filter(|voter| *voter != self.replica());
-        let mut asked: FuturesUnordered<_> = others.map(|voter| self.ask_allegiance(voter)).collect();
+        let mut asked: FuturesUnordered<_> = others.map(|voter| self.ask_last_vote(voter)).collect();
         let mut answers = Vec::new();
         loop {
             if let Some(index) = self.confirmed_read_index(&lead, &answers) {
@@ -40,14 +40,14 @@ impl<R: AsyncRuntime> Group<R> {
     }
 
     /// What this replica leads, by what openraft's core says after this call.
-    async fn lead(&self) -> Result<Lead, ReadError> {
+    async fn lead(&self) -> Result<Leadership, ReadError> {
         // Not `with_raft_state`: it logs an error when the reader has given up.
         let (tell, told) = tokio::sync::oneshot::channel();
         let asked = self.inner.raft.external_request(|state| {
             let membership = state.membership_state.effective().membership();
             let term = state.vote_ref().leader_id.term;
             let leads = state.server_state == ServerState::Leader;
-            let _ = tell.send(leads.then(|| Lead::new(term, membership)));
+            let _ = tell.send(leads.then(|| Leadership::new(term, membership)));
         });
         asked
             .await
@@ -76,8 +76,8 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    async fn ask_allegiance(&self, voter: ReplicaId) -> Option<Allegiance> {
-        match self.ask_voter(voter, Control::Allegiance, Bytes::new()).await {
+    async fn ask_last_vote(&self, voter: ReplicaId) -> Option<LastVote> {
+        match self.ask_voter(voter, Control::LastVote, Bytes::new()).await {
             Ok(answer) => frame::decode(&answer).ok()?,
             Err(NetworkError::Refused(_)) => self.ask_older_voter(voter).await,
             Err(_) => None,
@@ -86,7 +86,7 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// Versions without the question name their vote when they refuse another. This one is older than any that was given,
     /// and a pre-vote changes nothing.
-    async fn ask_older_voter(&self, voter: ReplicaId) -> Option<Allegiance> {
+    async fn ask_older_voter(&self, voter: ReplicaId) -> Option<LastVote> {
         let vote = StoredVote {
             term: 0,
             voted_for: self.replica(),
@@ -101,7 +101,7 @@ impl<R: AsyncRuntime> Group<R> {
         let ask = frame::encode(&ask).ok()?;
         let answer = self.ask_voter(voter, Control::PreVote, ask).await.ok()?;
         let VoteAnswer { vote, .. } = frame::decode(&answer).ok()?;
-        Some(Allegiance {
+        Some(LastVote {
             replica: voter,
             term: vote.term,
             leader: vote.voted_for,
@@ -126,7 +126,7 @@ impl<R: AsyncRuntime> Group<R> {
     }
 
     /// Tells a leader whom this replica follows.
-    pub(crate) fn tell_allegiance(&self) -> Result<Bytes, NetworkError> {
-        frame::encode(&self.allegiance()).map_err(|error| NetworkError::Refused(error.to_string()))
+    pub(crate) fn answer_last_vote(&self) -> Result<Bytes, NetworkError> {
+        frame::encode(&self.last_vote()).map_err(|error| NetworkError::Refused(error.to_string()))
     }
 }

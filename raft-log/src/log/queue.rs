@@ -41,7 +41,7 @@ struct State {
 enum Look {
     Batch(Vec<Request>),
     /// Nothing that can't wait.
-    Patience,
+    NothingUrgent,
     Closed,
 }
 
@@ -91,7 +91,7 @@ impl Queue {
             match state.look(max_bytes, patient) {
                 Look::Batch(batch) => return Some(batch),
                 Look::Closed => return None,
-                Look::Patience => patient = !self.thread.wait_for(&mut state, MAX_DELAY).timed_out(),
+                Look::NothingUrgent => patient = !self.thread.wait_for(&mut state, MAX_DELAY).timed_out(),
             }
             if state.urgent > 0 {
                 self.thread.wait_for(&mut state, GATHER);
@@ -107,7 +107,7 @@ impl Queue {
             match look {
                 Look::Batch(batch) => return Some(batch),
                 Look::Closed => return None,
-                Look::Patience => patient = R::timeout(MAX_DELAY, self.task.notified()).await.is_ok(),
+                Look::NothingUrgent => patient = R::timeout(MAX_DELAY, self.task.notified()).await.is_ok(),
             }
         }
     }
@@ -120,7 +120,7 @@ impl State {
         }
         let due = self.urgent > 0 || self.closed || !patient;
         if self.waiting.is_empty() || !due {
-            return Look::Patience;
+            return Look::NothingUrgent;
         }
         let mut batch = Vec::with_capacity(self.waiting.len());
         let mut bytes = 0;

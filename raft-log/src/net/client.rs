@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use rand::Rng;
 use tokio::sync::Notify;
 
-use super::commits::{COMMIT_WAIT, ToldCommitted, paced};
+use super::commits::{COMMIT_WAIT, SentCommitted, paced};
 use super::frame::{self, Control, FrameError, TransferAnswer, TransferAsk, VoteAnswer, VoteAsk};
 use super::hold::PurgeHolds;
 use super::snapshot_frame::{SnapshotHeader, Total, encode_chunk, encode_end};
@@ -52,7 +52,7 @@ pub(crate) struct Peers<R: AsyncRuntime> {
     pub(crate) config: GroupConfig,
     /// Told when a heartbeat got no answer.
     pub(crate) missed: Arc<Notify>,
-    pub(crate) told: ToldCommitted,
+    pub(crate) told: SentCommitted,
     pub(crate) spares: Arc<Spares<R>>,
 }
 

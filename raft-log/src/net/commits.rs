@@ -20,9 +20,9 @@ pub(super) const COMMIT_WAIT: Duration = Duration::from_millis(20);
 /// The newest entry that this replica, as leader, told another one to be committed. Followers apply no more than they
 /// were told, so who reads at one sees no more.
 #[derive(Default)]
-pub(crate) struct ToldCommitted(Mutex<Option<LogPosition>>);
+pub(crate) struct SentCommitted(Mutex<Option<LogPosition>>);
 
-impl ToldCommitted {
+impl SentCommitted {
     /// Notes what a request tells. To be called before it is sent.
     pub(super) fn note<R: AsyncRuntime>(&self, request: &AppendEntriesRequest<TypeConfig<R>>) {
         let told = request.leader_commit.as_ref().map(position);

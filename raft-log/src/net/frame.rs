@@ -27,7 +27,7 @@ pub(crate) enum Control {
     TransferLeader = 4,
     ReadIndex = 5,
     /// Whom a voter follows, asked without a payload.
-    Allegiance = 6,
+    LastVote = 6,
     /// Whether a replica has left the group.
     Left = 7,
     /// A reader waits for what the leader may hold back. No payload; older versions refuse it.
@@ -42,7 +42,7 @@ impl Control {
             Self::PreVote,
             Self::TransferLeader,
             Self::ReadIndex,
-            Self::Allegiance,
+            Self::LastVote,
             Self::Left,
             Self::Hurry,
         ]

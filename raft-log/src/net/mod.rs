@@ -20,7 +20,7 @@ use thiserror::Error;
 use crate::position::{GroupId, ReplicaId};
 
 pub(crate) use client::{PeerFactory, Peers};
-pub(crate) use commits::ToldCommitted;
+pub(crate) use commits::SentCommitted;
 pub(crate) use contradiction::{Contradictions, OnContradiction};
 pub(crate) use frame::Control;
 pub(crate) use hold::PurgeHolds;

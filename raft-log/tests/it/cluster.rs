@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_raft_log::{Allegiance, MembershipChangeError, ProposeError, ReadError, Role};
+use quorate_raft_log::{LastVote, MembershipChangeError, ProposeError, ReadError, Role};
 
 use crate::support::cluster::LIMIT;
 use crate::support::{Cluster, GROUP};
@@ -140,11 +140,11 @@ async fn a_leader_reads_with_a_majority_that_follows_it() {
     let (cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
     let index = cluster.commit("one").await;
     let rest = cluster.others(leader);
-    let follows = |node| cluster.group(node).allegiance().unwrap();
+    let follows = |node| cluster.group(node).last_vote().unwrap();
     let group = cluster.group(leader);
     assert_eq!(group.read_index_with(&[follows(rest[0])]), Some(index));
     // Its own word, also twice, and that of a stranger are no majority; a follower leads nobody.
-    let stranger = Allegiance {
+    let stranger = LastVote {
         replica: 999,
         ..follows(rest[0])
     };
@@ -166,13 +166,13 @@ async fn a_leader_that_was_replaced_finds_nobody_to_read_with() {
     let new = cluster.leader_among(&rest).await;
     cluster.group(new).propose("two".into()).await.unwrap();
     let group = cluster.group(old);
-    let now: Vec<Allegiance> = rest
+    let now: Vec<LastVote> = rest
         .iter()
-        .map(|node| cluster.group(*node).allegiance().unwrap())
+        .map(|node| cluster.group(*node).last_vote().unwrap())
         .collect();
     // It can't know that it leads no more: what the others say decides.
     assert_eq!(
-        group.allegiance().map(|own| own.leader),
+        group.last_vote().map(|own| own.leader),
         Some(cluster.replica(old))
     );
     assert_eq!(group.read_index_with(&now), None);
@@ -186,7 +186,7 @@ async fn a_leader_that_restarted_reads_with_nobody_before_it_is_elected_again() 
     cluster.machine(leader).flush();
     cluster.commit("two").await;
     let follower = cluster.group(cluster.others(leader)[0]);
-    let follows = follower.allegiance().unwrap();
+    let follows = follower.last_vote().unwrap();
     cluster.hub.isolate(leader);
     cluster.power_cut(leader, 0).await;
     cluster.start(leader).await;
@@ -196,7 +196,7 @@ async fn a_leader_that_restarted_reads_with_nobody_before_it_is_elected_again() 
     while group.status().voters.is_empty() {
         tokio::task::yield_now().await;
     }
-    assert_eq!(group.allegiance().map(|own| own.leader), Some(follows.leader));
+    assert_eq!(group.last_vote().map(|own| own.leader), Some(follows.leader));
     assert_eq!(group.read_index_with(&[follows]), None);
     cluster.shutdown().await;
 }

@@ -1,11 +1,11 @@
 //! Up to where to read: what a leader answers, and who has to confirm it.
 
 use bytes::Bytes;
-use quorate_raft_log::{Allegiance, GroupStatus};
+use quorate_raft_log::{LastVote, GroupStatus};
 
 use crate::support::Cluster;
 use crate::support::cluster::LIMIT;
-use crate::support::network::ALLEGIANCE;
+use crate::support::network::LAST_VOTE;
 use crate::{Rt, THREAD};
 
 /// Answers to entries of a leader that was replaced meanwhile arrive after a read began there, and one of them after the
@@ -51,7 +51,7 @@ async fn late_answers_to_entries_confirm_no_read() {
         async move { group.read_index(LIMIT).await }
     });
     let asked = async {
-        while hub.recorded(ALLEGIANCE).is_empty() {
+        while hub.recorded(LAST_VOTE).is_empty() {
             tokio::task::yield_now().await;
         }
     };
@@ -96,7 +96,7 @@ async fn a_leader_that_applies_late_sends_no_reader_back() {
     follower.wait_applied(before + 1, LIMIT).await.unwrap();
     // Who read there has seen it.
     assert_eq!(group.applied().map(|at| at.index), Some(before));
-    let follows = follower.allegiance().unwrap();
+    let follows = follower.last_vote().unwrap();
     assert_eq!(group.read_index_with(&[follows]), Some(before + 1));
     assert_eq!(group.read_index(LIMIT).await, Ok(before + 1));
     assert_eq!(follower.read_index(LIMIT).await, Ok(before + 1));
@@ -127,8 +127,8 @@ async fn while_voters_change_both_majorities_have_to_follow() {
         .wait_for("half a change", LIMIT, GroupStatus::is_joint)
         .await
         .unwrap();
-    let own = group.allegiance().unwrap();
-    let follows = |replica| Allegiance { replica, ..own };
+    let own = group.last_vote().unwrap();
+    let follows = |replica| LastVote { replica, ..own };
     let [a, b] = [old[0], old[1]].map(|node| follows(cluster.replica(node)));
     assert_eq!(group.read_index_with(&[a, b]), None);
     assert_eq!(group.read_index_with(&[follows(204), follows(205)]), None);
@@ -149,9 +149,9 @@ async fn while_voters_change_both_majorities_have_to_follow() {
 async fn voters_that_do_not_know_the_question_confirm_a_leader_too() {
     let (cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
     let index = cluster.commit("one").await;
-    cluster.hub.refuse(&[ALLEGIANCE]);
+    cluster.hub.refuse(&[LAST_VOTE]);
     assert_eq!(cluster.group(leader).read_index(LIMIT).await, Ok(index));
     // One of the two may have confirmed it before the other was asked.
-    assert!(!cluster.hub.recorded(ALLEGIANCE).is_empty());
+    assert!(!cluster.hub.recorded(LAST_VOTE).is_empty());
     cluster.shutdown().await;
 }

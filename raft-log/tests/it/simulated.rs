@@ -190,10 +190,10 @@ fn a_power_cut_amid_slow_elections_takes_no_vote_back() {
             // One may go on, and lead already.
             cut.retain(|node| *node != seed % 4);
             for node in cut {
-                let given = cluster.group(node).allegiance().unwrap();
+                let given = cluster.group(node).last_vote().unwrap();
                 cluster.power_cut(node, 0).await;
                 cluster.start(node).await;
-                let found = cluster.group(node).allegiance().unwrap();
+                let found = cluster.group(node).last_vote().unwrap();
                 assert!(
                     found == given || found.term > given.term,
                     "seed {seed}: {found:?} for {given:?}"

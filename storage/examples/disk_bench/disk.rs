@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use quorate_series::{MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
-    CF_CHUNKS, CF_SERIES, LogPosition, Merge, PartBuilder, PendingFlush, SelectLimits, Shard, Store,
+    CF_CHUNKS, CF_SERIES, LogPosition, Compaction, PartBuilder, PendingFlush, SelectLimits, Shard, Store,
     StoreOptions, encode_write_entry,
 };
 
@@ -45,7 +45,7 @@ pub(crate) fn measure(name: &str, series: &[Series]) -> Result<(), Failure> {
     report("flushed", &db, &shard, samples)?;
     scan(&shard)?;
     let started_ns = cpu_ns()?;
-    while let Some(merged) = shard.merge(Merge::All, &mut |_| ControlFlow::Continue(()))? {
+    while let Some(merged) = shard.compact(Compaction::All, &mut |_| ControlFlow::Continue(()))? {
         if let Some(pending) = shard.begin_swap(merged)? {
             make_durable(&db, &shard, pending)?;
         }

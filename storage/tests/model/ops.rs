@@ -60,7 +60,7 @@ pub enum Op {
     Flush,
     Compact,
     /// Merges all generations of a bucket, without showing the result.
-    Merge,
+    Compact,
     /// Begins to show a merged generation.
     Swap,
     /// Loses what is in memory; the flag says whether a pending flush's rows had become durable.
@@ -158,7 +158,7 @@ pub fn op() -> impl Strategy<Value = Op> {
         1 => Just(Op::Abort),
         4 => Just(Op::Flush),
         3 => Just(Op::Compact),
-        2 => Just(Op::Merge),
+        2 => Just(Op::Compact),
         2 => Just(Op::Swap),
         2 => any::<bool>().prop_map(Op::Crash),
         1 => Just(Op::Move),

@@ -37,7 +37,7 @@ pub struct World {
     disk: Disk,
     pub node: Node,
     pending: Option<quorate_storage::PendingFlush>,
-    merged: Option<quorate_storage::MergedGeneration>,
+    merged: Option<quorate_storage::CompactedGeneration>,
     pub log: Vec<(Logged, ApplyOutcome)>,
     writes: Vec<Write>,
     pub model: Model,
@@ -232,10 +232,10 @@ impl World {
                 }
             }
             Op::Compact => {
-                self.node.merge_and_swap();
+                self.node.compact_and_swap();
             }
-            Op::Merge => {
-                self.merged = self.node.merge().or(self.merged.take());
+            Op::Compact => {
+                self.merged = self.node.compact().or(self.merged.take());
             }
             Op::Swap => {
                 if let Some(merged) = self.merged.take() {

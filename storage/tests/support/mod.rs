@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_series::Labels;
 use quorate_storage::{
-    ApplyOutcome, LogPosition, Merge, MergedGeneration, PendingFlush, Shard, ShardSnapshot, Store,
+    ApplyOutcome, LogPosition, Compaction, CompactedGeneration, PendingFlush, Shard, ShardSnapshot, Store,
     StoreOptions,
 };
 
@@ -117,16 +117,16 @@ impl Node {
     }
 
     /// Merges what can be, without making it visible.
-    pub fn merge(&self) -> Option<MergedGeneration> {
+    pub fn compact(&self) -> Option<CompactedGeneration> {
         self.shard
-            .merge(Merge::All, &mut |_| ControlFlow::Continue(()))
+            .compact(Compaction::All, &mut |_| ControlFlow::Continue(()))
             .unwrap()
     }
 
     /// Merges what can be; says whether that took effect.
-    pub fn merge_and_swap(&self) -> bool {
+    pub fn compact_and_swap(&self) -> bool {
         let pending = self
-            .merge()
+            .compact()
             .and_then(|merged| self.shard.begin_swap(merged).unwrap());
         let swapped = pending.is_some();
         pending.into_iter().for_each(|pending| self.commit(pending));

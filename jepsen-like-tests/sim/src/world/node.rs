@@ -13,7 +13,7 @@ use quorate_raft_log::{
 use quorate_replica::{ShardMachine, flush, swap};
 use quorate_series::{Matcher, SampleColumns};
 use quorate_storage::{
-    LogPosition as StoragePosition, Merge, PendingFlush, SelectLimits, Shard, StorageError,
+    LogPosition as StoragePosition, Compaction, PendingFlush, SelectLimits, Shard, StorageError,
 };
 
 use super::World;
@@ -262,7 +262,7 @@ async fn flush_steps(world: &World, node: Place, running: &Running) -> Result<Op
 async fn merge(world: &World, node: Place, running: &Running) -> Result<(), StorageError> {
     let Some(merged) = running
         .shard
-        .merge(Merge::All, &mut |_| ControlFlow::Continue(()))?
+        .compact(Compaction::All, &mut |_| ControlFlow::Continue(()))?
     else {
         return Ok(());
     };

@@ -12,7 +12,7 @@ use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{GroupAllegiance, GroupReadIndex, ReadIndexRequest, ReadIndexResponse};
-use quorate_raft_log::{Allegiance, ReadError};
+use quorate_raft_log::{LastVote, ReadError};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Status, Streaming};
@@ -197,7 +197,7 @@ impl ReadIndexes {
         timeout: Duration,
     ) -> Result<ReadIndexResponse, (Vec<u32>, ApiError)> {
         let request = ReadIndexRequest {
-            allegiances: self.allegiances(&groups),
+            allegiances: self.last_votes(&groups),
             groups: groups.clone(),
             timeout_ms: millis(timeout),
             followed,
@@ -249,14 +249,14 @@ impl ReadIndexes {
     }
 
     /// Which leaders the replicas here follow at this moment.
-    fn allegiances(&self, groups: &[u32]) -> Vec<GroupAllegiance> {
+    fn last_votes(&self, groups: &[u32]) -> Vec<GroupAllegiance> {
         let of = |group: &u32| {
-            let allegiance = self.replicas.get(*group)?.group().allegiance()?;
+            let vote = self.replicas.get(*group)?.group().last_vote()?;
             Some(GroupAllegiance {
                 group: *group,
-                replica: allegiance.replica,
-                term: allegiance.term,
-                leader: allegiance.leader,
+                replica: vote.replica,
+                term: vote.term,
+                leader: vote.leader,
             })
         };
         groups.iter().filter_map(of).collect()
@@ -273,7 +273,7 @@ impl ReadIndexes {
                 .map(|group| self.answer_one(group, others, timeout));
             ReadIndexResponse {
                 sequence: request.sequence,
-                allegiances: self.allegiances(&request.followed),
+                allegiances: self.last_votes(&request.followed),
                 groups: futures_util::future::join_all(groups).await,
             }
         })
@@ -290,12 +290,12 @@ impl ReadIndexes {
             return answer;
         };
         let others = others.iter().filter(|other| other.group == group);
-        let others = others.map(|other| Allegiance {
+        let others = others.map(|other| LastVote {
             replica: other.replica,
             term: other.term,
             leader: other.leader,
         });
-        let others: Vec<Allegiance> = others.collect();
+        let others: Vec<LastVote> = others.collect();
         if let Some(index) = replica.group().read_index_with(&others) {
             answer.index = index;
             return answer;

@@ -22,7 +22,7 @@ use quorate_query::value::{EvalError, EvalOptions, EvalStats, Evaluated, MatrixS
 use quorate_query::{Source, eval_range};
 use quorate_storage::Changed;
 
-use store::{Kept, Key, Steps, Store};
+use store::{CachedResult, Key, Steps, Store};
 
 /// A source that knows what changes in it.
 pub(super) trait Changing: Source {
@@ -57,19 +57,19 @@ pub(super) struct Asked<'a> {
     pub(super) times: (i64, i64, i64),
 }
 
-/// The answers that are kept.
+/// The cached results of range queries.
 #[derive(Debug)]
-pub(super) struct AnswerCache {
+pub(super) struct QueryCache {
     store: Mutex<Store>,
     hits: Counter,
     misses: Counter,
     bytes: Gauge,
 }
 
-impl AnswerCache {
+impl QueryCache {
     /// A cache that holds at most `max_bytes`.
-    pub(super) fn new(max_bytes: u64) -> AnswerCache {
-        AnswerCache {
+    pub(super) fn new(max_bytes: u64) -> QueryCache {
+        QueryCache {
             store: Mutex::new(Store::new(max_bytes)),
             hits: Counter::default(),
             misses: Counter::default(),
@@ -95,7 +95,7 @@ impl AnswerCache {
         );
     }
 
-    /// The memory that kept answers take.
+    /// The memory that cached results take.
     pub(super) fn bytes(&self) -> u64 {
         self.store.lock().bytes()
     }
@@ -123,13 +123,13 @@ impl AnswerCache {
             lookback_ms: options.lookback_ms,
             places: source.places(),
         };
-        let kept = self.store.lock().get(&key);
-        let holds = kept.and_then(|kept| {
-            let unchanged = unchanged(&kept, steps, reach, source)?;
-            Some((kept, unchanged))
+        let cached = self.store.lock().get(&key);
+        let holds = cached.and_then(|cached| {
+            let unchanged = unchanged(&cached, steps, reach, source)?;
+            Some((cached, unchanged))
         });
         let completed = match &holds {
-            Some((kept, unchanged)) => complete(kept, *unchanged, steps, asked, source, options)?,
+            Some((cached, unchanged)) => complete(cached, *unchanged, steps, asked, source, options)?,
             None => None,
         };
         match &completed {
@@ -151,9 +151,9 @@ impl AnswerCache {
             return;
         }
         let Some(shards) = source.read_at() else { return };
-        let kept = Kept::new(steps, shards, matrix);
+        let cached = CachedResult::new(steps, shards, matrix);
         let mut store = self.store.lock();
-        store.put(key, kept, bytes);
+        store.put(key, cached, bytes);
         self.bytes.set(i64::try_from(store.bytes()).unwrap_or(i64::MAX));
     }
 }
@@ -169,16 +169,16 @@ fn plain(evaluated: &Evaluated) -> Option<&[MatrixSeries]> {
 }
 
 /// The longest run of steps of the earlier answer that looked at nothing that has changed since.
-fn unchanged(kept: &Kept, steps: Steps, reach: Reach, source: &dyn Changing) -> Option<Steps> {
-    let common = steps.between(kept.steps.first_ms, kept.steps.last_ms)?;
+fn unchanged(cached: &CachedResult, steps: Steps, reach: Reach, source: &dyn Changing) -> Option<Steps> {
+    let common = steps.between(cached.steps.first_ms, cached.steps.last_ms)?;
     let window_ms = (
         common.first_ms.saturating_add(reach.oldest_ms),
         common.last_ms.saturating_add(reach.newest_ms),
     );
     let mut cut_ms = i64::MIN;
     let mut changed = Vec::new();
-    let all = source.changed_since(&kept.shards, window_ms)?;
-    for ((_, entry), since) in kept.shards.iter().zip(all) {
+    let all = source.changed_since(&cached.shards, window_ms)?;
+    for ((_, entry), since) in cached.shards.iter().zip(all) {
         // A replica that is behind can't tell.
         if since.applied < *entry {
             return None;
@@ -213,7 +213,7 @@ fn longest_run(steps: Steps, reach: Reach, cut_ms: i64, changed: &[(i64, i64)]) 
 /// Evaluates the steps around those that still hold. `None` if the query is better evaluated at once: if there is something
 /// to be told of all steps together, or an error, which should be that of the whole.
 fn complete(
-    kept: &Kept,
+    cached: &CachedResult,
     holds: Steps,
     steps: Steps,
     asked: Asked<'_>,
@@ -247,7 +247,7 @@ fn complete(
     let Some(new) = evaluate(after)? else {
         return Ok(None);
     };
-    let held = kept.at(holds, after.map_or(0, Steps::count) as usize);
+    let held = cached.at(holds, after.map_or(0, Steps::count) as usize);
     Ok(Some(Evaluated {
         value: Value::Matrix(joined(joined(before, held), new)),
         warnings: Vec::new(),

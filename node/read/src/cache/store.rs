@@ -82,7 +82,7 @@ pub(super) struct Key {
 
 /// An answer of numbers alone.
 #[derive(Debug)]
-pub(super) struct Kept {
+pub(super) struct CachedResult {
     pub(super) steps: Steps,
     /// For each shard that was read an entry of its log: the answer holds for the samples of then.
     pub(super) shards: Vec<(u32, u64)>,
@@ -107,9 +107,9 @@ enum At {
     Each(Vec<u32>),
 }
 
-impl Kept {
+impl CachedResult {
     /// Of series without histograms, whose times are steps.
-    pub(super) fn new(steps: Steps, shards: Vec<(u32, u64)>, matrix: &[MatrixSeries]) -> Kept {
+    pub(super) fn new(steps: Steps, shards: Vec<(u32, u64)>, matrix: &[MatrixSeries]) -> CachedResult {
         let series = matrix.iter().map(|series| {
             let times = &series.timestamps_ms;
             let number = |time_ms: &i64| steps.number_at(*time_ms);
@@ -123,7 +123,7 @@ impl Kept {
                 values: series.values.clone(),
             }
         });
-        Kept {
+        CachedResult {
             steps,
             shards,
             series: series.collect(),
@@ -187,7 +187,7 @@ pub(super) fn bytes(matrix: &[MatrixSeries]) -> u64 {
 /// Answers by what they answer.
 #[derive(Debug)]
 pub(super) struct Store {
-    kept: HashMap<Arc<Key>, Slot>,
+    cached: HashMap<Arc<Key>, Slot>,
     /// The slots by when they were used last.
     by_use: BTreeMap<u64, Arc<Key>>,
     /// How often slots were used.
@@ -198,7 +198,7 @@ pub(super) struct Store {
 
 #[derive(Debug)]
 struct Slot {
-    answer: Arc<Kept>,
+    answer: Arc<CachedResult>,
     bytes: u64,
     used: u64,
 }
@@ -206,7 +206,7 @@ struct Slot {
 impl Store {
     pub(super) fn new(max_bytes: u64) -> Store {
         Store {
-            kept: HashMap::new(),
+            cached: HashMap::new(),
             by_use: BTreeMap::new(),
             uses: 0,
             bytes: 0,
@@ -224,8 +224,8 @@ impl Store {
     }
 
     /// The answer that is kept, which counts as a use.
-    pub(super) fn get(&mut self, key: &Key) -> Option<Arc<Kept>> {
-        let slot = self.kept.get_mut(key)?;
+    pub(super) fn get(&mut self, key: &Key) -> Option<Arc<CachedResult>> {
+        let slot = self.cached.get_mut(key)?;
         self.uses += 1;
         if let Some(key) = self.by_use.remove(&slot.used) {
             self.by_use.insert(self.uses, key);
@@ -235,7 +235,7 @@ impl Store {
     }
 
     /// Keeps an answer in the place of the one before.
-    pub(super) fn put(&mut self, key: Key, answer: Kept, bytes: u64) {
+    pub(super) fn put(&mut self, key: Key, answer: CachedResult, bytes: u64) {
         if !self.has_room_for(bytes) {
             return;
         }
@@ -255,11 +255,11 @@ impl Store {
             bytes,
             used: self.uses,
         };
-        self.kept.insert(key, slot);
+        self.cached.insert(key, slot);
     }
 
     fn remove(&mut self, key: &Key) {
-        if let Some(slot) = self.kept.remove(key) {
+        if let Some(slot) = self.cached.remove(key) {
             self.by_use.remove(&slot.used);
             self.bytes -= slot.bytes;
         }
@@ -313,8 +313,8 @@ mod tests {
             series("late", &[5, 6, 7]),
             series("whole", &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9]),
         ];
-        let kept = Kept::new(STEPS, vec![(1, 2)], &matrix);
-        assert_eq!(kept.at(STEPS, 0), matrix);
+        let cached = CachedResult::new(STEPS, vec![(1, 2)], &matrix);
+        assert_eq!(cached.at(STEPS, 0), matrix);
         for first in 0..10 {
             for last in first..10 {
                 let steps = STEPS.between(-20 + first * 10, -20 + last * 10).unwrap();
@@ -344,7 +344,7 @@ mod tests {
         };
         let mut store = Store::new(100);
         let put = |store: &mut Store, query: &str, bytes| {
-            store.put(key(query), Kept::new(STEPS, Vec::new(), &[]), bytes)
+            store.put(key(query), CachedResult::new(STEPS, Vec::new(), &[]), bytes)
         };
         for query in ["a", "b", "c", "d"] {
             put(&mut store, query, 25);
@@ -355,7 +355,7 @@ mod tests {
         put(&mut store, "e", 25);
         assert_eq!(store.bytes(), 100);
         let kept = ["a", "b", "c", "d", "e", "too large"].map(|query| store.get(&key(query)).is_some());
-        assert_eq!(kept, [true, false, true, true, true, false]);
-        assert_eq!((store.kept.len(), store.by_use.len()), (4, 4));
+        assert_eq!(cached, [true, false, true, true, true, false]);
+        assert_eq!((store.cached.len(), store.by_use.len()), (4, 4));
     }
 }

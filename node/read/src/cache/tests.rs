@@ -47,7 +47,7 @@ struct World {
     _dir: tempfile::TempDir,
     index: u64,
     now_ms: i64,
-    cache: AnswerCache,
+    cache: QueryCache,
 }
 
 #[derive(Clone, Debug)]
@@ -98,7 +98,7 @@ impl World {
             _dir: dir,
             index: 0,
             now_ms: START_MS,
-            cache: AnswerCache::new(1 << 20),
+            cache: QueryCache::new(1 << 20),
         };
         let limits = Limits {
             retention_ms: RETENTION_MS as u64,

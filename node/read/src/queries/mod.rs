@@ -27,7 +27,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
 use super::activity::{Activity, Turn, aborted, eval_error, on_a_thread};
-use super::cache::{AnswerCache, Asked};
+use super::cache::{QueryCache, Asked};
 use super::memory::Purpose;
 use super::pinning::shards_of;
 use super::reader::Reader;
@@ -91,7 +91,7 @@ pub struct Queries {
     activity: Activity,
     cores: usize,
     /// If answers are kept.
-    cache: Option<Arc<AnswerCache>>,
+    cache: Option<Arc<QueryCache>>,
 }
 
 impl Queries {
@@ -104,7 +104,7 @@ impl Queries {
             running,
             activity: Activity::default(),
             cores: std::thread::available_parallelism().map_or(1, usize::from),
-            cache: (limits.cache_bytes > 0).then(|| Arc::new(AnswerCache::new(limits.cache_bytes))),
+            cache: (limits.cache_bytes > 0).then(|| Arc::new(QueryCache::new(limits.cache_bytes))),
         }
     }
 

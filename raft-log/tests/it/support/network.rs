@@ -19,7 +19,7 @@ pub type Node = u64;
 pub const HEARTBEAT: u32 = 1;
 pub const VOTE: u32 = 2;
 pub const PRE_VOTE: u32 = 3;
-pub const ALLEGIANCE: u32 = 6;
+pub const LAST_VOTE: u32 = 6;
 pub const LEFT: u32 = 7;
 
 /// All links of a cluster.

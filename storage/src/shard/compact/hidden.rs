@@ -14,7 +14,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::merge::{Inputs, TIMES_BYTES_MAX};
 use super::plan::{Plan, bucket_of, end_ms};
-use super::{Begun, MergedGeneration};
+use super::{Begun, CompactedGeneration};
 use crate::disk::meta_row::{Generation, ShardMeta};
 use crate::disk::rows::SlabKind;
 use crate::disk::slab::SlabScan;
@@ -92,7 +92,7 @@ impl Cuts {
 }
 
 impl Shard {
-    /// What waits to be rewritten by [`Merge::Hidden`](super::Merge::Hidden). Of retentions, it knows what the last
+    /// What waits to be rewritten by [`Compaction::Hidden`](super::Compaction::Hidden). Of retentions, it knows what the last
     /// flush knew.
     pub fn rewrites(&self, urgency: Urgency) -> Rewrites {
         let (flushed, tombstones) = {
@@ -178,7 +178,7 @@ impl Shard {
         begun: &Begun,
         day: i64,
         pace: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Option<MergedGeneration>, StorageError> {
+    ) -> Result<Option<CompactedGeneration>, StorageError> {
         let meta = &begun.meta;
         let mut candidates = self.candidates(meta, &meta.tombstones, Urgency::Now);
         candidates.retain(|g| bucket_of(g) == day);
@@ -197,7 +197,7 @@ impl Shard {
             }
         }
         if let Some(level) = inputs.iter().map(|g| g.level).max() {
-            return self.write_merged(begun, Plan { inputs, level }, pace);
+            return self.write_compacted(begun, Plan { inputs, level }, pace);
         }
         // Tombstones go by a meta row, so that a restart does not find them again.
         let mut left = Tombstones::clone(&self.state.read().tombstones);

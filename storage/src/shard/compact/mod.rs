@@ -1,12 +1,12 @@
-//! Merging generations in the background.
+//! Compacting generations in the background.
 //!
-//! A merge reads live generations and ingests one of its own, to which nothing refers yet; apply, reads
+//! A compaction reads live generations and ingests one of its own, to which nothing refers yet; apply, reads
 //! and flushes go on meanwhile. [`Shard::begin_swap`] then proposes a meta row with the new generation in
 //! place of its inputs, which takes effect like that of a flush: with the log's next synced batch. A
 //! crash before it leaves the inputs, and reopening deletes the new rows; a crash after it leaves the new
 //! generation, and reopening deletes the inputs. Readers that began before keep the inputs.
 //!
-//! The merged generation gets its number while the tombstones are looked at: what they hide is left out, and the
+//! The compacted generation gets its number while the tombstones are looked at: what they hide is left out, and the
 //! number is above their bounds; a deletion that comes later has a higher bound and hides it in the result too.
 //! It takes effect only when those tombstones are durable. Otherwise a restart would apply the entries before the
 //! deletion again, and they would not find the samples that they found the first time.
@@ -36,11 +36,11 @@ use plan::Plan;
 
 pub(crate) use hidden::Expiries;
 pub use hidden::{Rewrites, Urgency};
-pub use plan::Merge;
+pub use plan::Compaction;
 
 /// A generation that is ingested and takes effect by [`Shard::begin_swap`]. Dropping it deletes it.
 #[derive(Debug)]
-pub struct MergedGeneration {
+pub struct CompactedGeneration {
     shard: Arc<Shard>,
     number: u64,
     /// `None` when nothing was left of the inputs.
@@ -52,7 +52,7 @@ pub struct MergedGeneration {
     listed: bool,
 }
 
-impl MergedGeneration {
+impl CompactedGeneration {
     /// Whether it lacks samples whose deletion is not durable yet. Then the shard has to be flushed before the swap.
     pub fn needs_flush(&self) -> bool {
         let state = self.shard.state.read();
@@ -79,7 +79,7 @@ impl MergedGeneration {
     }
 }
 
-impl Drop for MergedGeneration {
+impl Drop for CompactedGeneration {
     fn drop(&mut self) {
         if !self.listed {
             // Left over otherwise until the shard is opened the next time.
@@ -123,39 +123,39 @@ impl Begun {
 }
 
 impl Shard {
-    /// Whether [`Self::merge`] would find generations to merge.
-    pub fn merge_due(&self) -> bool {
+    /// Whether [`Self::compact`] would find generations to compact.
+    pub fn compaction_due(&self) -> bool {
         let state = self.state.read();
-        plan::plan(state.flushed.generations(), state.clock.now_ms, Merge::Due).is_some()
+        plan::plan(state.flushed.generations(), state.clock.now_ms, Compaction::Due).is_some()
     }
 
-    /// Merges the generations of one bucket. Blocks for as long as that takes, and changes nothing that
+    /// Compacts the generations of one bucket. Blocks for as long as that takes, and changes nothing that
     /// anyone sees. `pace` is told how many bytes were read since it was last called, may wait, and may
-    /// break off. `None` when it did or when there is nothing to merge.
-    pub fn merge(
+    /// break off. `None` when it did or when there is nothing to compact.
+    pub fn compact(
         self: &Arc<Self>,
-        merge: Merge,
+        compaction: Compaction,
         pace: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Option<MergedGeneration>, StorageError> {
+    ) -> Result<Option<CompactedGeneration>, StorageError> {
         self.check_poison()?;
-        let Some(begun) = self.begin_merge() else {
+        let Some(begun) = self.begin_compaction() else {
             return Ok(None);
         };
-        if let Some(plan) = plan::plan(&begun.meta.generations, begun.now_ms, merge) {
-            return self.write_merged(&begun.with_ended(self, &plan.inputs)?, plan, pace);
+        if let Some(plan) = plan::plan(&begun.meta.generations, begun.now_ms, compaction) {
+            return self.write_compacted(&begun.with_ended(self, &plan.inputs)?, plan, pace);
         }
-        let days = match merge {
-            Merge::Due => Vec::new(),
-            Merge::All => self.rewrites(Urgency::Now).days,
-            Merge::Hidden(day) => vec![day],
+        let days = match compaction {
+            Compaction::Due => Vec::new(),
+            Compaction::All => self.rewrites(Urgency::Now).days,
+            Compaction::Hidden(day) => vec![day],
         };
         let mut rewritten = days.into_iter().map(|day| self.rewrite(&begun, day, pace));
         rewritten.find_map(Result::transpose).transpose()
     }
 
     /// What replaces `inputs`, before anything is written.
-    fn replacement(self: &Arc<Self>, begun: &Begun, inputs: Vec<Generation>) -> MergedGeneration {
-        MergedGeneration {
+    fn replacement(self: &Arc<Self>, begun: &Begun, inputs: Vec<Generation>) -> CompactedGeneration {
+        CompactedGeneration {
             shard: self.clone(),
             number: begun.number,
             generation: None,
@@ -166,15 +166,15 @@ impl Shard {
         }
     }
 
-    fn write_merged(
+    fn write_compacted(
         self: &Arc<Self>,
         begun: &Begun,
         plan: Plan,
         pace: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Option<MergedGeneration>, StorageError> {
+    ) -> Result<Option<CompactedGeneration>, StorageError> {
         let number = begun.number;
-        let mut merged = self.replacement(begun, plan.inputs);
-        let inputs = begun.inputs(self, &merged.inputs);
+        let mut compacted = self.replacement(begun, plan.inputs);
+        let inputs = begun.inputs(self, &compacted.inputs);
         let writer = GenerationWriter::new(self.destination(), number, plan.level);
         let Some(mut written) = merge::merge(&inputs, writer, pace)? else {
             return Ok(None);
@@ -183,21 +183,21 @@ impl Shard {
         written.as_mut().map_or(Ok(()), WrittenGeneration::ingest)?;
         crash_point!("merge_after_ingest");
         if mutant!("merge_drops_inputs_early") {
-            for input in &merged.inputs {
+            for input in &compacted.inputs {
                 delete_range(&self.db, self.key.shard, &chunk_range(self.key, input.number))?;
             }
         }
-        merged.generation = written.map(|written| written.generation);
-        if let Some(generation) = &merged.generation {
+        compacted.generation = written.map(|written| written.generation);
+        if let Some(generation) = &compacted.generation {
             self.note_expiry(begun, generation);
         }
-        Ok(Some(merged))
+        Ok(Some(compacted))
     }
 
-    fn begin_merge(&self) -> Option<Begun> {
+    fn begin_compaction(&self) -> Option<Begun> {
         let mut state = self.state.write();
         let mut meta = state.flushed.meta.clone()?;
-        // The higher number would undo a deletion that the merge does not know of.
+        // The higher number would undo a deletion that the compaction does not know of.
         meta.tombstones = Tombstones::clone(&state.tombstones);
         let number = state.next_generation;
         state.next_generation += 1;
@@ -218,12 +218,12 @@ impl Shard {
         })
     }
 
-    /// Proposes a meta row with a merged generation in place of its inputs, to be committed or aborted like a
+    /// Proposes a meta row with a compacted generation in place of its inputs, to be committed or aborted like a
     /// flush. `None` if a snapshot or the retention has taken the inputs away, or if a flush is under way or
-    /// [needed](MergedGeneration::needs_flush). The merged generation is then given up.
+    /// [needed](CompactedGeneration::needs_flush). The compacted generation is then given up.
     pub fn begin_swap(
         self: &Arc<Self>,
-        mut merged: MergedGeneration,
+        mut compacted: CompactedGeneration,
     ) -> Result<Option<PendingFlush>, StorageError> {
         self.check_poison()?;
         {
@@ -233,30 +233,30 @@ impl Shard {
             }
             *gate = Gate::Flushing;
         }
-        let pending = self.swapped(&merged);
+        let pending = self.swapped(&compacted);
         if pending.is_none() {
             self.open_gate();
         } else {
-            merged.listed = true;
+            compacted.listed = true;
         }
         Ok(pending)
     }
 
-    fn swapped(self: &Arc<Self>, merged: &MergedGeneration) -> Option<PendingFlush> {
+    fn swapped(self: &Arc<Self>, compacted: &CompactedGeneration) -> Option<PendingFlush> {
         let state = self.state.read();
         let mut meta = state.flushed.meta.clone()?;
         let live = |input: &Generation| meta.generations.contains(input);
-        if meta.epoch != merged.epoch || merged.is_ahead_of(&meta) || !merged.inputs.iter().all(live) {
+        if meta.epoch != compacted.epoch || compacted.is_ahead_of(&meta) || !compacted.inputs.iter().all(live) {
             return None;
         }
-        meta.generations.retain(|g| !merged.inputs.contains(g));
-        meta.generations.extend(merged.generation);
+        meta.generations.retain(|g| !compacted.inputs.contains(g));
+        meta.generations.extend(compacted.generation);
         meta.generations.sort_by_key(|g| g.number);
         meta.next_generation = state.next_generation;
         meta.tombstones.note_unaffected_of(&state.tombstones);
         let metrics = state.flushed.metrics.clone();
         drop(state);
         meta.tombstones.prune(&meta.generations);
-        Some(PendingFlush::of_swap(self, meta, metrics, merged.number))
+        Some(PendingFlush::of_swap(self, meta, metrics, compacted.number))
     }
 }

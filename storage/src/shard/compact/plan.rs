@@ -21,7 +21,7 @@ const WORTHWHILE: u64 = 4;
 
 /// How eager to merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Merge {
+pub enum Compaction {
     /// What pays in the long run.
     Due,
     /// Every bucket into one generation, and then every day without what is hidden.
@@ -49,7 +49,7 @@ pub(super) struct Plan {
 }
 
 /// The first bucket with something to merge. `now_ms` is the log's time.
-pub(super) fn plan(generations: &[Generation], now_ms: i64, merge: Merge) -> Option<Plan> {
+pub(super) fn plan(generations: &[Generation], now_ms: i64, compaction: Compaction) -> Option<Plan> {
     let mut buckets: BTreeMap<i64, Vec<Generation>> = BTreeMap::new();
     for generation in generations {
         buckets
@@ -59,12 +59,12 @@ pub(super) fn plan(generations: &[Generation], now_ms: i64, merge: Merge) -> Opt
     }
     buckets.into_iter().find_map(|(bucket, generations)| {
         let closed = now_ms >= end_ms(bucket).saturating_add(CLOSED_AFTER_MS);
-        match merge {
-            Merge::All => whole(generations),
-            Merge::Due if closed => whole(generations).filter(|plan| pays(&plan.inputs)),
-            Merge::Due => part(generations),
+        match compaction {
+            Compaction::All => whole(generations),
+            Compaction::Due if closed => whole(generations).filter(|plan| pays(&plan.inputs)),
+            Compaction::Due => part(generations),
             // Which generations these are is known only when they are read.
-            Merge::Hidden(_) => None,
+            Compaction::Hidden(_) => None,
         }
     })
 }
@@ -119,12 +119,12 @@ mod tests {
         let mut all: Vec<Generation> = (0..7)
             .map(|n| generation(n, Level::Flush, BUCKET_MS + n as i64 * 900_000, 10))
             .collect();
-        assert_eq!(plan(&all, now_ms, Merge::Due), None);
+        assert_eq!(plan(&all, now_ms, Compaction::Due), None);
         all.push(generation(7, Level::Flush, 2 * BUCKET_MS, 10));
-        assert_eq!(plan(&all, now_ms, Merge::Due), None, "of another bucket");
+        assert_eq!(plan(&all, now_ms, Compaction::Due), None, "of another bucket");
         all.push(generation(8, Level::Flush, BUCKET_MS + 4 * HOUR_MS, 10));
         all.push(generation(9, Level::Hours, BUCKET_MS, 80));
-        let due = plan(&all, now_ms, Merge::Due);
+        let due = plan(&all, now_ms, Compaction::Due);
         assert_eq!(due.as_ref().map(|plan| plan.level), Some(Level::Hours));
         assert_eq!(numbers(due), [0, 1, 2, 3, 4, 5, 6, 8]);
     }
@@ -136,14 +136,14 @@ mod tests {
             generation(9, Level::Flush, HOUR_MS, 1),
         ];
         assert_eq!(
-            plan(&all, BUCKET_MS + HOUR_MS, Merge::Due),
+            plan(&all, BUCKET_MS + HOUR_MS, Compaction::Due),
             None,
             "late samples may come"
         );
-        let due = plan(&all, BUCKET_MS + 2 * HOUR_MS, Merge::Due);
+        let due = plan(&all, BUCKET_MS + 2 * HOUR_MS, Compaction::Due);
         assert_eq!(due.as_ref().map(|plan| plan.level), Some(Level::Bucket));
         assert_eq!(numbers(due), [3, 9]);
-        assert_eq!(plan(&all[..1], i64::MAX, Merge::All), None);
+        assert_eq!(plan(&all[..1], i64::MAX, Compaction::All), None);
     }
 
     #[test]
@@ -151,12 +151,12 @@ mod tests {
         let mut all = vec![generation(3, Level::Bucket, 0, 1000)];
         for number in 4..7 {
             all.push(generation(number, Level::Flush, HOUR_MS, 10));
-            assert_eq!(plan(&all, i64::MAX, Merge::Due), None);
+            assert_eq!(plan(&all, i64::MAX, Compaction::Due), None);
         }
-        assert_eq!(numbers(plan(&all, i64::MAX, Merge::All)), [3, 4, 5, 6]);
+        assert_eq!(numbers(plan(&all, i64::MAX, Compaction::All)), [3, 4, 5, 6]);
         all.push(generation(7, Level::Flush, HOUR_MS, 10));
-        assert_eq!(numbers(plan(&all, i64::MAX, Merge::Due)), [3, 4, 5, 6, 7]);
+        assert_eq!(numbers(plan(&all, i64::MAX, Compaction::Due)), [3, 4, 5, 6, 7]);
         all[1].bytes = 250;
-        assert_eq!(numbers(plan(&all[..2], i64::MAX, Merge::Due)), [3, 4]);
+        assert_eq!(numbers(plan(&all[..2], i64::MAX, Compaction::Due)), [3, 4]);
     }
 }

@@ -1,4 +1,4 @@
-//! Pages in protobuf. The fields of `io.prometheus.client` that are read:
+//! Scrape bodies in protobuf. The fields of `io.prometheus.client` that are read:
 //!
 //! ```text
 //! MetricFamily  1 name, 2 help, 3 type, 4 metrics, 5 unit
@@ -36,14 +36,14 @@ const MAX_EXEMPLARS: usize = 128;
 const GAUGE_HINT: i32 = 3;
 
 pub(super) fn read(
-    page: &[u8],
+    body: &[u8],
     native_histograms: bool,
     classic_too: bool,
     reader: &mut dyn ExpositionReader,
 ) -> Result<(), ExpositionError> {
     let (mut pos, mut series) = (0, String::new());
-    while pos < page.len() {
-        let family = Checked::delimited(page, &mut pos)?;
+    while pos < body.len() {
+        let family = Checked::delimited(body, &mut pos)?;
         let name = family.text(1)?;
         if name.is_empty() {
             return Err(family.wrong("a metric without a name").into());

@@ -31,9 +31,9 @@ impl ExpositionReader for Vec<String> {
     fn description(&mut self, _: TextDescription<'_>) {}
 }
 
-fn read(page: impl AsRef<[u8]>, format: ExpositionFormat) -> Result<Vec<String>, String> {
+fn read(body: impl AsRef<[u8]>, format: ExpositionFormat) -> Result<Vec<String>, String> {
     let mut lines = Vec::new();
-    read_exposition(page.as_ref(), format, &mut lines).map_err(|error| error.to_string())?;
+    read_exposition(body.as_ref(), format, &mut lines).map_err(|error| error.to_string())?;
     Ok(lines)
 }
 
@@ -61,7 +61,7 @@ fn both_text_formats_are_read() {
 
 #[test]
 fn errors_name_their_line() {
-    for (page, format, said) in [
+    for (body, format, said) in [
         (
             &b"a 1\n"[..],
             ExpositionFormat::OpenMetrics,
@@ -83,7 +83,7 @@ fn errors_name_their_line() {
         (b"a 1\ndisk-1 5", ExpositionFormat::Text, "expected a blank"),
         (b"\n<html>", ExpositionFormat::Text, "expected a metric name"),
     ] {
-        let error = read(page, format).unwrap_err();
+        let error = read(body, format).unwrap_err();
         assert!(error.starts_with("line 2") && error.contains(said), "{error}");
     }
 }
@@ -113,7 +113,7 @@ fn keyed(key: u32, number: u64) -> Vec<u8> {
     out
 }
 
-fn histogram_page() -> Vec<u8> {
+fn histogram_body() -> Vec<u8> {
     let int = |field, number| keyed(varint_key(field), number);
     let double = |field, number: f64| [&[fixed64_key(field) as u8][..], &number.to_le_bytes()].concat();
     let bytes = |field, bytes: &[u8]| [&keyed(len_key(field), bytes.len() as u64), bytes].concat();
@@ -156,12 +156,12 @@ fn a_histogram_is_native_or_classic_or_both() {
         r#"h_bucket \n" 1.0 =2 #0.5 Some(7250)"#,
         r#"h_bucket \n" +Inf =3"#,
     ];
-    let page = histogram_page();
-    assert_eq!(read(&page, protobuf(true, true)).unwrap(), both);
-    assert_eq!(read(&page, protobuf(true, false)).unwrap(), both[..1]);
-    assert_eq!(read(&page, protobuf(false, false)).unwrap(), both[1..]);
-    for length in 1..page.len() {
-        assert!(read(&page[..length], protobuf(true, true)).is_err());
+    let body = histogram_body();
+    assert_eq!(read(&body, protobuf(true, true)).unwrap(), both);
+    assert_eq!(read(&body, protobuf(true, false)).unwrap(), both[..1]);
+    assert_eq!(read(&body, protobuf(false, false)).unwrap(), both[1..]);
+    for length in 1..body.len() {
+        assert!(read(&body[..length], protobuf(true, true)).is_err());
     }
 }
 
@@ -179,11 +179,11 @@ impl ExpositionReader for Looker {
 proptest! {
     #[test]
     fn no_damage_makes_a_reader_panic(damage in prop::collection::vec(any::<(usize, u8)>(), 1..4)) {
-        for mut page in [histogram_page(), OPENMETRICS.into()] {
-            let length = page.len();
-            damage.iter().for_each(|(at, byte)| page[at % length] = *byte);
+        for mut body in [histogram_body(), OPENMETRICS.into()] {
+            let length = body.len();
+            damage.iter().for_each(|(at, byte)| body[at % length] = *byte);
             for format in [ExpositionFormat::Text, ExpositionFormat::OpenMetrics, protobuf(true, true)] {
-                let _any = read_exposition(&page, format, &mut Looker);
+                let _any = read_exposition(&body, format, &mut Looker);
             }
         }
     }

@@ -39,7 +39,7 @@ use crate::type_config::Membership;
 
 /// Whom a replica follows: the last vote that it gave.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
-pub struct Allegiance {
+pub struct LastVote {
     /// The replica.
     pub replica: ReplicaId,
     /// The term that it voted in.
@@ -49,13 +49,13 @@ pub struct Allegiance {
 }
 
 /// The term that a replica leads in, and whose votes that takes.
-pub(super) struct Lead {
+pub(super) struct Leadership {
     pub(super) term: u64,
     /// One set of voters, or two while they are being changed.
     pub(super) voters: Vec<Vec<ReplicaId>>,
 }
 
-impl Lead {
+impl Leadership {
     pub(super) fn new(term: u64, membership: &Membership) -> Self {
         let sets = membership.get_joint_config().iter();
         Self {
@@ -67,9 +67,9 @@ impl Lead {
 
 impl<R: AsyncRuntime> Group<R> {
     /// Whom this replica follows at this moment; `None` if it never voted.
-    pub fn allegiance(&self) -> Option<Allegiance> {
+    pub fn last_vote(&self) -> Option<LastVote> {
         let vote = self.inner.view.vote()?;
-        Some(Allegiance {
+        Some(LastVote {
             replica: self.replica(),
             term: vote.term,
             leader: vote.voted_for,
@@ -78,19 +78,19 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// [`Group::read_index`] of a leader for a read that began before `others` told whom they follow. `None` if they
     /// don't make a majority with it, or if it does not lead: then more have to be asked.
-    pub fn read_index_with(&self, others: &[Allegiance]) -> Option<u64> {
+    pub fn read_index_with(&self, others: &[LastVote]) -> Option<u64> {
         if let Some(index) = self.planted_read_index() {
             return Some(index);
         }
         if self.inner.is_stalled() {
             return None;
         }
-        self.confirmed_read_index(&self.lead_shown()?, others)
+        self.confirmed_read_index(&self.leadership_in_metrics()?, others)
     }
 
     /// The read index, if these answers and its own vote confirm that this replica leads.
-    pub(super) fn confirmed_read_index(&self, lead: &Lead, answers: &[Allegiance]) -> Option<u64> {
-        let own = self.allegiance()?;
+    pub(super) fn confirmed_read_index(&self, lead: &Leadership, answers: &[LastVote]) -> Option<u64> {
+        let own = self.last_vote()?;
         if (own.term, own.leader) != (lead.term, own.replica) || lead.voters.is_empty() {
             return None;
         }
@@ -118,14 +118,14 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// What this replica leads, as openraft last showed it. `None` if it doesn't, and for a moment after a change of
     /// members: openraft shows them a little after they are in the log.
-    fn lead_shown(&self) -> Option<Lead> {
+    fn leadership_in_metrics(&self) -> Option<Leadership> {
         let metrics = self.inner.raft.metrics();
         let metrics = metrics.borrow_watched();
         let shown = &metrics.membership_config;
         let index = shown.log_id().as_ref().map(|id| id.index);
         let is_newest = self.inner.view.has_no_members_after(index);
         (metrics.state == ServerState::Leader && is_newest)
-            .then(|| Lead::new(metrics.current_term, shown.membership()))
+            .then(|| Leadership::new(metrics.current_term, shown.membership()))
     }
 
     /// What leaders with a planted bug answer.

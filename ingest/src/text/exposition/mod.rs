@@ -1,4 +1,4 @@
-//! The page that a scraped target answers with, in any of Prometheus's three formats.
+//! The body that a scraped target answers with, in any of Prometheus's three formats.
 //!
 //! A target shows mostly the same series each time. So a sample names its series by a text that a scraper can look up,
 //! and its labels are read only on demand.
@@ -14,7 +14,7 @@ use super::openmetrics::{exemplar, parse_seconds};
 use super::{Says, TextDescription, TextError, TextExemplar, description};
 use crate::{DecodeError, HistogramRef};
 
-/// How a page is written.
+/// How a body is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ExpositionFormat {
     /// Prometheus's text format.
@@ -30,7 +30,7 @@ pub enum ExpositionFormat {
     },
 }
 
-/// Why a page can't be used.
+/// Why a body can't be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ExpositionError {
     /// A line is wrong.
@@ -53,7 +53,7 @@ pub enum ExpositionValue<'a> {
     Histogram(&'a HistogramRef<'a>),
 }
 
-/// A sample of a page.
+/// A sample of a body.
 #[derive(Debug, Clone, Copy)]
 pub struct ExpositionSample<'a> {
     /// Name and labels as in the text format. Not checked before [`ExpositionSample::labels`].
@@ -90,7 +90,7 @@ impl<'a> ExpositionSample<'a> {
     }
 }
 
-/// Takes what a page holds, in its order.
+/// Takes what a body holds, in its order.
 pub trait ExpositionReader {
     /// A sample. An error ends the reading.
     fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError>;
@@ -98,27 +98,27 @@ pub trait ExpositionReader {
     fn description(&mut self, description: TextDescription<'_>);
 }
 
-/// Reads a page.
+/// Reads a body.
 ///
 /// # Errors
 /// At the first error. What the reader got until then must not be used.
 pub fn read_exposition(
-    page: &[u8],
+    body: &[u8],
     format: ExpositionFormat,
     reader: &mut dyn ExpositionReader,
 ) -> Result<(), ExpositionError> {
     match format {
-        ExpositionFormat::Text => read_text(page, false, reader),
-        ExpositionFormat::OpenMetrics => read_text(page, true, reader),
+        ExpositionFormat::Text => read_text(body, false, reader),
+        ExpositionFormat::OpenMetrics => read_text(body, true, reader),
         ExpositionFormat::Protobuf {
             native_histograms,
             classic_too,
-        } => protobuf::read(page, native_histograms, classic_too, reader),
+        } => protobuf::read(body, native_histograms, classic_too, reader),
     }
 }
 
 fn read_text(
-    page: &[u8],
+    body: &[u8],
     is_openmetrics: bool,
     reader: &mut dyn ExpositionReader,
 ) -> Result<(), ExpositionError> {
@@ -129,11 +129,11 @@ fn read_text(
             what,
         })
     };
-    let text = std::str::from_utf8(page).map_err(|error| {
-        let lines = page[..error.valid_up_to()].split(|byte| *byte == b'\n');
+    let text = std::str::from_utf8(body).map_err(|error| {
+        let lines = body[..error.valid_up_to()].split(|byte| *byte == b'\n');
         wrong(lines.count(), "the line is not UTF-8")
     })?;
-    super::check_line_ends(page).map_err(|what| wrong(1, what))?;
+    super::check_line_ends(body).map_err(|what| wrong(1, what))?;
     let (mut number, mut has_ended, mut bound_label) = (0, false, None);
     for text in text.trim_start_matches('\u{feff}').split('\n') {
         number += 1;
