@@ -29,7 +29,7 @@ mod test_machine;
 
 pub use config::{ConfigError, GroupConfig, LogOptions, WriterMode};
 pub use group::{
-    LastVote, Committed, Group, GroupStatus, MembershipChangeError, OpenError, ProposeError, PurgeError,
+    Committed, Group, GroupStatus, LastVote, MembershipChangeError, OpenError, ProposeError, PurgeError,
     ReadError, Role, TransferError, WaitError,
 };
 pub use log::{

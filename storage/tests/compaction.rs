@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use crate::support::{BASE_MS, Disk, Node, labels};
 use quorate_series::{Histogram, MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
-    CF_CHUNKS, LogPosition, Compaction, PartBuilder, SelectLimits, SelectedSeries, encode_write_entry,
+    CF_CHUNKS, Compaction, LogPosition, PartBuilder, SelectLimits, SelectedSeries, encode_write_entry,
 };
 
 const DAY_MS: i64 = 24 * 3600 * 1000;

@@ -5,8 +5,8 @@ use std::ops::{ControlFlow, Range};
 use crate::support::{BASE_MS, Replica, labels};
 use quorate_series::{MatchOp, Matcher};
 use quorate_storage::{
-    Deletion, Compaction, CompactedGeneration, PartBuilder, Urgency, encode_deletion_entry, encode_retentions_entry,
-    encode_write_entry,
+    CompactedGeneration, Compaction, Deletion, PartBuilder, Urgency, encode_deletion_entry,
+    encode_retentions_entry, encode_write_entry,
 };
 
 const HOUR_MS: i64 = 3_600_000;
@@ -51,7 +51,11 @@ fn delete(replica: &mut Replica, series: usize, start_ms: i64, end_ms: i64) {
 
 fn merge(replica: &Replica, day: i64) -> Option<CompactedGeneration> {
     let mut pace = |_| ControlFlow::Continue(());
-    replica.node.shard.compact(Compaction::Hidden(day), &mut pace).unwrap()
+    replica
+        .node
+        .shard
+        .compact(Compaction::Hidden(day), &mut pace)
+        .unwrap()
 }
 
 /// Flushes, and goes over the days that wait. Those that were rewritten, counted from the first.

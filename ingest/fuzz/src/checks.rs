@@ -60,7 +60,10 @@ pub(crate) const DECODERS: &[(&str, Decoder)] = &[
     ("remote_write", RemoteWrite),
     ("remote_write_2", RemoteWrite2),
     ("exposition_text", Exposition(ExpositionFormat::Text)),
-    ("exposition_openmetrics", Exposition(ExpositionFormat::OpenMetrics)),
+    (
+        "exposition_openmetrics",
+        Exposition(ExpositionFormat::OpenMetrics),
+    ),
     (
         "exposition_protobuf",
         Exposition(ExpositionFormat::Protobuf {

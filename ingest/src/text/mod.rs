@@ -7,9 +7,9 @@
 //! without quotes are the classic identifiers, and a backslash that begins no escape stands for itself. Lines may
 //! end in `\r\n`.
 
+pub(crate) mod exposition;
 mod line;
 mod openmetrics;
-pub(crate) mod exposition;
 
 use std::borrow::Cow;
 

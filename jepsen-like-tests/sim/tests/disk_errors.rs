@@ -23,7 +23,7 @@ use quorate_raft_log::{
 };
 use quorate_series::Labels;
 use quorate_storage::{
-    LogicalChecksum, Compaction, PartBuilder, PendingFlush, Shard, Store, StoreOptions, encode_write_entry,
+    Compaction, LogicalChecksum, PartBuilder, PendingFlush, Shard, Store, StoreOptions, encode_write_entry,
 };
 use rocksdb::{ColumnFamilyDescriptor, DBWithThreadMode, MultiThreaded, Options};
 

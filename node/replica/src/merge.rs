@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use quorate_raft_log::ReplicaId;
-use quorate_storage::{Compaction, CompactedGeneration, Urgency};
+use quorate_storage::{CompactedGeneration, Compaction, Urgency};
 use tokio::task::JoinHandle;
 
 use super::cleanings::CleaningError;
@@ -284,7 +284,9 @@ impl Merges {
     fn begin_compaction(&mut self, replica: Arc<ShardReplica>, compaction: Compaction, step: Option<Step>) {
         let mut pace = self.throttle.pace();
         self.begin(step, move || {
-            let merged = replica.storage().compact(compaction, &mut |bytes| pace.read(bytes));
+            let merged = replica
+                .storage()
+                .compact(compaction, &mut |bytes| pace.read(bytes));
             let merged = merged.map_err(|error| error.to_string())?;
             Ok(merged.map(|merged| (replica, merged)))
         });

@@ -1,6 +1,5 @@
 //! One group, as this node takes part in it.
 
-mod read_quorum;
 mod departure;
 mod members;
 mod pace;
@@ -8,6 +7,7 @@ mod propose;
 mod purge;
 mod quorum;
 mod read;
+mod read_quorum;
 mod status;
 mod voters;
 
@@ -25,17 +25,17 @@ use crate::contact::Contact;
 use crate::log::{DeviceOp, LogDevice, LogStore, LogView, LogWriter, RecoveredLog};
 use crate::machine::{Machine, MachineState, StateMachine};
 use crate::net::{
-    Contradictions, Network, OnContradiction, PeerFactory, Peers, PurgeHolds, Server, Spares, SentCommitted,
+    Contradictions, Network, OnContradiction, PeerFactory, Peers, PurgeHolds, SentCommitted, Server, Spares,
 };
 use crate::position::{GroupId, LogKey, LogPosition, ReplicaId};
 use crate::runtime::TokioRuntime;
 use crate::type_config::TypeConfig;
 
-pub use read_quorum::LastVote;
 pub use members::{MembershipChangeError, TransferError};
 pub use propose::{Committed, ProposeError};
 pub use purge::PurgeError;
 pub use read::ReadError;
+pub use read_quorum::LastVote;
 pub use status::{GroupStatus, Role, WaitError};
 
 pub(crate) use departure::LeftAsk;

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use thiserror::Error;
 
 use super::quorum::Unavailable;
-use super::{LastVote, Group};
+use super::{Group, LastVote};
 use crate::net::{Control, NetworkError, Target, frame};
 use crate::position::ReplicaId;
 

@@ -10,7 +10,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::{AsyncRuntime, ServerState};
 
 use super::read_quorum::Leadership;
-use super::{LastVote, Group, ReadError};
+use super::{Group, LastVote, ReadError};
 use crate::log::StoredVote;
 use crate::net::frame::{self, VoteAnswer, VoteAsk};
 use crate::net::{Control, NetworkError, Target};

@@ -1,7 +1,7 @@
 //! Up to where to read: what a leader answers, and who has to confirm it.
 
 use bytes::Bytes;
-use quorate_raft_log::{LastVote, GroupStatus};
+use quorate_raft_log::{GroupStatus, LastVote};
 
 use crate::support::Cluster;
 use crate::support::cluster::LIMIT;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use quorate_series::{MatchOp, Matcher, SampleColumns};
 use quorate_storage::{
-    CF_CHUNKS, CF_SERIES, LogPosition, Compaction, PartBuilder, PendingFlush, SelectLimits, Shard, Store,
+    CF_CHUNKS, CF_SERIES, Compaction, LogPosition, PartBuilder, PendingFlush, SelectLimits, Shard, Store,
     StoreOptions, encode_write_entry,
 };
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use hashbrown::HashSet;
 
-use crate::disk::meta_row::{Generation, ShardMeta};
-use crate::disk::rows::{self, CF_CHUNKS, Db, ReplicaKey, SlabKind};
-use crate::disk::slab::SeriesKey;
+use crate::disk::generation::Generation;
+use crate::disk::meta_row::ShardMeta;
+use crate::disk::rows::{self, CF_CHUNKS, Db, ReplicaKey, SeriesKey, SlabKind};
 use crate::error::StorageError;
 use crate::index::metrics::Metrics;
 

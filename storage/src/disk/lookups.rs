@@ -9,9 +9,9 @@ use quorate_series::Histogram;
 use crate::codec::histograms::{HistogramsDecoder, MAX_HISTOGRAM_CELLS, cells};
 use crate::codec::values::ValuesDecoder;
 use crate::disk::flushed::Flushed;
-use crate::disk::meta_row::Generation;
-use crate::disk::rows::{Db, ReplicaKey, SlabKind};
-use crate::disk::slab::{SeriesKey, SlabReader, corrupt_series};
+use crate::disk::generation::Generation;
+use crate::disk::rows::{Db, ReplicaKey, SeriesKey, SlabKind};
+use crate::disk::slab::{SlabReader, corrupt_series};
 use crate::disk::tombstones::Mask;
 use crate::error::StorageError;
 

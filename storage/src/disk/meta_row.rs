@@ -7,7 +7,8 @@ use bytes::Bytes;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 use roaring::RoaringBitmap;
 
-use crate::disk::index::EndedState;
+use crate::disk::generation::{Generation, Level};
+use crate::disk::index::list::EndedState;
 use crate::disk::tombstones::Tombstones;
 use crate::frame::{put_bitmap, seal, take_bitmap, unseal};
 use crate::limits::Limits;
@@ -19,63 +20,6 @@ const MAGIC: [u8; 3] = *b"QSM";
 /// The versions: before format level 6, and with what that adds at the end.
 const VERSION: u8 = 9;
 const VERSION_WITH_ENDED: u8 = 10;
-
-/// How often the samples of a generation have been merged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Level {
-    /// What one flush wrote.
-    Flush,
-    /// A few flushes.
-    Hours,
-    /// All that a bucket held.
-    Bucket,
-}
-
-impl Level {
-    const ALL: [Self; 3] = [Self::Flush, Self::Hours, Self::Bucket];
-}
-
-/// One immutable set of rows, whose samples lie in one bucket (`slab::BUCKET_MS`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Generation {
-    pub(crate) number: u64,
-    pub(crate) level: Level,
-    /// Earliest and latest sample.
-    pub(crate) min_ms: i64,
-    pub(crate) max_ms: i64,
-    /// Slab rows.
-    pub(crate) slabs: u64,
-    /// Slab rows of native histograms.
-    pub(crate) histogram_slabs: u64,
-    /// Rows of timestamps.
-    pub(crate) time_rows: u64,
-    pub(crate) columns: u64,
-    /// Of both kinds.
-    pub(crate) samples: u64,
-    /// Those that are native histograms.
-    pub(crate) histograms: u64,
-    /// Columns and rows of timestamps, before RocksDB's compression.
-    pub(crate) bytes: u64,
-}
-
-impl Generation {
-    /// One without rows.
-    pub(crate) fn empty(number: u64, level: Level) -> Self {
-        Self {
-            number,
-            level,
-            min_ms: i64::MAX,
-            max_ms: i64::MIN,
-            slabs: 0,
-            histogram_slabs: 0,
-            time_rows: 0,
-            columns: 0,
-            samples: 0,
-            histograms: 0,
-            bytes: 0,
-        }
-    }
-}
 
 /// A place in a shard's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

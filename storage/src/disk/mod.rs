@@ -1,6 +1,7 @@
 //! What is in RocksDB: rows, their formats, and how they are read and written.
 
 pub(crate) mod flushed;
+pub(crate) mod generation;
 pub(crate) mod index;
 pub(crate) mod lookups;
 pub(crate) mod meta_row;

@@ -182,6 +182,13 @@ impl ReplicaKey {
     }
 }
 
+/// The sort key of a series on disk: its metric number, then its id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SeriesKey {
+    pub(crate) metric: u32,
+    pub(crate) series: u64,
+}
+
 /// What the key of a slab says of its first column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SlabKey {

@@ -18,7 +18,7 @@ use quorate_series::varint::{Reader, put_i64, put_u64};
 use roaring::{MultiOps as _, RoaringBitmap};
 use smallvec::SmallVec;
 
-use crate::disk::meta_row::Generation;
+use crate::disk::generation::Generation;
 use crate::frame::{put_bitmap, take_bitmap};
 
 /// This many trees of one height become the children of one node.

@@ -6,8 +6,7 @@
 use quorate_series::Histogram;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 
-use super::part::ORDINAL_BIT;
-use super::{EntryError, histograms, malformed};
+use super::{EntryError, ORDINAL_BIT, histograms, malformed};
 
 /// The series that holds the sum of deltas, and its companion, which holds them one by one.
 #[derive(Clone, Copy, Debug)]

@@ -6,8 +6,7 @@
 
 use quorate_series::varint::{Reader, put_u64};
 
-use super::part::ORDINAL_BIT;
-use super::{EntryError, malformed};
+use super::{EntryError, ORDINAL_BIT, malformed};
 use crate::extras::exemplars::StoredExemplar;
 use crate::extras::metadata::MetadataRow;
 

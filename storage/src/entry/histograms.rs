@@ -11,8 +11,7 @@ use quorate_series::{
     varint::{Reader, put_bytes, put_i64, put_u64},
 };
 
-use super::part::ORDINAL_BIT;
-use super::{EntryError, malformed};
+use super::{EntryError, ORDINAL_BIT, malformed};
 use crate::codec::histograms::fits;
 
 /// Collects the histograms of a part.

@@ -32,6 +32,9 @@ pub use part::{PartBuilder, PartInfo, check_part};
 /// The largest entry accepted, in bytes.
 pub const MAX_ENTRY_BYTES: usize = 64 << 20;
 
+/// Set in a decoded series reference whose low bits are the ordinal of a series that came with labels.
+const ORDINAL_BIT: u64 = 1 << 63;
+
 const MAGIC: [u8; 2] = *b"QE";
 const VERSION: u8 = 1;
 const KIND_WRITE: u8 = 1;

@@ -19,7 +19,7 @@ use quorate_series::{
 use super::deltas::{self, Delta, DeltaRow, DeltaRows, DeltaSeries};
 use super::extras::{self, ExtraRows};
 use super::histograms::{self, HistogramRow, HistogramRows};
-use super::{EntryError, MAX_ENTRY_BYTES, MAX_TENANT_BYTES, UNREGISTERED, malformed, value};
+use super::{EntryError, MAX_ENTRY_BYTES, MAX_TENANT_BYTES, ORDINAL_BIT, UNREGISTERED, malformed, value};
 use crate::extras::exemplars::StoredExemplar;
 use crate::extras::metadata::MetadataRow;
 
@@ -28,8 +28,6 @@ const VERSION_WITH_HISTOGRAMS: u8 = 2;
 const VERSION_WITH_EXTRAS: u8 = 3;
 const VERSION_WITH_DELTAS: u8 = 4;
 const BACKFILL_BIT: u8 = 0x80;
-/// In a decoded reference: the low bits are the ordinal of a series that came with labels.
-pub(super) const ORDINAL_BIT: u64 = 1 << 63;
 
 const FLAG_ORDINAL: u64 = 1;
 const FLAG_SERIES_STEP: u64 = 2;

@@ -8,10 +8,10 @@ use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
 use crate::disk::flushed::Flushed;
+use crate::disk::generation::Generation;
 use crate::disk::index::EndedSeries;
-use crate::disk::meta_row::Generation;
-use crate::disk::rows::{Db, ReplicaKey};
-use crate::disk::slab::{SeriesKey, SlabReader, Window};
+use crate::disk::rows::{Db, ReplicaKey, SeriesKey};
+use crate::disk::slab::{SlabReader, Window};
 use crate::disk::tombstones::Tombstones;
 use crate::error::StorageError;
 use crate::head::HeadCopy;

@@ -15,8 +15,9 @@ use roaring::RoaringBitmap;
 use crate::disk::flushed::{
     Flushed, activity_range, cf, chunk_range, extras_range, index_range, state_range,
 };
+use crate::disk::generation::{Generation, Level};
 use crate::disk::index::EndedState;
-use crate::disk::meta_row::{Generation, Level, ShardMeta};
+use crate::disk::meta_row::ShardMeta;
 use crate::disk::recover::delete_range;
 use crate::disk::rows::{CF_SERIES, CF_SHARD_META, synced};
 use crate::disk::series_rows::{StateBlocks, encode_labels_row};

@@ -6,7 +6,8 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::disk::flushed::Flushed;
 use crate::disk::index::Selection;
-use crate::disk::slab::{SeriesKey, SlabReader, Window};
+use crate::disk::rows::SeriesKey;
+use crate::disk::slab::{SlabReader, Window};
 use crate::disk::tombstones::Tombstones;
 use crate::error::StorageError;
 use crate::extras::exemplars::StoredExemplar;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::codec::values;
 use crate::disk::flushed::{chunk_range, slab_range};
-use crate::disk::meta_row::Generation;
+use crate::disk::generation::Generation;
 use crate::disk::recover::scan;
 use crate::disk::rows::{KIND_TIMES, SlabKind};
 use crate::disk::slab::{ROW_COLUMNS, Slab, TimesRow};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_series::Labels;
 use quorate_storage::{
-    ApplyOutcome, LogPosition, Compaction, CompactedGeneration, PendingFlush, Shard, ShardSnapshot, Store,
+    ApplyOutcome, CompactedGeneration, Compaction, LogPosition, PendingFlush, Shard, ShardSnapshot, Store,
     StoreOptions,
 };
 

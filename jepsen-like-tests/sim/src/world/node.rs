@@ -13,7 +13,7 @@ use quorate_raft_log::{
 use quorate_replica::{ShardMachine, flush, swap};
 use quorate_series::{Matcher, SampleColumns};
 use quorate_storage::{
-    LogPosition as StoragePosition, Compaction, PendingFlush, SelectLimits, Shard, StorageError,
+    Compaction, LogPosition as StoragePosition, PendingFlush, SelectLimits, Shard, StorageError,
 };
 
 use super::World;

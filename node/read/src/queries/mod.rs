@@ -27,7 +27,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
 use super::activity::{Activity, Turn, aborted, eval_error, on_a_thread};
-use super::cache::{QueryCache, Asked};
+use super::cache::{Asked, QueryCache};
 use super::memory::Purpose;
 use super::pinning::shards_of;
 use super::reader::Reader;

@@ -5,7 +5,7 @@
 //! and id, and the rows of a block name them by their position in that order. The samples stay in their generations.
 //! A reader fetches the rows that it needs through RocksDB's block cache, so a block takes no memory of its own.
 
-mod list;
+pub(super) mod list;
 mod positions;
 mod reader;
 mod rows;

@@ -6,7 +6,7 @@ use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 use roaring::RoaringBitmap;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::disk::slab::SeriesKey;
+use crate::disk::rows::SeriesKey;
 use crate::frame::{open_row, put_bitmap, seal, take_bitmap};
 use crate::head::series::SeriesTable;
 

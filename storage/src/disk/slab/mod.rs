@@ -16,7 +16,7 @@ use quorate_series::Labels;
 use xxhash_rust::xxh3::Xxh3;
 
 pub(crate) use block::Slab;
-pub(crate) use reader::{SeriesKey, SlabReader, Window, corrupt_series};
+pub(crate) use reader::{SlabReader, Window, corrupt_series};
 pub(crate) use scan::SlabScan;
 pub(crate) use times::{ROW_COLUMNS, TimesRow};
 pub(crate) use writer::{GenerationWriter, WrittenGeneration};

@@ -13,18 +13,11 @@ use super::cache::TimesCache;
 use crate::codec::histograms::HistogramsDecoder;
 use crate::codec::values::ValuesDecoder;
 use crate::disk::flushed::cf;
-use crate::disk::meta_row::Generation;
-use crate::disk::rows::{CF_CHUNKS, Db, ReplicaKey, SlabKey, SlabKind, parse_slab_key};
+use crate::disk::generation::Generation;
+use crate::disk::rows::{CF_CHUNKS, Db, ReplicaKey, SeriesKey, SlabKey, SlabKind, parse_slab_key};
 use crate::disk::tombstones::Mask;
 use crate::error::StorageError;
 use crate::head::histogram_chunk::HistogramWindow;
-
-/// A series and where it is sorted on disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SeriesKey {
-    pub(crate) metric: u32,
-    pub(crate) series: u64,
-}
 
 /// Samples to read: an inclusive window, without what is deleted.
 #[derive(Clone, Copy, Debug)]

@@ -11,7 +11,7 @@ use super::times::{FinishedRow, TimesBuilder};
 use super::{BUCKET_MS, COLUMN_SAMPLES};
 use crate::codec::histograms::{HistogramsEncoder, column_len};
 use crate::codec::values::ValuesEncoder;
-use crate::disk::meta_row::{Generation, Level};
+use crate::disk::generation::{Generation, Level};
 use crate::disk::rows::{CF_CHUNKS, ReplicaKey, SlabKey, SlabKind};
 use crate::disk::sst::{Destination, SstFile};
 use crate::error::StorageError;

@@ -1,7 +1,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::disk::meta_row::Level;
+use crate::disk::generation::Level;
 
 fn generation(number: u64, min_ms: i64, max_ms: i64) -> Generation {
     Generation {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use roaring::RoaringBitmap;
 
 use crate::disk::flushed::Flushed;
+use crate::disk::generation::Generation;
 use crate::disk::index::Selection;
-use crate::disk::meta_row::Generation;
 use crate::error::StorageError;
 use crate::shard::Shard;
 

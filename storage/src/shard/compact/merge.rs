@@ -10,9 +10,10 @@ use roaring::RoaringBitmap;
 
 use super::plan::{bucket_of, end_ms};
 use crate::disk::flushed::Flushed;
-use crate::disk::meta_row::{Generation, ShardMeta};
-use crate::disk::rows::SlabKind;
-use crate::disk::slab::{BUCKET_MS, GenerationWriter, SeriesKey, SlabScan, WrittenGeneration};
+use crate::disk::generation::Generation;
+use crate::disk::meta_row::ShardMeta;
+use crate::disk::rows::{SeriesKey, SlabKind};
+use crate::disk::slab::{BUCKET_MS, GenerationWriter, SlabScan, WrittenGeneration};
 use crate::disk::tombstones::Mask;
 use crate::error::StorageError;
 use crate::head::histogram_chunk::HistogramSample;

@@ -24,7 +24,8 @@ use quorate_fault::{crash_point, mutant};
 use roaring::RoaringBitmap;
 
 use crate::disk::flushed::{Flushed, chunk_range};
-use crate::disk::meta_row::{Generation, ShardMeta};
+use crate::disk::generation::Generation;
+use crate::disk::meta_row::ShardMeta;
 use crate::disk::recover::delete_range;
 use crate::disk::slab::{GenerationWriter, WrittenGeneration};
 use crate::disk::tombstones::Tombstones;
@@ -246,7 +247,8 @@ impl Shard {
         let state = self.state.read();
         let mut meta = state.flushed.meta.clone()?;
         let live = |input: &Generation| meta.generations.contains(input);
-        if meta.epoch != compacted.epoch || compacted.is_ahead_of(&meta) || !compacted.inputs.iter().all(live) {
+        if meta.epoch != compacted.epoch || compacted.is_ahead_of(&meta) || !compacted.inputs.iter().all(live)
+        {
             return None;
         }
         meta.generations.retain(|g| !compacted.inputs.contains(g));

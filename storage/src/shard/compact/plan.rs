@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::disk::meta_row::{Generation, Level};
+use crate::disk::generation::{Generation, Level};
 use crate::disk::slab::BUCKET_MS;
 
 /// The number of flushes of a bucket that are merged into one generation: two hours of flushes every 15 minutes.

@@ -7,8 +7,8 @@ use quorate_series::{Labels, Matcher, SampleColumns};
 use super::{StoredReplica, labels_rows};
 use crate::disk::index::{ALL_TIME, DiskIndex, Selection};
 use crate::disk::recover::load_activity;
-use crate::disk::rows::Db;
-use crate::disk::slab::{SeriesKey, SlabReader, Window, metric_number};
+use crate::disk::rows::{Db, SeriesKey};
+use crate::disk::slab::{SlabReader, Window, metric_number};
 use crate::error::StorageError;
 use crate::head::histogram_chunk::HistogramWindow;
 

@@ -1,10 +1,11 @@
 //! Checking the rows of one generation against each other and against the meta row.
 
-use super::verify::Problems;
+use super::report::Problems;
 use crate::codec::histograms::HistogramsDecoder;
 use crate::codec::values::ValuesDecoder;
 use crate::disk::flushed::{chunk_range, slab_range};
-use crate::disk::meta_row::{Generation, ShardMeta};
+use crate::disk::generation::Generation;
+use crate::disk::meta_row::ShardMeta;
 use crate::disk::recover::scan;
 use crate::disk::rows::{Db, KIND_TIMES, ReplicaKey, SlabKey, SlabKind, parse_slab_key, trailing_u64};
 use crate::disk::slab::{BUCKET_MS, ROW_COLUMNS, Slab, TimesRow};

@@ -3,6 +3,7 @@
 mod dump;
 mod entry;
 mod generation;
+mod report;
 mod verify;
 
 use std::ops::ControlFlow;
@@ -18,7 +19,8 @@ use crate::error::StorageError;
 
 pub use dump::{DumpedSeries, dump};
 pub use entry::{EntrySummary, describe_entry};
-pub use verify::{ReplicaReport, verify};
+pub use report::ReplicaReport;
+pub use verify::verify;
 
 /// A replica that has rows, and what its meta row says.
 #[derive(Clone, Debug)]

@@ -7,6 +7,7 @@ use hashbrown::{HashMap, HashSet};
 use roaring::{MultiOps, RoaringBitmap};
 
 use super::generation::{self, Known};
+use super::report::{Problems, ReplicaReport};
 use super::{StoredReplica, dump, labels_rows};
 use crate::disk::flushed::{activity_range, state_range};
 use crate::disk::index::{ALL_TIME, DiskIndex, Selection};
@@ -19,38 +20,6 @@ use crate::error::StorageError;
 use crate::head::series::SeriesState;
 use crate::index::activity::{self, span_of};
 use crate::index::metrics::Metrics;
-
-/// Problems listed at most; more are counted.
-const PROBLEMS_MAX: usize = 100;
-
-/// What a check of a replica found.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ReplicaReport {
-    /// Registered series, ended ones included.
-    pub series: u64,
-    /// Generations checked.
-    pub generations: u64,
-    /// Samples that a reader would see.
-    pub samples: u64,
-    /// What is wrong, each with its place; the first hundred.
-    pub problems: Vec<String>,
-    /// How many there are in all.
-    pub problems_total: u64,
-    /// Families with rows that a crash left over; opening deletes them. Not a problem.
-    pub leftovers: Vec<&'static str>,
-}
-
-/// Collects problems.
-pub(super) struct Problems<'a>(&'a mut ReplicaReport);
-
-impl Problems<'_> {
-    pub(super) fn add(&mut self, problem: String) {
-        self.0.problems_total += 1;
-        if self.0.problems.len() < PROBLEMS_MAX {
-            self.0.problems.push(problem);
-        }
-    }
-}
 
 /// Checks all rows of a replica: every checksum, that labels, states, slabs and timestamps are there and agree
 /// with each other and with the meta row. An error means that the database could not be read.

@@ -1,0 +1,58 @@
+//! The description of a generation, as the meta row lists it.
+
+/// The compaction level of a generation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Level {
+    /// What one flush wrote.
+    Flush,
+    /// A few flushes.
+    Hours,
+    /// All that a bucket held.
+    Bucket,
+}
+
+impl Level {
+    pub(super) const ALL: [Self; 3] = [Self::Flush, Self::Hours, Self::Bucket];
+}
+
+/// One immutable set of rows, whose samples lie in one bucket (`slab::BUCKET_MS`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Generation {
+    pub(crate) number: u64,
+    pub(crate) level: Level,
+    /// Earliest and latest sample.
+    pub(crate) min_ms: i64,
+    pub(crate) max_ms: i64,
+    /// Slab rows.
+    pub(crate) slabs: u64,
+    /// Slab rows of native histograms.
+    pub(crate) histogram_slabs: u64,
+    /// Rows of timestamps.
+    pub(crate) time_rows: u64,
+    pub(crate) columns: u64,
+    /// Floats and histograms together.
+    pub(crate) samples: u64,
+    /// Those that are native histograms.
+    pub(crate) histograms: u64,
+    /// Columns and rows of timestamps, before RocksDB's compression.
+    pub(crate) bytes: u64,
+}
+
+impl Generation {
+    /// A generation without rows.
+    pub(crate) fn empty(number: u64, level: Level) -> Self {
+        Self {
+            number,
+            level,
+            min_ms: i64::MAX,
+            max_ms: i64::MIN,
+            slabs: 0,
+            histogram_slabs: 0,
+            time_rows: 0,
+            columns: 0,
+            samples: 0,
+            histograms: 0,
+            bytes: 0,
+        }
+    }
+}

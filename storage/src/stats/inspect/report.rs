@@ -1,0 +1,33 @@
+//! The result of verifying a replica.
+
+/// Problems listed at most; more are counted.
+const PROBLEMS_MAX: usize = 100;
+
+/// What a check of a replica found.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReplicaReport {
+    /// Registered series, ended ones included.
+    pub series: u64,
+    /// Generations checked.
+    pub generations: u64,
+    /// Samples that a reader would see.
+    pub samples: u64,
+    /// What is wrong, each with its place; the first hundred.
+    pub problems: Vec<String>,
+    /// How many there are in all.
+    pub problems_total: u64,
+    /// Families with rows that a crash left over; opening deletes them. Not a problem.
+    pub leftovers: Vec<&'static str>,
+}
+
+/// Collects problems.
+pub(super) struct Problems<'a>(pub(super) &'a mut ReplicaReport);
+
+impl Problems<'_> {
+    pub(super) fn add(&mut self, problem: String) {
+        self.0.problems_total += 1;
+        if self.0.problems.len() < PROBLEMS_MAX {
+            self.0.problems.push(problem);
+        }
+    }
+}
