@@ -132,7 +132,7 @@ impl Batch {
         &self.values
     }
 
-    /// What the request says of metrics: type, help, unit.
+    /// The metadata in the request: type, help and unit of metrics.
     pub fn metadata(&self) -> impl ExactSizeIterator<Item = MetadataRef<'_>> {
         self.metadata.iter().map(|entry| entry.view(&self.bytes))
     }
@@ -335,7 +335,7 @@ impl Batch {
         Ok(())
     }
 
-    /// Adds what a metric is.
+    /// Adds a metric's metadata.
     ///
     /// # Errors
     /// [`DecodeError::TooLarge`] when the batch would exceed a limit of a request.

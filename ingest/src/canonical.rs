@@ -90,9 +90,9 @@ impl InvalidReason {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {detail}", reason.as_str())]
 pub struct SeriesError {
-    /// For machines and metrics.
+    /// The reason, for programs and metrics.
     pub reason: InvalidReason,
-    /// For people: what is wrong, by how much, and the series, shortened.
+    /// A readable message: what is wrong, by how much, and the series, shortened.
     pub detail: String,
 }
 
@@ -281,7 +281,7 @@ pub struct CanonicalLabels<'a> {
     bytes: &'a [u8],
 }
 
-/// What of a series decides on its shard.
+/// The labels that determine a series' shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ShardLabels<'a> {
     /// The metric name.

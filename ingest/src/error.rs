@@ -6,7 +6,7 @@ pub enum DecodeError {
     /// The body is not one snappy block, or it is cut short or corrupt.
     #[error("the body is not a valid snappy block: {what}")]
     Snappy {
-        /// What the decompressor stumbled over.
+        /// The decompressor's error.
         what: String,
     },
     /// The decompressed bytes are not a protobuf message of the expected type.

@@ -89,7 +89,7 @@ impl<'a> ExemplarRef<'a> {
     /// Names and values of its labels, in the order sent.
     pub fn labels(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
         let (msg, mut pos) = (self.message, 0);
-        // The message was read once without an error, so it ends where it is at its end.
+        // The message was already read without an error, so iteration only stops at its end.
         std::iter::from_fn(move || {
             while pos < msg.len() {
                 let key = wire::key(msg, &mut pos).ok()?;
@@ -121,7 +121,7 @@ pub(crate) fn family_of(metric: &[u8], kind: i32, has_histograms: bool) -> &[u8]
     family.filter(|family| !family.is_empty()).unwrap_or(metric)
 }
 
-/// What a metric is, in a batch.
+/// A metric's metadata in a batch.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct MetadataEntry {
     kind: i32,
@@ -130,14 +130,14 @@ pub(crate) struct MetadataEntry {
     unit: (u32, u32),
 }
 
-/// What a metric is, as it was sent.
+/// A metric's metadata as it was sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MetadataRef<'a> {
     /// 0 unknown, 1 counter, 2 gauge, 3 histogram, 4 gauge histogram, 5 summary, 6 info, 7 state set.
     pub kind: i32,
     /// The metric's name, without the suffixes of its series.
     pub family: &'a [u8],
-    /// What it says, for people.
+    /// The help text.
     pub help: &'a [u8],
     /// The unit of its values.
     pub unit: &'a [u8],

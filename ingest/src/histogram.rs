@@ -121,7 +121,7 @@ struct Ends {
     custom_values: u32,
 }
 
-/// What every histogram has once.
+/// The scalar fields of a histogram.
 #[derive(Debug, Clone, Copy)]
 struct Fixed {
     timestamp_ms: i64,
@@ -136,7 +136,7 @@ struct Fixed {
 }
 
 impl Histograms {
-    /// Of all histograms, with their spans and bounds.
+    /// The number of buckets of all histograms, with their spans and bounds.
     pub(crate) fn buckets(&self) -> usize {
         let negative = self.negative_spans.len() + self.negative_deltas.len() + self.negative_counts.len();
         let positive = self.positive_spans.len() + self.positive_deltas.len() + self.positive_counts.len();

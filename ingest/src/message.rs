@@ -1,4 +1,4 @@
-//! A protobuf message that is read field by field, where it lies.
+//! A protobuf message that is read in place, field by field.
 
 use crate::DecodeError;
 use crate::wire::{self, end_of_field, malformed};
@@ -128,7 +128,7 @@ impl<'a> Message<'a> {
 pub(crate) struct Checked<'a>(Message<'a>);
 
 impl<'a> Checked<'a> {
-    /// The message behind the length at `pos`, which moves to its end.
+    /// The message after the length at `pos`, which moves to its end.
     pub(crate) fn delimited(bytes: &'a [u8], pos: &mut usize) -> Result<Self, DecodeError> {
         Checked::new(Message::delimited(bytes, pos)?)
     }

@@ -70,7 +70,7 @@ fn walk_request(limits: &DecodeLimits, batch: &mut Batch) -> Result<(), DecodeEr
     let raw = std::mem::take(&mut batch.bytes);
     let result = walk_message(&raw, limits, batch);
     batch.bytes = raw;
-    // Ranges of gathered labels start behind the request; see `LabelRun`.
+    // Ranges of gathered labels start after the request; see `LabelRun`.
     batch.bytes.extend_from_slice(&batch.gathered);
     batch.gathered.clear();
     if result.is_err() {
@@ -225,8 +225,8 @@ fn read_sample(raw: &[u8], at: Range<usize>) -> Result<(i64, f64), DecodeError> 
     }
 }
 
-/// The form in which nearly every sample comes: value, then timestamp. Bytes behind the sample are
-/// loaded along with it, which the last one of a request has not: that makes the varint one load.
+/// The form in which nearly every sample comes: value, then timestamp. Bytes after the sample are loaded along with it,
+/// which the last one of a request has not: that makes the varint one load.
 #[inline(always)]
 pub(crate) fn plain_sample(raw: &[u8], at: Range<usize>) -> Option<(i64, f64)> {
     let [value_key, rest @ ..] = raw.get(at.start..)?.first_chunk::<18>()?;

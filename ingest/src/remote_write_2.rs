@@ -97,7 +97,7 @@ impl Request2 {
         while pos < raw.len() {
             let key = wire::key(raw, &mut pos)?;
             if key != TIMESERIES {
-                // Judged when the symbols were looked for.
+                // Already validated by `find_symbols`.
                 wire::skip_unknown(raw, &mut pos, key, &[])?;
                 continue;
             }
@@ -114,7 +114,7 @@ impl Request2 {
     }
 }
 
-/// Finds the symbols, which may stand behind the series that refer to them, and judges all other fields.
+/// Finds the symbols, which may follow the series that refer to them, and validates all other top-level fields.
 fn find_symbols(raw: &[u8], symbols: &mut Symbols) -> Result<(), DecodeError> {
     symbols.clear();
     let mut pos = 0;
@@ -142,7 +142,7 @@ struct Walk<'a> {
     batch: &'a mut Batch,
 }
 
-/// Where in the batch begins what a series has.
+/// Where a series' items begin in the batch.
 #[derive(Clone, Copy)]
 struct Firsts {
     sample: usize,
@@ -288,7 +288,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// Writes out the labels of the series that was read, and what its metric is.
+    /// Writes out the labels of the series that was read, and its metadata.
     fn name(&mut self, description: &Description, firsts: Firsts) -> Result<Range<usize>, Trouble> {
         let batch = &mut *self.batch;
         let labels = self
@@ -304,11 +304,11 @@ impl Walk<'_> {
         Ok(labels)
     }
 
-    /// Adds what the metric of a series is, unless a series of the same name has brought that.
+    /// Adds the metadata of a series, unless a series of the same name has added it.
     fn describe(&mut self, description: &Description, has_histograms: bool) -> Result<(), Trouble> {
         let (raw, symbols) = (self.raw, self.symbols);
         let text = |reference: u32| symbols.get(raw, reference).map(|symbol| &raw[symbol.text]);
-        // What is left out is 0, be there a symbol or not.
+        // An absent reference is 0, whether or not there is such a symbol.
         let text_or_none = |reference: u32| match reference {
             0 => Ok(&[][..]),
             _ => text(reference),

@@ -12,7 +12,7 @@ pub struct Start {
 }
 
 impl Start {
-    /// What a sender says, if it says anything. What to make of it is up to queries.
+    /// The start that a sender gave, if any. Queries decide how to interpret it.
     #[inline]
     pub(crate) fn of_sample(series: usize, timestamp_ms: i64, start_ms: i64) -> Option<Start> {
         (start_ms != 0).then_some(Start {

@@ -69,7 +69,7 @@ impl SymbolsError {
     }
 }
 
-/// How much an error spoils.
+/// Whether an error refuses the whole request or only a part of it.
 pub(crate) enum Trouble {
     One(SymbolsError),
     Request(DecodeError),

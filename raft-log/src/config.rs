@@ -7,17 +7,17 @@ use thiserror::Error;
 /// Settings of one group. Every replica of a group must use the same times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupConfig {
-    /// How often a leader sends heartbeats, and the deadline of each. While all are answered, it leaves up to two of
-    /// three out. Default 100 ms.
+    /// How often a leader sends heartbeats, and the deadline of each. While all are answered, it skips up to two out of
+    /// three. Default 100 ms.
     pub heartbeat_interval_ms: u64,
     /// Shortest election timeout. Default 300 ms.
     pub election_timeout_min_ms: u64,
     /// Longest election timeout; also the leader's lease. A failover takes about
     /// `max + random(min..max)`, so keep the range narrow. Default 450 ms.
     pub election_timeout_max_ms: u64,
-    /// Bytes of proposed commands that may be unresolved at once in this group on this node. Keep it so
-    /// small that the acknowledgement of the last of them takes less than half the lease: a
-    /// heartbeat's reply waits for the follower's log flush. Default 8 MiB.
+    /// Bytes of proposed commands that may be in flight in this group on this node. Keep it small enough that the last
+    /// of them is acknowledged within half the lease, because a heartbeat's reply waits for the follower's log flush.
+    /// Default 8 MiB.
     pub max_inflight_bytes: usize,
     /// Longest command. Default 4 MiB.
     pub max_command_bytes: usize,
@@ -109,7 +109,7 @@ pub enum ConfigError {
         /// The bound on bytes in flight.
         max_inflight_bytes: usize,
     },
-    /// More than the counter of the admission limit holds.
+    /// The value overflows the counter that enforces the admission limit.
     #[error("{setting} ({value}) must be at most {limit}")]
     TooLarge {
         /// Name of the setting.
@@ -225,7 +225,7 @@ impl GroupConfig {
             notification_channel_size: Some(4096),
             state_machine_channel_size: Some(64),
             enable_elect: elect,
-            // Replication says what a heartbeat would.
+            // An AppendEntries with entries serves as a heartbeat.
             heartbeat_min_interval: Some(self.heartbeat_suppression_ms()),
             // Followers write an entry while the leader syncs it.
             broadcast_submitted_on_append: Some(true),
@@ -233,8 +233,8 @@ impl GroupConfig {
             enable_pre_vote: Some(true),
             // A restarted leader must not resume without an election: its lease is gone.
             enable_leader_restore: Some(false),
-            // A replica whose disk lost what it had synced gets it again. Refused, it would stay behind for as long
-            // as its leader leads, and nobody would know that there is a copy less.
+            // A replica whose disk lost synced entries receives them again. If it were refused, it would lag for as
+            // long as this leader leads, and nobody would notice the missing copy.
             allow_log_reversion: Some(true),
             ..openraft::Config::default()
         };
@@ -246,20 +246,21 @@ impl GroupConfig {
     /// A follower gets no heartbeat if it acknowledged entries that were sent within this time. It is the heartbeat
     /// interval, if followers still hear from their leader twice per election timeout.
     fn heartbeat_suppression_ms(&self) -> u64 {
-        // A heartbeat comes late by as much as sleeps end late, less than a quarter of its interval.
+        // Timers fire late, which delays a heartbeat by less than a quarter of its interval.
         let late = self.heartbeat_interval_ms + self.heartbeat_interval_ms / 4 + 1;
         let spare = self.election_timeout_min_ms.saturating_sub(late);
         (spare / 2).min(self.heartbeat_interval_ms)
     }
 
-    /// Between heartbeats while all are answered. If one is lost, the next is sent by the end of the leader's lease.
+    /// The time between heartbeats while all are answered. If one is lost, the next is still sent before the leader's
+    /// lease ends.
     pub(crate) fn heartbeat_rest(&self) -> Duration {
         let in_a_lease = self.election_timeout_max_ms / self.heartbeat_interval_ms;
         let beats = in_a_lease.saturating_sub(2).clamp(1, MAX_REST_BEATS);
         Duration::from_millis(beats * self.heartbeat_interval_ms)
     }
 
-    /// How long after its leader's last message a follower stands for election at the earliest: the lease ends first.
+    /// The earliest that a follower starts an election after its leader's last message. The lease has to end first.
     pub(crate) fn first_election(&self) -> Duration {
         self.election_timeout_max() + Duration::from_millis(self.election_timeout_min_ms)
     }

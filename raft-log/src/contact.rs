@@ -15,7 +15,7 @@ pub(crate) struct Contact<R: AsyncRuntime> {
     /// This replica is the only voter, so it is its own quorum.
     alone: AtomicBool,
     leads: AtomicBool,
-    /// Told when this replica begins to lead, or ceases to.
+    /// Notified when this replica gains or loses leadership.
     role: Notify,
     /// Notified after every update that may have lowered [`Contact::age`].
     renewed: Notify,
@@ -24,7 +24,7 @@ pub(crate) struct Contact<R: AsyncRuntime> {
 }
 
 impl<R: AsyncRuntime> Contact<R> {
-    /// Opening a replica counts as one: it has not had the time to hear from anybody.
+    /// Opening counts as contact with a quorum, because the replica has had no time to hear from its peers.
     pub(crate) fn new() -> Self {
         Self {
             last: Mutex::new(R::Instant::now()),
@@ -48,7 +48,7 @@ impl<R: AsyncRuntime> Contact<R> {
         self.renewed.notified()
     }
 
-    /// For how much longer the last message of a leader will be younger than `limit`; `None` if it is not.
+    /// How long until the leader's last message is `limit` old; `None` if it is that old already.
     pub(crate) fn heard_within(&self, limit: Duration) -> Option<Duration> {
         let left = limit.saturating_sub(self.last.lock().elapsed());
         (self.heard.load(Relaxed) && !left.is_zero()).then_some(left)
@@ -64,7 +64,7 @@ impl<R: AsyncRuntime> Contact<R> {
         self.role.notified().await;
     }
 
-    /// Takes over what the status says, and how long ago a quorum acknowledged this replica as leader.
+    /// Updates the contact from the group's status and the time since a quorum acknowledged this replica as leader.
     pub(crate) fn follow(&self, leads: bool, is_only_voter: bool, acked_ago: Option<Duration>) {
         self.alone.store(leads && is_only_voter, Relaxed);
         if self.leads.swap(leads, Relaxed) != leads {

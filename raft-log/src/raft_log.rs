@@ -166,8 +166,8 @@ impl<R: AsyncRuntime> RaftLog<R> {
         }
     }
 
-    /// Whether a replica has left its group for good, by the word of the leader. `members` are those that the group
-    /// should have; the leader is looked for among them. `false` also means that nobody could tell within `timeout`.
+    /// Asks the leader whether a replica has left its group for good. The leader is looked for among `members`, the
+    /// replicas that the group should have. `false` also means that there was no answer within `timeout`.
     pub async fn has_left(
         &self,
         group: GroupId,
@@ -325,7 +325,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
         let device = self.device.clone();
         let reclaimed = crate::offload::run_blocking(move || device.reclaim()).await?;
         reclaimed.inspect_err(|error| {
-            // Nothing behind the damage could ever be removed, so the disk would fill.
+            // Nothing after the damage could ever be removed, so the disk would fill.
             if error.kind() == io::ErrorKind::InvalidData {
                 (self.hooks.on_fatal)(&format!("the log is damaged: {error}"));
             }

@@ -61,7 +61,7 @@ impl<R: AsyncRuntime> RaftTypeConfig for TypeConfig<R> {
     type ErrorSource = openraft::impls::BoxedErrorSource;
 }
 
-// Derives would ask the same of `R`, which is only a name here.
+// Derives would require the same traits of `R`, which is only a marker here.
 impl<R> fmt::Debug for TypeConfig<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("TypeConfig")

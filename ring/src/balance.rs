@@ -218,7 +218,7 @@ impl<T: Clone + PartialEq> Balancer<T> {
         let Some(entry) = self.entry_mut(&pick.target) else {
             return;
         };
-        // An answer to a question from before the failure says nothing about now.
+        // A response to a request from before the failure does not show that the target has recovered.
         if entry.failures > 0 && pick.at_ms < entry.failed_at_ms {
             return;
         }

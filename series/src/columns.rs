@@ -13,15 +13,14 @@ use crate::histogram::Histogram;
 pub struct SampleColumns {
     /// Unix milliseconds, strictly increasing.
     pub timestamps: Vec<i64>,
-    /// The value at the timestamp of the same index; of a histogram its sum, so that a stale marker is told by its
-    /// bits whatever it ends.
+    /// The value at the timestamp of the same index. For a histogram it is the sum, so that stale markers of both kinds
+    /// are recognized by their bits.
     pub values: Vec<f64>,
     /// The samples that are histograms, each with its index in the columns, ascending.
     pub histograms: Vec<(usize, Arc<Histogram>)>,
     /// The last histogram before the columns, if it was at hand: it tells whether the first one is a reset.
     pub lead: Option<Arc<Histogram>>,
-    /// Since when the counter counts that a sample was read from, Unix milliseconds, 0 where that isn't known. Empty if
-    /// it is known of no sample.
+    /// The start timestamp of each sample in Unix milliseconds, 0 where it is unknown. Empty if no sample has one.
     pub starts: Vec<i64>,
 }
 
@@ -64,8 +63,8 @@ impl SampleColumns {
         found.ok().map(|place| &self.histograms[place].1)
     }
 
-    /// Gives each histogram the hint that it has for a query, [`Histogram::stored_hint`] of the sample before it. What
-    /// its sender said about resets is not asked: samples before it may have come since then, or gone.
+    /// Sets each histogram's counter reset hint for a query, to [`Histogram::stored_hint`] of the sample before it. The
+    /// sender's hint is not trusted, because earlier samples may have been added or deleted since.
     pub fn settle_hints(&mut self) {
         let mut next = 0;
         let mut previous = self.lead.take();
@@ -128,7 +127,7 @@ impl SampleColumns {
             return false;
         };
         let (time_before, time) = (self.timestamps[index - 1], self.timestamps[index]);
-        // A start at the time of its own sample is what OpenTelemetry says if it doesn't know.
+        // OpenTelemetry marks an unknown start by the sample's own timestamp.
         if start == 0 || start >= time {
             return false;
         }
@@ -140,8 +139,8 @@ impl SampleColumns {
         }
     }
 
-    /// Whether the sample at `index` says that it counts what the one before has counted already, and yet from another
-    /// start on.
+    /// Whether the sample at `index` has another start than the previous sample, and covers time that the previous one
+    /// covered already.
     pub fn start_overlaps(&self, index: usize) -> bool {
         let starts = self.starts_up_to(index);
         starts.is_some_and(|[start_before, start]| {

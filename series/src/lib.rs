@@ -33,5 +33,5 @@ pub use needs::Needs;
 pub use regex::{GoRegex, GoRegexError};
 pub use time_text::{show_duration_ms, show_time_ms};
 
-/// The bits of the value that says that a series has ended: one NaN of many.
+/// The bits of the stale marker, a particular NaN that ends a series.
 pub const STALE_NAN_BITS: u64 = 0x7ff0_0000_0000_0002;

@@ -1,4 +1,4 @@
-//! What metrics are: type, help and unit of each metric family, for people and tools.
+//! Metric metadata: the type, help and unit of each metric family.
 
 /// What the values of a metric family mean.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -16,7 +16,7 @@ pub enum MetricType {
     GaugeHistogram,
     /// Quantiles, count and sum.
     Summary,
-    /// Always 1; its labels say something.
+    /// Always 1; the information is in the labels.
     Info,
     /// One of several states.
     StateSet,
@@ -50,12 +50,12 @@ impl MetricType {
     }
 }
 
-/// What a metric family is.
+/// The metadata of a metric family.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Metadata {
     /// What its values mean.
     pub kind: MetricType,
-    /// What it says, for people.
+    /// The help text.
     pub help: String,
     /// The unit of its values.
     pub unit: String,

@@ -1,4 +1,4 @@
-//! Times and durations for people.
+//! Formats times and durations for messages.
 
 use jiff::{SignedDuration, Timestamp};
 

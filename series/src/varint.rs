@@ -97,7 +97,7 @@ impl<'a> Reader<'a> {
         value
     }
 
-    /// [`Self::varint`] for a column of numbers whose lengths can't be foreseen: no branch depends on them.
+    /// [`Self::varint`] for a column of numbers whose lengths are unpredictable: no branch depends on them.
     #[inline(always)]
     pub fn varint_of_column(&mut self) -> Option<u64> {
         let word = self.bytes.get(self.at..).and_then(<[u8]>::first_chunk);

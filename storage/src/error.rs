@@ -24,7 +24,7 @@ pub enum StorageError {
         shard: u32,
         /// Which row or file.
         what: String,
-        /// What does not fit.
+        /// What is wrong with it.
         detail: String,
     },
     /// A committed entry cannot be read. Applying further would diverge.
@@ -66,7 +66,7 @@ pub enum StorageError {
     Snapshot {
         /// The shard.
         shard: u32,
-        /// What does not fit.
+        /// What is wrong with the snapshot.
         detail: String,
     },
 }

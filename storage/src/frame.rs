@@ -37,7 +37,7 @@ pub(crate) fn unseal(bytes: &[u8]) -> Result<&[u8], Damage> {
     }
 }
 
-/// A reader behind the version of a sealed row; the error says what does not fit.
+/// A reader after the version of a sealed row; the error describes the corruption.
 pub(crate) fn open_row(bytes: &[u8], version: u8) -> Result<Reader<'_>, &'static str> {
     let mut reader = Reader::new(unseal(bytes)?);
     match reader.u8() {

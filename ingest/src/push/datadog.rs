@@ -15,7 +15,7 @@ use super::sink::{PushError, Sink, TOO_MANY_LABELS};
 use crate::DecodeError;
 use crate::message::{Field, Message};
 
-/// PromQL would take a sum that falls for a restart from 0, and all of it for an increase.
+/// PromQL would read a falling sum as a counter reset, and count its whole value as an increase.
 pub(super) const NEGATIVE_COUNT: &str = "a count is negative; send what can fall as a gauge";
 /// The value of a tag that has none.
 pub(super) const NO_VALUE: &[u8] = b"no_label_value";

@@ -75,7 +75,7 @@ struct Reader<'a> {
     to_ms: fn(i64) -> i64,
     database: &'a str,
     labels: LabelSet,
-    /// They wait for the time, which comes last. `None` is a text.
+    /// Fields are buffered until the timestamp, which comes last. `None` is a string field.
     fields: Vec<(Cow<'a, [u8]>, Option<f64>)>,
     /// For InfluxDB 1 and 2, `\\` is two backslashes, so no tag can end with one. A line that they refuse is read again
     /// with `\\` as one backslash, as its sender must have meant it. InfluxDB 3 reads every line so.

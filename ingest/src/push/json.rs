@@ -1,4 +1,4 @@
-//! JSON that is read where it lies. A tree of a hostile body would take thirty times its size.
+//! JSON that is read in place. A tree of a hostile body would take thirty times its size.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -122,7 +122,7 @@ impl<'a> Json<'a> {
         Ok(())
     }
 
-    /// Has each item of a list read, or the value itself if it is no list.
+    /// Reads each item of a list, or the value itself if it is no list.
     pub(super) fn records<'s>(
         self,
         sink: &mut Sink<'s>,
@@ -162,7 +162,7 @@ fn not_json(body: &[u8], error: &serde_json::Error) -> DecodeError {
     })
 }
 
-/// What to say if the parser has stopped at a word that Python and others write for a number.
+/// The message for a parser that stopped at a bare word, which Python and others write for special numbers.
 fn bare_word(text: &[u8], error: &serde_json::Error) -> Option<&'static str> {
     let line = text
         .split(|byte| *byte == b'\n')
@@ -188,7 +188,7 @@ pub(super) fn of_request(error: PushError) -> DecodeError {
     }
 }
 
-/// Has each record read of a body that is a list, one value, or a value on each line.
+/// Reads each record of a body that is a list, one value, or a value on each line.
 pub(super) fn records<'a, 's>(
     body: &'a [u8],
     sink: &mut Sink<'s>,

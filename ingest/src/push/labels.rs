@@ -1,4 +1,4 @@
-//! Labels in the making, framed as in a batch. Series that share them copy them in one piece.
+//! A label set that is being built, framed as in a batch. Series that share it copy it in one piece.
 
 use std::ops::Range;
 

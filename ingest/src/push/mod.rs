@@ -68,9 +68,9 @@ pub enum Format {
 /// How series are named: the same for all requests of a node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Naming {
-    /// Of OpenTelemetry.
+    /// The settings for OpenTelemetry.
     pub otlp: otlp::Translation,
-    /// Of all others: whether `_` replaces what PromQL takes only in quotes.
+    /// For all other formats: whether `_` replaces characters that PromQL accepts only in quotes.
     pub escape_names: bool,
     /// The keys of the items that Zabbix's agents are asked for. Newer agents answer with ids.
     pub zabbix_items: Vec<String>,

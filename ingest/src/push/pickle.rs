@@ -204,7 +204,7 @@ impl<'a> Machine<'a> {
             .rfold(0, |sum, byte| sum << 8 | u64::from(*byte)))
     }
 
-    /// Bytes behind their number, which takes `width` bytes.
+    /// Bytes after their number, which takes `width` bytes.
     fn counted(&mut self, width: usize) -> Result<&'a [u8], &'static str> {
         let length = self.unsigned(width)?;
         self.take(length as usize)

@@ -11,7 +11,7 @@ pub(super) fn words(mut line: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// What is before and behind the first `separator`.
+/// What is before and after the first `separator`.
 #[inline]
 pub(super) fn split_once(text: &[u8], separator: u8) -> Option<(&[u8], &[u8])> {
     memchr::memchr(separator, text).map(|at| (&text[..at], &text[at + 1..]))

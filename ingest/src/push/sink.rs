@@ -14,7 +14,7 @@ use crate::{Batch, DecodeError, HistogramRef, InvalidReason, METRIC_NAME_LABEL, 
 /// Why a line, a data point or an element isn't taken.
 #[derive(Debug)]
 pub(super) enum PushError {
-    /// It is wrong; the others may be right.
+    /// This item is invalid; the others may be valid.
     Item(&'static str),
     /// The whole request is refused.
     Request(DecodeError),
@@ -82,7 +82,8 @@ impl<'a> Sink<'a> {
         Ok(sink.decoded)
     }
 
-    /// Counts bytes that a request says once and uses again and again. So a small request can't ask for much work.
+    /// Counts bytes that a request contains once and that are copied many times, so that a small request can't cause
+    /// much work.
     #[inline]
     pub(super) fn spend(&mut self, bytes: usize) -> Result<(), DecodeError> {
         self.spent_bytes += bytes;
@@ -192,7 +193,7 @@ impl<'a> Sink<'a> {
         Ok(self.batch.push_histogram(histogram, self.context.limits)?)
     }
 
-    /// Says since when a sample of the last series counts; 0 if nobody knows.
+    /// Sets the start timestamp of a sample of the last series; 0 if it is unknown.
     pub(super) fn start(&mut self, timestamp_ms: i64, start_ms: i64) {
         let series = self.batch.len().saturating_sub(1);
         self.batch
@@ -242,7 +243,7 @@ impl<'a> Sink<'a> {
         Ok(())
     }
 
-    /// Has each line read that isn't blank, without the blanks around it.
+    /// Reads each line that isn't blank, with surrounding whitespace trimmed.
     pub(super) fn lines<'b>(
         &mut self,
         body: &'b [u8],

@@ -17,12 +17,12 @@ pub enum Request {
     Data,
     /// An agent asks which items it should send.
     ActiveChecks,
-    /// An agent says that it lives, and expects no answer.
+    /// An agent's heartbeat, which expects no answer.
     Heartbeat,
 }
 
 impl Request {
-    /// Of a message without its header.
+    /// Classifies a message without its header.
     ///
     /// # Errors
     /// If it is no JSON, or a request of another kind, as proxies send them.

@@ -58,7 +58,7 @@ impl<'a> Line<'a> {
         let name = self.name(is_metric_name_byte);
         self.skip_blanks();
         if !name.is_empty() && self.peek() != Some(b'{') {
-            // Or `disk-1 5` would be -1 at the time 5.
+            // Otherwise `disk-1 5` would be read as -1 at the time 5.
             return match self.pos > start + name.len() {
                 true => Ok(name),
                 false => Err(self.error("expected a blank or '{' after the metric name")),

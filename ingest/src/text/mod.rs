@@ -61,14 +61,14 @@ impl TextSample<'_> {
 pub struct TextDescription<'a> {
     /// The metric's name, without the suffixes of its series.
     pub family: Cow<'a, str>,
-    /// What is said of it.
+    /// The help text, type or unit.
     pub says: Says<'a>,
 }
 
-/// What a line says of a metric.
+/// The metadata that a line carries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Says<'a> {
-    /// What it is for.
+    /// The help text.
     Help(Cow<'a, str>),
     /// Its type, a position in [`METRIC_TYPES`].
     Type(i32),
@@ -81,7 +81,7 @@ pub enum Says<'a> {
 pub enum TextEntry<'a> {
     /// A sample.
     Sample(TextSample<'a>),
-    /// What a metric is.
+    /// A metric's metadata.
     Description(TextDescription<'a>),
 }
 

@@ -3,7 +3,7 @@
 use super::line::{Line, TextLabel};
 use super::{TextDescription, TextError, TextSample, description};
 
-/// An observation that stands behind a sample, and says where it was made.
+/// An exemplar that follows a sample.
 #[derive(Debug, Clone, PartialEq)]
 pub struct TextExemplar<'a> {
     /// (name, value) in the order written, such as a `trace_id`.
@@ -19,9 +19,9 @@ pub struct TextExemplar<'a> {
 pub enum OpenMetricsLine<'a> {
     /// A sample with its time, and an exemplar if it has one.
     Sample(TextSample<'a>, Option<TextExemplar<'a>>),
-    /// What a metric is.
+    /// A metric's metadata.
     Description(TextDescription<'a>),
-    /// `# EOF`: all that there was to say is said.
+    /// `# EOF`, the end of the exposition.
     End,
     /// Blank, or a comment, which only other formats have.
     Nothing,

@@ -1,4 +1,4 @@
-//! What queries are at, for `/metrics`.
+//! Metrics of waiting and running queries.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -51,7 +51,7 @@ impl Activity {
         Counted::new(&self.waiting)
     }
 
-    /// Begins a query's turn.
+    /// Counts a query as running while it holds `permit`.
     pub(super) fn begin(&self, permit: OwnedSemaphorePermit) -> Turn {
         Turn {
             _running: Counted::new(&self.running),
@@ -61,7 +61,7 @@ impl Activity {
         }
     }
 
-    /// How many of some threads there are for each query that runs, at least one.
+    /// Each running query's share of `threads`, at least one.
     pub(super) fn share_of(&self, threads: usize) -> usize {
         let running = usize::try_from(self.running.get()).unwrap_or(1);
         (threads / running.max(1)).max(1)
@@ -84,7 +84,7 @@ impl Drop for Counted {
     }
 }
 
-/// One of the turns that there are at a time; given back when dropped, and its outcome counted.
+/// A slot among the concurrent queries. Dropping it frees the slot and counts the outcome.
 pub(super) struct Turn {
     // Stops counting as running before another query may begin.
     _running: Counted,
@@ -100,7 +100,7 @@ impl Turn {
         self.outcome = "success";
     }
 
-    /// The query fails, by this error, which is handed back.
+    /// Counts the query as failed with this error, and returns the error.
     pub(super) fn failed(&mut self, error: ApiError) -> ApiError {
         self.outcome = match error.code {
             ErrorCode::Canceled => "canceled",
@@ -119,7 +119,7 @@ impl Drop for Turn {
     }
 }
 
-/// Why a query stopped early, as its caller is told.
+/// The error for a query that stopped early.
 pub(super) fn aborted(abort: Abort, doing: &str) -> ApiError {
     match abort {
         Abort::Canceled => ApiError::new(ErrorCode::Canceled, format!("query was canceled in {doing}")),
@@ -127,15 +127,15 @@ pub(super) fn aborted(abort: Abort, doing: &str) -> ApiError {
     }
 }
 
-/// Runs `work` where it may block, with its turn. What it is given says when to stop: at the deadline, or once this
-/// future was dropped, as frontends do when the client goes away.
+/// Runs `work` on a blocking thread that holds its slot. `work` gets a signal to stop at the deadline or when this
+/// future is dropped, as frontends do when the client disconnects.
 pub(super) async fn on_a_thread<T: Send + 'static>(
     turn: Turn,
     deadline: Instant,
     work: impl FnOnce(&(dyn Fn() -> Option<Abort> + Sync)) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
     until(deadline, move |abort| {
-        // All of it: the turn ends with the thread, not with this future.
+        // Moves the whole slot in, so that it is freed when the thread ends, not when this future does.
         let mut turn = turn;
         let value = work(abort).map_err(|e| turn.failed(e))?;
         turn.succeeded();
@@ -144,7 +144,7 @@ pub(super) async fn on_a_thread<T: Send + 'static>(
     .await
 }
 
-/// As [`on_a_thread`], for work that is part of something that has its turn.
+/// Like [`on_a_thread`], for work whose caller already holds a slot.
 pub(super) async fn until<T: Send + 'static>(
     deadline: Instant,
     work: impl FnOnce(&(dyn Fn() -> Option<Abort> + Sync)) -> Result<T, ApiError> + Send + 'static,

@@ -1,4 +1,4 @@
-//! Questions to replicas on other nodes: what all of them say, and how their answers end.
+//! What all read requests to replicas on other nodes share: common fields, errors and the end of a response.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::session::{Level, Session};
 
-/// What every question says.
+/// The fields that every request has.
 pub(super) struct Head {
     pub shard: u32,
     pub tenant: String,
@@ -20,7 +20,7 @@ pub(super) struct Head {
     pub max_staleness_ms: Option<u64>,
 }
 
-/// A replica on another node that answers.
+/// The remote replica that a request was sent to.
 pub(super) struct Asked<'a> {
     peers: &'a Peers,
     session: &'a Session,
@@ -64,7 +64,7 @@ pub(super) async fn ask_replica<'a, Q, A, F: Future<Output = Result<Response<A>,
 }
 
 impl Asked<'_> {
-    /// The next message of an answer that has not come to its end.
+    /// The next message of a response that is not complete yet.
     pub(super) async fn next<M>(&self, answer: &mut Streaming<M>) -> Result<M, ApiError> {
         let message = answer.message().await.map_err(|e| failed(self.node, &e))?;
         message.ok_or_else(|| {
@@ -89,7 +89,7 @@ impl Asked<'_> {
     }
 }
 
-/// The read level that a question asks for.
+/// The read level that a request asks for.
 pub(super) fn level_asked(max_staleness_ms: Option<u64>, min_applied: u64) -> Level {
     match (max_staleness_ms, min_applied) {
         (Some(ms), _) => Level::Bounded(Duration::from_millis(ms)),
@@ -98,7 +98,7 @@ pub(super) fn level_asked(max_staleness_ms: Option<u64>, min_applied: u64) -> Le
     }
 }
 
-/// What went wrong: with the query, in the same words as here, or with the node.
+/// Converts a peer's status. A query error keeps the text that it would have locally; any other names the node.
 fn failed(node: u64, status: &Status) -> ApiError {
     let code = code_of(status);
     let message = match code {

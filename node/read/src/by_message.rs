@@ -1,4 +1,4 @@
-//! What nodes send each other to answer queries, within one process: for test scripts.
+//! Runs queries through the messages between nodes, but within one process, for test scripts.
 
 use prost::Message;
 use quorate_proto::internal::{EvaluatePartResponse, ShardSeries};
@@ -11,7 +11,7 @@ use super::columns::{Packer, Unpacker};
 use super::parts::message::{self, Writer};
 use super::remote::{cursor, shard_series};
 
-/// There and back.
+/// Encodes and decodes a message.
 fn sent<M: Message + Default>(message: &M) -> Result<M, SourceError> {
     M::decode(message.encode_to_vec().as_slice()).map_err(SourceError::new)
 }

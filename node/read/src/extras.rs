@@ -8,7 +8,7 @@ use quorate_storage::{Shard, StorageError};
 /// What is asked of every shard that may have some of it.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum ExtrasQuery {
-    /// Of series that pass all matchers of any set, within the inclusive window of Unix milliseconds.
+    /// The exemplars of series that pass all matchers of any set, within the inclusive window of Unix milliseconds.
     Exemplars {
         /// Sets of matchers.
         matcher_sets: Vec<Vec<Matcher>>,
@@ -17,14 +17,14 @@ pub(super) enum ExtrasQuery {
         /// Newest, inclusive.
         end_ms: i64,
     },
-    /// Of one family, or of all.
+    /// The metadata of one family, or of all.
     Metadata {
         /// Its name.
         family: Option<String>,
     },
 }
 
-/// What a shard has of it.
+/// A shard's response to an [`ExtrasQuery`].
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct FoundExtras {
     /// Exemplars by series.

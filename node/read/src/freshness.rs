@@ -1,5 +1,5 @@
-//! How old local replicas may be at most: they poll the leaders' read index, and count from when
-//! the poll was sent.
+//! Upper bounds of the staleness of local replicas. They poll the leaders' read index, and count from when the poll was
+//! sent.
 //!
 //! Times are counted since the machine started, including the time in which it slept. `Instant` doesn't include
 //! sleep, so a machine that wakes up would take its replicas for as fresh as when it fell asleep.
@@ -19,9 +19,10 @@ use tokio_util::sync::CancellationToken;
 
 /// How often the leaders are asked.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How often while nobody wants to know. A query that needs a fresher replica then asks the leader itself.
+/// The poll interval while no query asks for staleness. A query that needs a fresher replica then asks the leader
+/// itself.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// After how long without a question that is so.
+/// How long after the last such query polling slows down.
 const IDLE_AFTER: Duration = Duration::from_secs(10);
 
 /// Time since the machine started, asleep or not.
@@ -76,9 +77,9 @@ impl ShardPolls {
 #[derive(Default)]
 pub struct Freshness {
     polls: RwLock<BTreeMap<u32, ShardPolls>>,
-    /// When somebody last wanted to know.
+    /// When a query last asked for staleness.
     asked: RwLock<Duration>,
-    /// Told when somebody wants to know after [`IDLE_AFTER`].
+    /// Notified when a query asks again after [`IDLE_AFTER`].
     asked_again: Notify,
 }
 
@@ -103,7 +104,7 @@ impl Freshness {
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            // Replicas and their leaders come in the first seconds.
+            // Replicas open and elect their leaders in the first seconds.
             *self.asked.write() = since_start();
             loop {
                 let sent = since_start();

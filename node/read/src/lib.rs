@@ -1,4 +1,4 @@
-//! The way of a query: which shards, which replicas, how fresh; then PromQL over what they hold.
+//! The read path: chooses shards and replicas that are fresh enough, and evaluates PromQL over them.
 
 mod activity;
 mod ask;

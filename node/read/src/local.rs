@@ -16,15 +16,15 @@ use super::session::Level;
 /// What to read of a shard.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Selection<'a> {
-    /// Whose series.
+    /// The tenant.
     pub tenant: &'a str,
-    /// All of them hold.
+    /// A series must pass all of them.
     pub matchers: &'a [Matcher],
     /// Oldest sample, ms, inclusive.
     pub start_ms: i64,
     /// Newest sample, ms, inclusive.
     pub end_ms: i64,
-    /// What of the series is looked at.
+    /// Which labels and samples the query needs.
     pub needs: Needs<'a>,
     /// Bounds of what storage may select.
     pub limits: &'a SelectLimits,

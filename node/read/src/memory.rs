@@ -26,8 +26,8 @@ const BEFORE_DEADLINE: Duration = Duration::from_millis(100);
 /// All queries but the largest share this part of the budget.
 const BUDGET_PER_SHARED_BYTE: u64 = 6;
 
-/// What memory is for. The largest of each of the first three goes on: a query waits for its parts, which must not wait
-/// for queries, and rules must not wait for dashboards.
+/// What memory is for. The largest lease of each of the first three purposes may always grow: a query waits for its
+/// parts, which must not wait for queries, and rules must not wait for dashboards.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Purpose {
     Query,
@@ -57,7 +57,7 @@ struct Ledger {
     leases: BTreeMap<u64, (Purpose, u64)>,
     /// The sum of `leases`.
     reserved_bytes: u64,
-    /// What queries wait for. A selection has taken its memory by then.
+    /// The bytes that queries are waiting for. A selection has already allocated its memory by then.
     awaited_bytes: u64,
 }
 
@@ -96,7 +96,7 @@ impl QueryMemory {
         &self.budget
     }
 
-    /// A lease of nothing yet, which waits for memory until `deadline`.
+    /// An empty lease, which waits for memory until `deadline`.
     pub(crate) fn lease(self: &Arc<Self>, purpose: Purpose, deadline: Instant) -> Arc<Lease> {
         Arc::new(Lease {
             memory: self.clone(),
@@ -226,7 +226,7 @@ impl Lease {
         self.set(&mut self.memory.ledger.lock(), Purpose::Answer, bytes);
     }
 
-    /// Ends the lease's waiting when what this returns is dropped.
+    /// Cancels the lease's waiting when the returned guard is dropped.
     pub(crate) fn cancel_on_drop(self: &Arc<Self>) -> CancelOnDrop {
         CancelOnDrop(self.clone())
     }

@@ -52,7 +52,7 @@ pub struct ReaderOptions {
     pub max_samples: u64,
     /// Most parts of other nodes' queries that are evaluated at a time; more wait, within their timeout.
     pub max_concurrent: u32,
-    /// Have parts of queries evaluated at the replicas if not every shard is here.
+    /// Whether to push parts of queries down to the replicas when not every shard is local.
     pub push_down: bool,
 }
 
@@ -65,14 +65,15 @@ pub struct Reader {
     freshness: Arc<Freshness>,
     balancer: Mutex<Balancer<u64>>,
     options: ReaderOptions,
-    /// Not those of queries: nodes that wait for each other's would wait for ever.
+    /// Slots for parts, separate from those of queries. With shared slots, nodes that wait for each other would
+    /// deadlock.
     part_turns: Arc<Semaphore>,
     received_bytes: Counter,
     started: Instant,
 }
 
 impl Reader {
-    /// Over the local replicas and those of the peers.
+    /// Creates a reader over the local replicas and those of the peers.
     pub fn new(
         shards: Arc<Shards>,
         view: Arc<CurrentView>,
@@ -218,7 +219,7 @@ impl Reader {
         })
     }
 
-    /// Waits for a turn to evaluate a part of another node's query.
+    /// Waits for a slot to evaluate a part of another node's query.
     pub(super) async fn turn_of_a_part(&self, deadline: Instant) -> Result<OwnedSemaphorePermit, ApiError> {
         let wait = deadline.saturating_duration_since(Instant::now());
         match tokio::time::timeout(wait, self.part_turns.clone().acquire_owned()).await {

@@ -98,7 +98,7 @@ pub(super) fn asked(wanted: Option<Wanted>) -> Result<ExtrasQuery, ApiError> {
     })
 }
 
-/// Adds a message to what was found; the error says what of it can't be.
+/// Adds a message to what was found. The error says what is malformed.
 fn take(message: ReadExtrasResponse, found: &mut FoundExtras) -> Result<(), String> {
     let labels = |bytes: &[u8]| Labels::from_canonical(bytes).map_err(|e| e.to_string());
     for series in message.exemplars {

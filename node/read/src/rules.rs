@@ -32,7 +32,7 @@ impl RuleQueries for Queries {
     ) -> BoxFuture<'_, Result<Vec<RuleAnswer>, ApiError>> {
         async move {
             let deadline = Instant::now() + READ_INDEX_WITHIN;
-            // Whatever users' queries get: no alert begins or ends on stale data.
+            // Rules ignore the read level of users' queries, so that no alert fires or resolves on stale data.
             let read = ReadOptions {
                 level: Some(ReadLevel::Linearizable),
                 ..ReadOptions::default()
@@ -77,7 +77,7 @@ fn evaluate(
     let value = match evaluated.map_err(eval_error) {
         Ok(evaluated) => Ok(evaluated.value),
         Err(error) if error.code == ErrorCode::Canceled => return Err(error),
-        // A rule that is too slow would be so again, and hold up its group for ever.
+        // A rule that timed out would do so again, and a retry would hold up its group for ever.
         Err(error) if error.code.retryable() && !is_late() => return Err(error),
         Err(error) => Err(error.message),
     };

@@ -42,13 +42,13 @@ impl Level {
 pub struct ShardQuery<'a> {
     /// The shard.
     pub shard: u32,
-    /// All of them hold.
+    /// A series must pass all of them.
     pub matchers: &'a [Matcher],
     /// Oldest sample, ms, inclusive.
     pub start_ms: i64,
     /// Newest sample, ms, inclusive.
     pub end_ms: i64,
-    /// What of the series is looked at; a replica on another node sends everything.
+    /// Which labels and samples the query needs. A replica on another node sends everything.
     pub needs: Needs<'a>,
     /// Labels only, or samples too.
     pub samples: bool,
@@ -62,7 +62,7 @@ pub struct Session {
     pub level: Level,
     /// When the query's time is up.
     pub deadline: Instant,
-    /// Whether the query does without shards that can't be read.
+    /// Whether the query accepts a partial result when shards can't be read.
     partial: bool,
     shards: Vec<u32>,
     /// Why shards are missing from the answer.
@@ -136,7 +136,7 @@ impl Session {
         self.missing.lock().contains_key(&shard)
     }
 
-    /// What was read of a shard: nothing if it can't be read and the query does without.
+    /// The result of reading a shard, or an empty one if the read failed and the query accepts partial results.
     pub fn or_missing<T: Default>(&self, shard: u32, read: Result<T, ApiError>) -> Result<T, ApiError> {
         match read {
             Err(error) if self.partial && error.code.retryable() && self.remaining().is_ok() => {
@@ -201,12 +201,12 @@ impl Session {
         let known = done.entry((read.shard, read.node)).or_insert(read);
         known.applied_before = known.applied_before.min(read.applied_before);
         known.applied_after = known.applied_after.max(read.applied_after);
-        // An age that is not known may be any.
+        // An unknown age has no upper bound.
         let ages = known.staleness_ms.zip(read.staleness_ms);
         known.staleness_ms = ages.map(|(known, read)| known.max(read));
     }
 
-    /// What all that was read of each shard had applied at least.
+    /// For each shard, the lowest applied index among its reads.
     pub fn applied(&self) -> BTreeMap<u32, u64> {
         let mut applied = BTreeMap::new();
         for read in self.done.lock().values() {

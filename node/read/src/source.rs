@@ -75,7 +75,7 @@ impl Changing for ClusterSource {
         let shards = self.session.shards().iter().copied();
         Places {
             ring_epoch: self.view.ring.epoch(),
-            // Where sums are added up decides their last bits.
+            // Floating-point sums depend on the order of addition, and so on where they are computed.
             apart: match self.evaluates_parts() {
                 true => shards.filter(|shard| !is_here(shard)).collect(),
                 false => Vec::new(),
@@ -91,7 +91,7 @@ impl Changing for ClusterSource {
 
     fn changed_since(&self, entries: &[(u32, u64)], window_ms: (i64, i64)) -> Option<Vec<Changed>> {
         let ask = |since: &(u32, u64)| self.reader.changed_since(&self.session, *since, window_ms);
-        // Whatever is wrong with a replica, the query finds out when it reads.
+        // A replica's error is ignored here, because the query meets it when it reads.
         self.runtime.block_on(try_join_all(entries.iter().map(ask))).ok()
     }
 }
@@ -151,7 +151,7 @@ async fn unless_aborted<T>(
     }
 }
 
-/// Shards that one query has at work at a time.
+/// The most shards that one query reads concurrently.
 const SHARDS_AT_A_TIME: usize = 16;
 
 /// The result of a part over a shard. Empty if the shard is missing.

@@ -15,12 +15,12 @@ use quorate_storage::{PartOutcome, check_part, encode_write_entry};
 /// A node's own metrics take some ten KiB. A larger part than this is admitted as any other.
 const MAX_OWN_PART_BYTES: usize = 1 << 20;
 
-/// Whose samples a write holds.
+/// Where the samples of a write come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
-    /// Anybody's: they are refused while a node is short of memory.
+    /// Any client. These writes are refused while a node is short of memory.
     Outside,
-    /// A node's own metrics, which have to tell of that shortage. Each node sends one round of them at a time.
+    /// A node's own metrics, which must be stored to report that shortage. Each node sends one round of them at a time.
     OwnMetrics,
 }
 
@@ -48,7 +48,7 @@ pub struct Batchers {
 }
 
 impl Batchers {
-    /// They batch by `limits`, while `gate` lets them.
+    /// Creates batchers that batch within `limits` and propose while `gate` is open.
     pub fn new(limits: BatchLimits, gate: Arc<Gate>) -> Batchers {
         Batchers {
             batchers: groups::Batchers::new(limits, WriteEntries { gate: gate.clone() }),
@@ -121,8 +121,8 @@ async fn commit(replica: &Replica, parts: &[Bytes], now_ms: i64) -> Result<Vec<C
         .collect())
 }
 
-/// Answers as soon as `reached` of the leader's state goes beyond where its log ends now, which is where the
-/// entry will be. What apply will decide is not known then, so every sample is said to be stored.
+/// A planted bug: answers as soon as `reached` passes the current end of the leader's log, where the entry will be. The
+/// outcome of apply is not known yet, so every sample is reported as stored.
 async fn answer_early(
     replica: &Replica,
     entry: Bytes,

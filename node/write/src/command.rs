@@ -1,4 +1,4 @@
-//! Commands other than writes for shards: found their way to the leader, which puts them into the log.
+//! Shard commands other than writes. They are routed to the shard's leader, which proposes them.
 
 mod clean;
 
@@ -20,7 +20,7 @@ use quorate_storage::{Deletion, MAX_DELETION_MATCHERS, encode_deletion_entry};
 
 use super::quota::Quotas;
 
-/// A deletion that waits for older ones to leave the disk looks this often whether they have.
+/// How often a deletion checks whether the older deletions that it waits for have left the disk.
 const TOMBSTONES_POLL: Duration = Duration::from_millis(100);
 
 /// Sends commands to the leaders of shards, and carries out those that others send.
@@ -33,7 +33,7 @@ pub struct ShardCommands {
 }
 
 impl ShardCommands {
-    /// Over the known leaders. `gate` stamps what is proposed here, `quotas` asks the meta group.
+    /// `gate` timestamps what is proposed here, and `quotas` asks the meta group for quota.
     pub fn new(
         shards: Arc<Shards>,
         leaders: Arc<Leaders>,
@@ -77,7 +77,7 @@ impl ShardCommands {
         outcomes.into_iter().try_for_each(|done| done.map(drop))
     }
 
-    /// Asks for room for `wanted` more series of a tenant on a shard. Whether there is some now.
+    /// Requests quota for `wanted` more series of a tenant on a shard. Returns whether there is room now.
     pub async fn raise_quota(
         &self,
         shard: u32,
@@ -114,7 +114,7 @@ impl ShardCommands {
         outcomes.into_iter().try_for_each(|done| done.map(drop))
     }
 
-    /// Has the shard's leader carry out a command. It is tried until the deadline, with a quorum in sight or without.
+    /// Runs a command on the shard's leader. It is retried until the deadline, even while the quorum seems lost.
     async fn run(&self, shard: u32, body: &Body, deadline: Instant) -> Result<bool, ApiError> {
         let try_at = |leader| async move {
             match leader {
@@ -151,7 +151,7 @@ impl ShardCommands {
             return Ok(reply.granted);
         }
         let code = ErrorCode::from_name(&reply.code).unwrap_or(ErrorCode::Internal);
-        // None takes back a hint that turned out wrong.
+        // `None` clears a leader hint that turned out wrong.
         if code == ErrorCode::NotLeader {
             self.leaders.hint(shard, reply.leader_node);
         }
@@ -193,7 +193,7 @@ impl ShardCommands {
         }
     }
 
-    /// The leader's side.
+    /// Executes a command on the leader.
     async fn execute(&self, shard: u32, body: Body, deadline: Instant) -> Result<bool, ApiError> {
         let done = tokio::time::timeout_at(deadline.into(), self.execute_here(shard, body, deadline)).await;
         done.unwrap_or_else(|_| Err(late(shard)))
@@ -227,7 +227,7 @@ impl ShardCommands {
         }
     }
 
-    /// Boxed, because the request of one shard leads to those of others.
+    /// The future is boxed because it is recursive: one shard's request causes requests to others.
     fn ask_for_quota(
         &self,
         shard: u32,

@@ -11,7 +11,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The most families remembered in each half.
 const MAX_FAMILIES: usize = 100_000;
 
-/// A set of families, by hash of tenant and name, that forgets.
+/// An expiring set of metric families, by hash of tenant and name.
 pub struct DescribedFamilies {
     state: RwLock<State>,
 }
@@ -23,7 +23,7 @@ pub(super) struct State {
 }
 
 impl DescribedFamilies {
-    /// Nothing was described before `now`.
+    /// Creates an empty set at `now`.
     pub fn new(now: Instant) -> DescribedFamilies {
         DescribedFamilies {
             state: RwLock::new(State {
@@ -42,7 +42,7 @@ impl DescribedFamilies {
         }
         drop(state);
         let mut state = self.state.write();
-        // Another thread may have been here meanwhile.
+        // Another thread may have rotated the halves meanwhile.
         if now.saturating_duration_since(state.since) >= RECHECK_INTERVAL {
             state.turn_over(now);
         }

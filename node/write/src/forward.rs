@@ -19,7 +19,7 @@ use super::{Committed, Origin};
 /// Messages queued for one peer's stream.
 const STREAM_QUEUE: usize = 256;
 
-/// A part that another node did not commit, and whom it named as leader.
+/// Why another node did not commit a part, with its leader hint.
 #[derive(Debug)]
 pub struct Refused {
     /// Why.
@@ -32,7 +32,7 @@ pub struct Refused {
 pub struct Forwarder(Exchanges<ForwardRequest, ForwardResponse>);
 
 impl Forwarder {
-    /// No stream is opened yet.
+    /// Creates a forwarder. Streams are opened on first use.
     pub fn new(peers: Arc<Peers>) -> Forwarder {
         Forwarder(Exchanges::new(peers, Purpose::Forward))
     }

@@ -1,4 +1,4 @@
-//! What every protocol's writes have in common: memory and rates are looked after, the outcome is counted.
+//! What the writes of all protocols share: memory and rate limits, and metrics of the outcome.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -22,7 +22,7 @@ pub struct WriteFrontend {
 }
 
 impl WriteFrontend {
-    /// In front of `path`, closed while `memory` is used up. `observer` counts.
+    /// Creates a frontend for `path` that refuses writes while `memory` is used up. `observer` records the metrics.
     pub fn new(
         path: WritePath,
         observer: Arc<dyn WriteObserver>,
@@ -129,8 +129,8 @@ impl WriteApi for WriteFrontend {
     }
 }
 
-/// What a part of a readable write fails with is between the nodes, a newer one that an older one doesn't
-/// understand for example. Whatever its code, the samples are good, and their sender has to keep them.
+/// Makes an error retryable. Once a write is decoded, a part can only fail between nodes, for example when an older
+/// node doesn't understand a newer one. The samples are valid, so the sender has to keep them.
 fn still_storable(error: ApiError) -> ApiError {
     match error.code.retryable() {
         true => error,

@@ -1,4 +1,4 @@
-//! The way of a sample from a frontend to the shard leaders: decode, place, forward, batch, reply.
+//! The write path from a frontend to the shard leaders: decode, place, forward, batch, reply.
 
 mod admin;
 mod batcher;

@@ -1,4 +1,4 @@
-//! The leader's part in sharing out a tenant's series: its shard's log, the other shards, and the meta group.
+//! How a shard's leader obtains and returns its share of a tenant's series limit.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,9 +19,9 @@ use quorate_storage::{ACTIVITY_SPAN_MS, HeldQuota, Quota, encode_quota_entry, en
 const RESERVED_FOR: Duration = Duration::from_secs(1);
 /// Longest wait for the other shards to return quota.
 const RECLAIM_TIMEOUT: Duration = Duration::from_secs(3);
-/// How often a request has quota returned that others then take, before its sender is told to retry.
+/// How often a request reclaims quota and loses it to other requests, before its sender is told to retry.
 const MAX_RECLAIMS: u32 = 8;
-/// The first pause while something is awaited that sends no signal.
+/// The initial interval for polling a condition that has no notification.
 const PAUSE: Duration = Duration::from_millis(4);
 
 /// Sends a request to the leader of a shard, with a deadline.
@@ -30,7 +30,7 @@ type Ask<'a> = dyn Fn(u32, QuotaRequest, Instant) -> BoxFuture<'a, Result<bool, 
 /// What the requests of one tenant on one shard share.
 #[derive(Default)]
 struct Demand {
-    /// Taken in turns, so that requests at the same moment don't each take a share. Holds when the last search began
+    /// Serializes requests, so that concurrent ones don't each take a share. Holds the start time of the last search
     /// that found the limit used up.
     turn: tokio::sync::Mutex<Option<Instant>>,
     /// The number of series that the shard will have when the waiting write is in, and until when that is expected.
@@ -69,7 +69,7 @@ impl Quotas {
         }
     }
 
-    /// A request that only has a shard tell what it holds, in the epoch that this node knows.
+    /// A request that only asks a shard what it holds, in the epoch that this node knows.
     pub(super) fn request(&self, tenant: &str) -> Result<QuotaRequest, ApiError> {
         Ok(QuotaRequest {
             tenant: tenant.to_owned(),
@@ -78,12 +78,12 @@ impl Quotas {
         })
     }
 
-    /// How much this node knows of the meta group's log.
+    /// The index of the meta group's log that this node's view reflects.
     pub(super) fn meta_index(&self) -> u64 {
         self.meta.machine.applied_index()
     }
 
-    /// Has the meta group carry out a command.
+    /// Runs a command on the meta group.
     pub(super) async fn command(&self, command: &Command) -> Result<Reply, ApiError> {
         self.meta.command(&self.peers, command).await
     }
@@ -119,7 +119,7 @@ impl Quotas {
     /// Whether the view has limits that are as new as those of the caller.
     fn has_heard(&self, request: &QuotaRequest) -> Result<bool, ApiError> {
         let view = self.view.known()?;
-        // The view follows the state machine after a moment.
+        // The view lags slightly behind the state machine.
         let is_in_view = |state: &MetaState| {
             state.cluster.as_ref().is_some_and(|cluster| {
                 cluster.limits == view.limits
@@ -169,7 +169,7 @@ impl Quotas {
                 demand.reserve(active.saturating_add(wanted));
                 let awaited = self.lease(replica, tenant, held, missing).await?;
                 if !awaited.is_empty() {
-                    // These calls take no turn, so shards can wait for each other.
+                    // These calls don't take the lock, so shards can wait for each other without deadlock.
                     let request = self.request(tenant)?;
                     let told = awaited.iter().map(|other| ask(*other, request.clone(), deadline));
                     join_all(told)
@@ -206,7 +206,7 @@ impl Quotas {
         }
     }
 
-    /// Has all shards return what a tenant doesn't use. Whether the meta group may have quota to give out now.
+    /// Asks all shards to return a tenant's unused quota. Returns whether the meta group may have quota to grant now.
     async fn reclaim(
         &self,
         tenant: &str,
@@ -274,8 +274,8 @@ impl Quotas {
         }
     }
 
-    /// The quota of a tenant by the shard's log, in the epoch of `view`. If it has none, it is fixed at the series
-    /// that there are, so that it can be counted on.
+    /// A tenant's quota according to the shard's log, in the epoch of `view`. If it has none, the quota is set to its
+    /// current number of series, so that the reported number stays valid.
     async fn held(&self, replica: &ShardReplica, tenant: &str, view: &View) -> Result<HeldQuota, ApiError> {
         let epoch = view.quota_epoch();
         if let Some(held) = replica.storage().held_quota(tenant, epoch) {
@@ -292,8 +292,8 @@ impl Quotas {
         })
     }
 
-    /// Tells the meta group what the shard holds, asks for `wanted` more, and puts what it gets into the shard's log.
-    /// Returns the shards that have to tell first what they hold.
+    /// Reports the shard's quota to the meta group, asks for `wanted` more, and proposes the grant to the shard's log.
+    /// Returns the shards that have to report their quota first.
     async fn lease(
         &self,
         replica: &ShardReplica,
@@ -338,7 +338,7 @@ impl Quotas {
 
     fn demand(&self, shard: u32, tenant: &str) -> Arc<Demand> {
         let mut demands = self.demands.lock();
-        // Idle ones go before the map would grow.
+        // Idle entries are removed before the map would grow.
         if demands.len() == demands.capacity() {
             demands.retain(|_, demand| Arc::strong_count(demand) > 1 || demand.reserved_series() > 0);
         }

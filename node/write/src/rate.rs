@@ -24,8 +24,8 @@ struct Bucket {
 }
 
 impl RateLimits {
-    /// Takes `samples` of a tenant's `per_second`. A request is taken as a whole while anything is left,
-    /// so that one larger than the rate passes at times; else `Err` says when there will be.
+    /// Takes `samples` from a tenant's bucket, which refills at `per_second`. A whole request is admitted while any
+    /// tokens are left, so that one larger than the rate can pass. Otherwise `Err` says how long to wait.
     pub fn take(&self, tenant: &str, samples: u64, per_second: u64, now: Instant) -> Result<(), Duration> {
         if per_second == 0 || samples == 0 {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The way of a request through the node that received it: place, forward, resolve, reply.
+//! The path of a request through the node that received it: place, forward, resolve, reply.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use super::series_cache::{KnownSeries, SeriesCache};
 use super::serve::commit_here;
 use super::{Batchers, Committed, Origin, ShardCommands};
 
-/// Tries of a part whose shard has lost its quorum, as far as this node knows: the others may be better off.
+/// Attempts for a part whose shard seems to have lost its quorum. Only this node may be cut off from it.
 const LOST_TRIES: u32 = 2;
 /// Rounds of "send labels": one for stale ids, one more for ids retired meanwhile, and some for quotas of
 /// series that others use up meanwhile.
@@ -59,7 +59,7 @@ pub struct WritePath {
 pub struct WriteOptions {
     /// Series whose ids it remembers.
     pub cached_series: usize,
-    /// What bounds whole requests. What bounds a series is replicated.
+    /// Limits of whole requests. The limits of one series are replicated instead.
     pub request_limits: DecodeLimits,
     /// Whether start timestamps are stored.
     pub starts: bool,
@@ -191,7 +191,7 @@ impl WritePath {
             }
         }
         for mut learnt in [learnt, companions] {
-            // In the order in which they will come again.
+            // Cached in request order, because the next request will have the same order.
             learnt.sort_unstable_by_key(|(position, _, _)| *position);
             self.cache
                 .insert(learnt.into_iter().map(|(_, key, known)| (key, known)));
@@ -223,7 +223,7 @@ impl WritePath {
         deadline: Instant,
     ) -> (WriteOutcome, Learnt) {
         let (mut outcome, mut learnt) = (WriteOutcome::default(), Learnt::new());
-        // The next part is the last, with the rounds that led to it.
+        // A stack: the next part is at the end, with the number of rounds that led to it.
         let mut waiting: Vec<_> = parts.into_iter().rev().map(|part| (part, 0)).collect();
         while let Some((mut part, rounds)) = waiting.pop() {
             if batch.is_backfill() && view.level >= level::BACKFILL {
@@ -281,7 +281,7 @@ impl WritePath {
                     rejection.first
                 });
             }
-            // They ascend.
+            // They are in ascending order.
             let unknown = &committed.outcome.unknown_ids;
             if unknown.is_empty() && !more_quota {
                 continue;
@@ -320,7 +320,7 @@ impl WritePath {
         if !outcome.rejections.iter().any(limited) {
             return Ok(false);
         }
-        // The newest, not the one that the request began with.
+        // Uses the newest view, not the one that the request began with.
         let view = self.view.known()?;
         if view.level < level::ACTIVE_SERIES && view.used_up(placer.tenant) {
             return Ok(false);
@@ -417,7 +417,7 @@ fn name_label_limit(refused: &mut Refused, tenant: &str) {
     refused.first += &format!("; to raise the limit: quorate cluster limits set {name}=N --for {tenant}");
 }
 
-/// Says how samples that were out of order can be stored. Below its format level, a backfill is an ordinary write.
+/// Adds advice on backfilling to out-of-order refusals. Below its format level, a backfill is an ordinary write.
 fn advise_backfill(refusals: &mut [Refused], format_level: u32) {
     let is_late = |refused: &&mut Refused| refused.reason == RejectReason::OutOfOrder.as_str();
     if let Some(late) = refusals.iter_mut().find(is_late) {

@@ -2,9 +2,9 @@
 //! are neither sorted nor compared again. Only a cache: a miss costs time, a stale id is answered
 //! "send labels" by the shard.
 //!
-//! Senders repeat themselves: the series of a scrape come in the same order every time. So series are kept in
-//! the order in which they were learnt, and the one behind the last hit is tried first: the memory is read
-//! from front to back, where a hash table would miss the CPU's caches for every series.
+//! Senders repeat themselves: the series of a scrape come in the same order every time. So series are kept in the order
+//! in which they were learnt, and the one after the last hit is tried first: the memory is read from front to back,
+//! where a hash table would miss the CPU's caches for every series.
 
 use std::num::NonZeroU16;
 use std::time::{Duration, Instant};
@@ -209,7 +209,7 @@ pub(super) struct LookUp<'a> {
     state: RwLockReadGuard<'a, State>,
     /// Where the next series should be.
     expected: u32,
-    /// Where it is otherwise: behind the last one that was not where it should have been.
+    /// The second guess: the slot after the last series that was not where it was expected.
     strayed: u32,
     learnt: Vec<(u128, KnownSeries)>,
 }
@@ -223,12 +223,12 @@ impl LookUp<'_> {
             return Some(known);
         }
         if let Some(known) = young.at(self.strayed, key) {
-            // A sender with another order, or another sender: go on there.
+            // The order has changed, or this is another sender: continue from there.
             (self.expected, self.strayed) = (self.strayed + 1, self.expected + 1);
             return Some(known);
         }
         if let Some(position) = young.find(key) {
-            // One that took the place of another, or the begin of a run.
+            // Either this series replaced another, or a new run begins here.
             self.expected += 1;
             self.strayed = position + 1;
             return young.at(position, key);

@@ -95,7 +95,7 @@ async fn commit(
         );
         return Err(ApiError::new(ErrorCode::StaleRing, what));
     }
-    // A part damaged on the way must not reach the log, where every replica would stumble over it.
+    // A part that was corrupted in transit must not reach the log, where every replica would fail to apply it.
     check_part(&request.part)
         .map_err(|e| ApiError::new(ErrorCode::Internal, format!("shard {shard}: forwarded part: {e}")))?;
     let replica = leaders.led_here(shard).ok_or_else(|| {

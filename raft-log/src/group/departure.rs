@@ -18,7 +18,7 @@ use super::Group;
 use crate::net::{NetworkError, frame};
 use crate::position::ReplicaId;
 
-/// The question: milliseconds that the asker waits, and the replica.
+/// The request: the sender's timeout in milliseconds, and the replica in question.
 pub(crate) type LeftAsk = (u64, ReplicaId);
 
 impl<R: AsyncRuntime> Group<R> {
@@ -31,13 +31,13 @@ impl<R: AsyncRuntime> Group<R> {
         frame::encode(&left).map_err(refused)
     }
 
-    /// Whether this replica leads its group, also in the eyes of a majority that is asked now.
+    /// Whether this replica leads its group, as confirmed by a majority after this call.
     async fn leads_within(&self, timeout: Duration) -> bool {
-        // Most of those that are asked are followers, and know it.
+        // Most replicas that are asked are followers, which can answer at once.
         self.status().leader == Some(self.replica()) && self.read_index(timeout).await.is_ok()
     }
 
-    /// Whether this leader's newest membership is committed, not half way of a change, and without `replica`.
+    /// Whether this leader's newest membership is committed, is not a joint configuration, and excludes `replica`.
     async fn has_committed_without(&self, replica: ReplicaId) -> bool {
         let looked = self.inner.raft.with_raft_state(move |state| {
             let members = &state.membership_state;

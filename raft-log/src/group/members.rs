@@ -22,13 +22,13 @@ pub enum MembershipChangeError {
         /// The leader, if known.
         leader: Option<ReplicaId>,
     },
-    /// An earlier change is half way; [`Group::finish_joint`] completes it.
+    /// An earlier change left a joint configuration; [`Group::finish_joint`] completes it.
     #[error("an earlier membership change is half way: {0:?}")]
     Joint(Vec<Vec<ReplicaId>>),
-    /// It was not done in time; it may still happen, or be half way.
+    /// The change timed out. It may still complete, or stop at a joint configuration.
     #[error("not done within {0:?}, outcome unknown")]
     Timeout(Duration),
-    /// A change that cannot be: no voters, a voter that was not a learner, a concurrent change.
+    /// The change is invalid: it has no voters, adds a voter that was not a learner, or conflicts with another change.
     #[error("refused: {0}")]
     Refused(String),
     /// The group does not run.
@@ -51,12 +51,12 @@ pub enum TransferError {
     /// Another handover is under way.
     #[error("leadership is being handed over already")]
     Busy,
-    /// The target did not catch up in time. Nothing was given up.
+    /// The target did not catch up in time. This replica still leads.
     #[error("replica {to} has {matched:?}, the log ends at {last:?}")]
     Lagging {
         /// The target.
         to: ReplicaId,
-        /// What it has.
+        /// The target's last matching index.
         matched: Option<u64>,
         /// The leader's last entry.
         last: Option<u64>,
@@ -100,7 +100,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Whether this replica is a voter of a committed membership that isn't half way. Until then, the replica that it
+    /// Whether this replica is a voter of a committed membership that isn't joint. Until then, the replica that it
     /// replaces still counts for the majority.
     pub fn has_vote(&self) -> bool {
         let metrics = self.inner.raft.metrics();
@@ -253,10 +253,10 @@ impl<R: AsyncRuntime> Group<R> {
         end: impl Fn(&GroupStatus) -> Option<u64> + Send + Sync,
     ) -> Result<(), TransferError> {
         self.inner.peers.spares.hurry();
-        // openraft's own metrics, not the gathered status: what counts is now.
+        // Uses openraft's metrics, because the group's status is published with a delay.
         let mut metrics = self.inner.raft.metrics();
         let caught_up = async { while self.lag_of(to, &end).is_err() && metrics.changed().await.is_ok() {} };
-        // Whether it came true is looked at below.
+        // The outcome of the wait is checked below.
         let _ = R::timeout_at(deadline, caught_up).await;
         self.lag_of(to, &end)
     }

@@ -85,7 +85,7 @@ pub enum OpenError {
 }
 
 impl OpenError {
-    /// Whether stored data is damaged or missing, so that no other try can help.
+    /// Whether stored data is damaged or missing, so that a retry can't help.
     pub fn is_damage(&self) -> bool {
         match self {
             OpenError::Io { source, .. } => source.kind() == io::ErrorKind::InvalidData,
@@ -127,7 +127,7 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
     status: watch::Sender<GroupStatus>,
 }
 
-/// What a node lends to each of its groups.
+/// The node's resources that its groups share.
 pub(crate) struct Parts {
     pub(crate) device: Arc<dyn LogDevice>,
     pub(crate) writer: Arc<LogWriter>,
@@ -149,7 +149,7 @@ impl<R: AsyncRuntime> Group<R> {
         config.validate()?;
         let (recovered, state) = recover(&parts, log, machine.clone()).await?;
 
-        // A new replica has no past a lease could count on; any other waits one lease.
+        // No leader's lease can depend on a new replica. Any other replica waits one lease before it votes.
         let guard = !recovered.is_empty() && !mutant!("no_vote_guard");
         let raft_config = config.openraft(format!("group {}", log.group), !guard)?;
         let view = Arc::new(LogView::new(log, parts.device, parts.tail_bytes, recovered));
@@ -240,9 +240,9 @@ impl<R: AsyncRuntime> Group<R> {
     }
 }
 
-/// Empties a log whose entry at `durable`, where the state machine stands, is another one: a snapshot was installed, and
-/// the crash took back what openraft had cut off for it. All that lies there is covered by the snapshot, or follows an
-/// entry that never was committed. openraft refuses to start on it.
+/// Empties the log if its entry at `durable`, the state machine's position, has another term. This happens when a
+/// snapshot was installed and a crash undid the truncation that went with it. Every entry in such a log is covered by
+/// the snapshot or follows one that was never committed, and openraft refuses to start on it.
 async fn drop_contradicted(
     parts: &Parts,
     log: LogKey,
@@ -267,7 +267,7 @@ async fn drop_contradicted(
     Ok(())
 }
 
-/// What the log and the state machine hold of a replica, after what contradicts is gone.
+/// Recovers a replica's log and state machine, dropping a log that contradicts the state machine.
 async fn recover(
     parts: &Parts,
     log: LogKey,
@@ -305,8 +305,8 @@ async fn recover(
     Ok((recovered, state))
 }
 
-/// Cuts the log to what this replica last knew to be committed, on the belief that only that counts. The
-/// leader may have committed more with its help.
+/// A planted bug: truncates the log to the last commit index that this replica knew. The leader may have committed
+/// later entries with its acknowledgement.
 async fn truncate_to_committed(
     writer: &LogWriter,
     log: LogKey,

@@ -1,12 +1,12 @@
-//! When a group's timers are looked at.
+//! Schedules a group's heartbeats and ticks.
 //!
 //! openraft wakes every group some sixty times a second to see whether a heartbeat or an election is due, and mostly
-//! neither is. With nine groups a node that was half of what an idle one did. So ticks are off while nothing can come of
-//! them: on a leader, which is told when to send heartbeats, all leaders of a node at the same moment; and on a
-//! follower that has just heard of its leader.
+//! neither is. With nine groups, that is half the work of an idle node. So ticks are off while they can have no effect:
+//! on a leader, which is told when to send heartbeats, all leaders of a node at the same moment; and on a follower that
+//! has just heard from its leader.
 //!
-//! A leader whose heartbeats are answered leaves some of them out. Followers wait for its lease and then for their
-//! election timeout, however often they hear of it, so a failover takes no longer for that.
+//! A leader whose heartbeats are answered skips some of them. Followers wait for its lease and then for their election
+//! timeout, however often they hear from it, so a failover takes no longer for that.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use openraft::{AsyncRuntime, Instant};
 use super::GroupInner;
 use crate::runtime::next_beat;
 
-/// Keeps the pace of a group until it is closed. Leaders of a node that share `node_start` beat together.
+/// Runs a group's timers until it is closed. Leaders that share `node_start` send their heartbeats at the same time.
 pub(super) fn keep<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>, node_start: R::Instant) {
     let weak = Arc::downgrade(inner);
     let (contact, missed) = (inner.contact.clone(), inner.peers.missed.clone());
@@ -37,8 +37,8 @@ pub(super) fn keep<R: AsyncRuntime>(inner: &Arc<GroupInner<R>>, node_start: R::I
 }
 
 impl<R: AsyncRuntime> GroupInner<R> {
-    /// Sends heartbeats if this replica leads, and turns ticks on or off. Tells when to come again; `None` once the group
-    /// has stopped.
+    /// Sends heartbeats if this replica leads, and turns ticks on or off. Returns when to call it next; `None` once the
+    /// group has stopped.
     async fn beat(&self, node_start: R::Instant) -> Option<R::Instant> {
         let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
         let (now, rest) = (R::Instant::now(), self.config.heartbeat_rest());
@@ -47,12 +47,12 @@ impl<R: AsyncRuntime> GroupInner<R> {
             self.raft.trigger().heartbeat().await.ok()?;
             return Some(next_beat(node_start, now, rest));
         }
-        // Ticks have to be there when the first election could be due.
+        // Ticks must be on by the time the first election could be due.
         let quiet = self.config.first_election().saturating_sub(interval);
         let left = self.contact.heard_within(quiet);
         self.raft.runtime_config().tick(left.is_none());
         let due = now + left.unwrap_or(interval);
-        // The node wakes for the beats of its leaders anyway.
+        // The node wakes up for its leaders' heartbeats anyway.
         let beat = next_beat(node_start, now.max(due - rest), rest);
         Some(due.min(beat))
     }

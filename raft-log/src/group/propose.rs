@@ -66,10 +66,10 @@ pub enum ProposeError {
     Stopped(String),
 }
 
-/// What became of one try.
+/// The outcome of one attempt.
 enum Try {
     Done(Result<Committed, ProposeError>),
-    /// Not proposed for a reason that passes; the permit comes back.
+    /// Not proposed, for a transient reason. The permit is returned.
     Again(OwnedSemaphorePermit),
 }
 
@@ -90,7 +90,7 @@ impl<R: AsyncRuntime> Group<R> {
             if self.inner.is_stalled() {
                 return Err(ProposeError::Stalled);
             }
-            // Before anything is proposed, so that the outcome is known. Another replica may lead, though.
+            // Checked before anything is proposed, so that the outcome is known. Another replica may lead, though.
             if let Some(age) = self.inner.quorum_lost()
                 && self.inner.status.borrow().leader == Some(self.replica())
             {
@@ -116,7 +116,7 @@ impl<R: AsyncRuntime> Group<R> {
                 limit: config.max_command_bytes,
             });
         }
-        // Empty commands cost something too.
+        // An empty command counts against the limit too.
         let permits = bytes.max(1) as u32;
         let permit = self.inner.inflight.clone().try_acquire_many_owned(permits);
         permit.map_err(|_| ProposeError::Overloaded {
@@ -169,8 +169,8 @@ impl<R: AsyncRuntime> Group<R> {
             other => return unknown(other.to_string()),
         };
         match (forward.reason, permit) {
-            // The lease ran out under a backlog, no one else leads yet; or leadership is being handed
-            // over and may stay here. Both pass.
+            // Either the lease ran out under a backlog and no other replica leads yet, or a leadership transfer is
+            // under way and may fail. Both are transient.
             (ForwardReason::LeaseExpired | ForwardReason::LeadershipTransfer, Some(permit)) => {
                 Try::Again(permit)
             }
@@ -185,7 +185,7 @@ impl<R: AsyncRuntime> Group<R> {
         if !*handing_over.borrow_and_update() {
             return Ok(());
         }
-        // The guard of the value must not leave the future.
+        // The watch channel's read guard must not escape the future.
         let over = async move { handing_over.wait_for(|busy| !busy).await.map(drop) };
         match R::timeout_at(deadline, over).await {
             Ok(_) => Ok(()),
@@ -193,7 +193,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Half a heartbeat, give or take a quarter, so that waiting proposals do not come back in step.
+    /// Half a heartbeat with a quarter of jitter, so that waiting proposals do not all retry at once.
     pub(super) fn pause(&self) -> Duration {
         let heartbeat = self.inner.config.heartbeat_interval_ms.max(4);
         Duration::from_millis(heartbeat / 4 + R::thread_rng().next_u64() % (heartbeat / 2))

@@ -1,4 +1,4 @@
-//! Giving up the old part of the log.
+//! Purging the old part of the log.
 
 use std::io;
 use std::time::Duration;
@@ -53,7 +53,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
         let stopped = |fatal: openraft::errors::Fatal<_>| PurgeError::Stopped(fatal.to_string());
         if status.snapshot.is_none_or(|snapshot| snapshot.index < upto) {
-            // openraft purges only what it knows a snapshot of: "building" one tells it.
+            // openraft only purges entries that a snapshot covers. "Building" one reports the durable position to it.
             self.inner.raft.trigger().snapshot().await.map_err(stopped)?;
             let noted = |s: &super::GroupStatus| s.snapshot.is_some_and(|snapshot| snapshot.index >= upto);
             self.wait_for("durable state noted", SNAPSHOT_NOTE_TIMEOUT, noted)

@@ -1,8 +1,7 @@
 //! When a replica has been without a working quorum for too long (RFT-12).
 //!
-//! A leader that lost its quorum stays leader: nobody tells it otherwise. A follower goes on naming a
-//! leader that is dead. What they still accept would wait for a majority that may be gone for hours, so
-//! callers are told after a while instead.
+//! A leader that lost its quorum stays leader: nobody tells it otherwise. A follower goes on naming a leader that is
+//! dead. Requests would wait for a majority that may be gone for hours, so they fail after a timeout instead.
 
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use openraft::async_runtime::Select2;
 
 use super::{Group, GroupInner};
 
-/// Why waiting makes no sense.
+/// Why the group can make no progress.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Unavailable {
     /// No sign of a quorum for this time.
@@ -37,7 +36,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         (age > self.quorum_limit()).then_some(age)
     }
 
-    /// Waits until the quorum is lost; tells for how long it was not heard of.
+    /// Waits until the quorum is lost. Returns the time since the last contact with it.
     pub(super) async fn until_quorum_lost(&self) -> Duration {
         loop {
             if let Some(age) = self.quorum_lost() {
@@ -53,7 +52,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         *self.stalled.borrow()
     }
 
-    /// Waits until this replica can't do anything as leader, and tells why.
+    /// Waits until this replica can make no progress as leader, and returns the cause.
     pub(super) async fn until_unavailable(&self) -> Unavailable {
         let mut stalled = self.stalled.clone();
         // A closed channel means that the log is shutting down, which others notice.
@@ -82,7 +81,7 @@ impl<R: AsyncRuntime> Group<R> {
         self.inner.quorum_lost()
     }
 
-    /// Waits until [`quorum_lost`](Self::quorum_lost); tells for how long it was not heard of.
+    /// Waits until [`quorum_lost`](Self::quorum_lost). Returns the time since the last contact with the quorum.
     pub async fn until_quorum_lost(&self) -> Duration {
         self.inner.until_quorum_lost().await
     }

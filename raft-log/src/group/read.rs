@@ -42,8 +42,8 @@ pub enum ReadError {
 
 type Answer = Result<u64, ReadError>;
 
-/// Rounds of asking the voters. A caller joins the round that has not started yet: one that is under
-/// way may have taken its index before the call.
+/// Batches concurrent reads into rounds of leadership confirmation. A caller joins the round that has not started yet,
+/// because a running one may have taken its index before the call.
 #[derive(Default)]
 pub(super) struct Rounds {
     next: Mutex<Option<Arc<Round>>>,
@@ -62,8 +62,8 @@ impl Rounds {
         if let Some(answer) = round.answer.lock().clone() {
             return answer;
         }
-        // First of its round to get the turn: closes it and asks for all. If this caller gives up
-        // half way, the next one of the round finds no answer and asks itself.
+        // The first caller of a round to get the lock closes the round and asks for all its callers. If it is
+        // cancelled, the next one finds no answer and asks itself.
         {
             let mut next = self.next.lock();
             if next.as_ref().is_some_and(|n| Arc::ptr_eq(n, &round)) {
@@ -131,7 +131,7 @@ impl<R: AsyncRuntime> Group<R> {
             let ask = R::timeout_at(deadline, self.ask_voters());
             match R::select2(ask, self.inner.until_unavailable()).await {
                 Select2::First(Ok(Ok(Some(index)))) => return Ok(index),
-                // Messages get lost, and a leader that was replaced hears of it soon.
+                // Retry: messages get lost, and a replaced leader soon learns of its successor.
                 Select2::First(Ok(Ok(None))) if R::Instant::now() < deadline => R::sleep(self.pause()).await,
                 Select2::First(Ok(Err(error))) => return Err(error),
                 Select2::First(_) => return Err(ReadError::NoQuorum(timeout)),
@@ -140,7 +140,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Another replica may lead although this one's quorum or device is gone: then it is to be asked.
+    /// The error for a read that this replica can't confirm. It redirects the caller if another replica leads.
     fn unreadable(&self, cause: Unavailable) -> ReadError {
         let leader = self.inner.status.borrow().leader;
         match cause {

@@ -1,24 +1,24 @@
-//! Read indexes by votes alone.
+//! Confirms leadership for a read index with a quorum of votes.
 //!
 //! Before a leader gives out a read index, it must know that no other leader was elected before the read began
 //! (RDS-1). It learns from the voters which leader they follow. A majority that follows it, itself included, is
 //! enough:
 //!
 //! - **What an answer proves.** A replica that followed the leader of a term when it was asked had not voted in a later
-//!   one until then: its votes only rise, and it tells nobody of one before [`LogView::vote`] shows it (RFT-2). Whoever was
-//!   elected in a later term has the votes of a majority, and two majorities share a voter. So there was none, and all
-//!   that had been acknowledged was committed by this leader or before its time.
+//!   one until then: the terms of its votes only rise, and it sends no vote before [`LogView::vote`] shows it (RFT-2).
+//!   A leader of a later term has the votes of a majority, and two majorities share a voter. So there was no such
+//!   leader, and every acknowledged write was committed by this leader or an earlier one.
 //! - **Every question is asked after the read began.** An answer says nothing about votes given after it, so one to an
-//!   earlier question, which may come late, proves nothing for this read. Each answer therefore belongs to one question.
-//!   openraft's own confirmation is not used because it doesn't keep to that: it counts the answer to entries for a later
-//!   message that ends at the same entry, too. A replica that asks for a read index tells whom it follows along with
-//!   its question, which spares asking it.
+//!   earlier question, which may come late, proves nothing for this read. Each answer therefore belongs to one
+//!   question. openraft's own confirmation is not used because it doesn't keep to that: it counts the answer to entries
+//!   for a later message that ends at the same entry, too. A replica that asks for a read index sends its last vote
+//!   with the request, so the leader need not ask it.
 //! - **While voters change**, a leader is elected by a majority of the old and one of the new voters, so both have to
 //!   follow. The sets are those of the newest membership in the leader's log at some moment after the read began. Another
 //!   leader's newest is the same or one next to it, of which each majority shares a voter with this one's.
 //! - **A leader that restarted** has forgotten what it committed, though all may still follow it, itself included. It
 //!   leads no more until it is elected again.
-//! - **A new leader** does not know how much was committed before its time. It does once an entry of its own term is
+//! - **A new leader** does not know how much was committed in earlier terms. It does once an entry of its own term is
 //!   committed, and it answers no sooner.
 //! - **A single voter** is its own majority. **Learners** don't vote, so what they say does not count.
 //!
@@ -37,7 +37,7 @@ use super::{Group, Role};
 use crate::position::ReplicaId;
 use crate::type_config::Membership;
 
-/// Whom a replica follows: the last vote that it gave.
+/// The last vote that a replica cast, which names the leader that it follows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub struct LastVote {
     /// The replica.
@@ -48,7 +48,7 @@ pub struct LastVote {
     pub leader: ReplicaId,
 }
 
-/// The term that a replica leads in, and whose votes that takes.
+/// The term in which a replica leads, and the voters that have to confirm it.
 pub(super) struct Leadership {
     pub(super) term: u64,
     /// One set of voters, or two while they are being changed.
@@ -66,7 +66,7 @@ impl Leadership {
 }
 
 impl<R: AsyncRuntime> Group<R> {
-    /// Whom this replica follows at this moment; `None` if it never voted.
+    /// This replica's last vote; `None` if it never voted.
     pub fn last_vote(&self) -> Option<LastVote> {
         let vote = self.inner.view.vote()?;
         Some(LastVote {
@@ -76,8 +76,8 @@ impl<R: AsyncRuntime> Group<R> {
         })
     }
 
-    /// [`Group::read_index`] of a leader for a read that began before `others` told whom they follow. `None` if they
-    /// don't make a majority with it, or if it does not lead: then more have to be asked.
+    /// The leader's [`Group::read_index`] for a read that began before `others` were reported. `None` if this replica
+    /// does not lead, or if those votes and its own are no majority; then more voters have to be asked.
     pub fn read_index_with(&self, others: &[LastVote]) -> Option<u64> {
         if let Some(index) = self.planted_read_index() {
             return Some(index);
@@ -108,7 +108,7 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// Index of the newest entry that this leader knows to be committed, if it is of its own term.
     pub(super) fn committed_in(&self, term: u64) -> Option<u64> {
-        // openraft tells followers first and the log's view after that.
+        // openraft sends a commit index to followers before it updates the log's view.
         let mut newest = self.inner.view.committed().max(self.inner.peers.told.newest());
         if mutant!("read_index_of_applied") {
             newest = self.applied();
@@ -116,8 +116,8 @@ impl<R: AsyncRuntime> Group<R> {
         newest.filter(|at| at.term == term).map(|at| at.index)
     }
 
-    /// What this replica leads, as openraft last showed it. `None` if it doesn't, and for a moment after a change of
-    /// members: openraft shows them a little after they are in the log.
+    /// This replica's leadership according to openraft's metrics. `None` if it does not lead, and briefly after a
+    /// membership change, which reaches the metrics a little after the log.
     fn leadership_in_metrics(&self) -> Option<Leadership> {
         let metrics = self.inner.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -128,13 +128,13 @@ impl<R: AsyncRuntime> Group<R> {
             .then(|| Leadership::new(metrics.current_term, shown.membership()))
     }
 
-    /// What leaders with a planted bug answer.
+    /// The read index that a leader with a planted bug returns.
     pub(super) fn planted_read_index(&self) -> Option<u64> {
         if mutant!("read_without_read_index") {
             let status = self.status();
             return (status.role == Role::Leader).then(|| status.applied.map_or(0, |applied| applied.index));
         }
-        // How long ago a majority may have answered something that is taken for an answer to this question.
+        // The maximum age of an earlier acknowledgement that the bug accepts as confirmation of this read.
         let mut oldest = None;
         if mutant!("no_vote_guard") {
             oldest = Some(self.inner.config.election_timeout_max());

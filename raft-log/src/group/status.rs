@@ -1,4 +1,4 @@
-//! What a group tells about itself.
+//! The status of a group.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -20,7 +20,7 @@ use crate::type_config::{TypeConfig, position};
 /// Called once for a group that stopped because of an error, with the reason.
 pub(crate) type OnGroupFatal = Arc<dyn Fn(GroupId, ReplicaId, &str) + Send + Sync>;
 
-/// Watchers are told of the log's progress at most this often, and of new leaders and members at once.
+/// Watchers are notified of the log's progress at most this often, and of new leaders and members at once.
 const GATHER: Duration = Duration::from_millis(60);
 
 /// What a replica is in its group.
@@ -72,7 +72,7 @@ pub struct GroupStatus {
 }
 
 impl GroupStatus {
-    /// True while a membership change is half way.
+    /// True while the membership is a joint configuration.
     pub fn is_joint(&self) -> bool {
         self.voters.len() > 1
     }
@@ -88,7 +88,7 @@ pub enum WaitError {
         what: String,
         /// For how long.
         timeout: Duration,
-        /// What was there instead.
+        /// The last state that was seen.
         last: String,
     },
     /// The group stopped.
@@ -157,7 +157,7 @@ fn from_metrics<R: AsyncRuntime>(log: LogKey, metrics: &RaftMetrics<TypeConfig<R
     }
 }
 
-/// Follows openraft's metrics for the watchers, and sees a group that died.
+/// Publishes openraft's metrics to the watchers, and detects a group that has died.
 pub(super) fn follow<R: AsyncRuntime>(
     inner: &Arc<GroupInner<R>>,
     on_fatal: OnGroupFatal,
@@ -186,7 +186,7 @@ pub(super) fn follow<R: AsyncRuntime>(
                 tracing::error!(log = %inner.log, reason, "the group has stopped");
                 on_fatal(inner.log.group, inner.log.replica, &reason);
             }
-            // The metrics change with every heartbeat, what watchers wait for does not.
+            // The metrics change with every heartbeat, but the status that watchers wait for does not.
             let has_changed = inner.status.send_if_modified(|last| {
                 let changed = *last != status;
                 *last = status;
@@ -201,7 +201,7 @@ pub(super) fn follow<R: AsyncRuntime>(
                 R::select2(R::sleep_until(beat), roles.changed()).await;
             }
             if metrics.changed().await.is_err() {
-                // openraft's core is gone; one more look to see why.
+                // openraft's core has stopped. Read the metrics once more for the reason.
                 let Some(inner) = weak.upgrade() else { return };
                 let mut status = inner.status();
                 if status.role != Role::Stopped {
@@ -232,7 +232,7 @@ impl<R: AsyncRuntime> Group<R> {
         self.inner.status()
     }
 
-    /// The state as it changes; steps of the log within some tens of milliseconds are seen as one.
+    /// Watches the status. Progress of the log within some tens of milliseconds is coalesced into one change.
     pub fn watch(&self) -> watch::Receiver<GroupStatus> {
         self.inner.status.subscribe()
     }
@@ -249,7 +249,7 @@ impl<R: AsyncRuntime> Group<R> {
             loop {
                 let status = watch.borrow_and_update().clone();
                 let is_last = status.role == Role::Stopped;
-                // What watchers see may be from before this call.
+                // The watched status may be older than this call.
                 if condition(&status) && (is_last || condition(&self.status())) {
                     return Ok(status);
                 }
@@ -276,7 +276,7 @@ impl<R: AsyncRuntime> Group<R> {
     /// Waits until the entry at `index` is applied here. The leader is asked to send what it holds back.
     pub async fn wait_applied(&self, index: u64, timeout: Duration) -> Result<(), WaitError> {
         let mut applied = self.inner.machine.applied();
-        // The guard of the value must not leave the future.
+        // The watch channel's read guard must not escape the future.
         let reached = async move {
             applied
                 .wait_for(|at| at.is_some_and(|at| at.index >= index))
@@ -286,7 +286,7 @@ impl<R: AsyncRuntime> Group<R> {
         let hurry = async {
             let leader = self.inner.status.borrow().leader;
             if let Some(leader) = leader.filter(|leader| *leader != self.replica()) {
-                // Without it, the entries come a little later.
+                // If this request fails, the entries only arrive a little later.
                 let _ = self.ask_voter(leader, Control::Hurry, Bytes::new()).await;
             }
             std::future::pending::<()>().await;

@@ -1,4 +1,4 @@
-//! Asks voters whom they follow, for reads that nobody else confirms.
+//! Asks voters for their last vote, when a read has no other confirmation of leadership.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -39,7 +39,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// What this replica leads, by what openraft's core says after this call.
+    /// This replica's leadership, read from openraft's core after this call began.
     async fn lead(&self) -> Result<Leadership, ReadError> {
         // Not `with_raft_state`: it logs an error when the reader has given up.
         let (tell, told) = tokio::sync::oneshot::channel();
@@ -84,8 +84,8 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Versions without the question name their vote when they refuse another. This one is older than any that was given,
-    /// and a pre-vote changes nothing.
+    /// Asks a voter whose release lacks `Control::LastVote`. Such a voter names its vote when it refuses a pre-vote, so
+    /// this sends one that is older than any real vote. A pre-vote changes no state.
     async fn ask_older_voter(&self, voter: ReplicaId) -> Option<LastVote> {
         let vote = StoredVote {
             term: 0,
@@ -95,7 +95,7 @@ impl<R: AsyncRuntime> Group<R> {
         let ask = VoteAsk {
             vote,
             last: None,
-            // Else a replica that has just restarted doesn't answer.
+            // Otherwise a replica that has just restarted would not answer.
             leadership_transfer: true,
         };
         let ask = frame::encode(&ask).ok()?;
@@ -108,7 +108,7 @@ impl<R: AsyncRuntime> Group<R> {
         })
     }
 
-    /// Puts a question to a voter, which has as long to answer as for a heartbeat.
+    /// Sends a request to a voter, with the deadline of a heartbeat.
     pub(super) async fn ask_voter(
         &self,
         voter: ReplicaId,
@@ -125,7 +125,7 @@ impl<R: AsyncRuntime> Group<R> {
         answer.await.unwrap_or(Err(NetworkError::Timeout(within)))
     }
 
-    /// Tells a leader whom this replica follows.
+    /// Answers a leader's request for this replica's last vote.
     pub(crate) fn answer_last_vote(&self) -> Result<Bytes, NetworkError> {
         frame::encode(&self.last_vote()).map_err(|error| NetworkError::Refused(error.to_string()))
     }

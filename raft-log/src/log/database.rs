@@ -12,7 +12,7 @@ use rocksdb::{
 use super::rocks::tune_database;
 use super::wal::{self, LogDamage};
 
-/// With these words, behind its own file and line, RocksDB says that it could not commit a change to its manifest
+/// What RocksDB logs, after its own file and line, when it could not commit a change to its manifest
 /// (`VersionSet::ProcessManifestWrites`).
 const MANIFEST_FAILED: &str = "Error in committing version edit to MANIFEST";
 
@@ -80,12 +80,12 @@ fn cut_torn_tail(directory: &Path) -> Result<(), LogDamage> {
     Ok(())
 }
 
-/// Takes RocksDB's own messages into ours, and ends the process before it does harm.
+/// Forwards RocksDB's messages to our log, and aborts the process if a manifest write fails.
 ///
-/// A change whose sync failed may still be in the manifest. If the change took in a file (`IngestExternalFile`),
+/// A change whose sync failed may still be in the manifest. If the change ingested a file (`IngestExternalFile`),
 /// RocksDB deletes this file when it fails. Then the database can never be opened again if the change has survived.
-/// RocksDB logs the failure before it deletes anything, on the same thread, so this is the only place to stop it.
-/// After a failed sync the process has to end anyway.
+/// RocksDB logs the failure before it deletes anything, on the same thread, so this is the only place to stop it. After
+/// a failed sync the process has to end anyway.
 fn logger(is_open: Arc<AtomicBool>) -> InfoLogger {
     let level = match tracing::enabled!(target: "rocksdb", tracing::Level::DEBUG) {
         true => LogLevel::Info,

@@ -49,7 +49,7 @@ pub enum DeviceOp {
     Purge(LogKey, Range<u64>, LogPosition),
     /// Removes everything of one replica.
     Erase(LogKey),
-    /// Rows that are not ours.
+    /// Rows of other parts of the node, written in the same batch.
     Rider(Vec<RiderRow>),
 }
 

@@ -27,11 +27,11 @@ pub struct LogReport {
     pub committed: Option<LogPosition>,
     /// Purged up to here.
     pub purged: Option<LogPosition>,
-    /// The first entry behind what is purged.
+    /// The first entry after the purged ones.
     pub first: Option<LogPosition>,
     /// The last entry.
     pub last: Option<LogPosition>,
-    /// Entries behind what is purged.
+    /// The number of entries after the purged ones.
     pub entries: u64,
     /// Bytes of their payloads.
     pub bytes: u64,
@@ -92,7 +92,7 @@ impl LogReport {
         self.bytes += payload.len() as u64;
     }
 
-    /// What positions say of each other.
+    /// Checks that the positions are consistent with each other.
     fn relate(&mut self) {
         let end = self.last.max(self.purged);
         if let (Some(vote), Some(last)) = (self.vote, self.last)
@@ -162,7 +162,7 @@ pub fn inspect_logs(
 fn read_journal(db: &Db, logs: &mut BTreeMap<LogKey, LogReport>) -> io::Result<Index> {
     let mut journal = Index::default();
     let read = journal.replay(db);
-    // What `torn_tail` finds is no error here: the caller has asked it too.
+    // A torn tail is no error here, because the caller checks `torn_tail` itself.
     if read.is_err() && super::wal::torn_tail(db.path()).is_ok_and(|torn| torn.is_empty()) {
         read?;
     }

@@ -13,11 +13,11 @@ use tokio::sync::Notify;
 
 use super::request::Request;
 
-/// How long operations without urgency wait for one that has it, about.
+/// About how long operations that need no sync wait for one that does.
 const MAX_DELAY: Duration = Duration::from_secs(1);
 
-/// How long a thread that was idle waits for the other entries of a tick, from this node and from its peers. It halves
-/// the syncs.
+/// How long a writer that was idle waits for the other entries of a tick, from this node and from its peers. This
+/// halves the number of syncs.
 const GATHER: Duration = Duration::from_millis(1);
 
 #[derive(Default)]
@@ -32,15 +32,15 @@ pub(super) struct Queue {
 #[derive(Default)]
 struct State {
     waiting: VecDeque<Request>,
-    /// Of them, those that ask for a sync.
+    /// The number of queued operations that need a sync.
     urgent: usize,
     closed: bool,
 }
 
-/// What a look into the queue found.
+/// The result of polling the queue.
 enum Look {
     Batch(Vec<Request>),
-    /// Nothing that can't wait.
+    /// No queued operation has to be written yet.
     NothingUrgent,
     Closed,
 }
@@ -64,7 +64,7 @@ impl Queue {
         true
     }
 
-    /// Takes no more. What waits is still handed out.
+    /// Refuses new operations. Queued ones are still handed out.
     pub(super) fn close(&self) {
         self.state.lock().closed = true;
         self.thread.notify_one();

@@ -22,7 +22,7 @@ pub const ENTRIES_CF: &str = "raft-entries";
 /// Column family of votes, committed and purged positions.
 pub const STATE_CF: &str = "raft-state";
 
-/// Written this often while a file grows that nobody waits for.
+/// A file that is written in the background is synced after this many bytes.
 const BACKGROUND_SYNC_BYTES: u64 = 1 << 20;
 
 pub(super) type Db = DBWithThreadMode<MultiThreaded>;
@@ -45,8 +45,8 @@ pub fn column_families() -> Vec<ColumnFamilyDescriptor> {
 
 /// Sets what the log's guarantees need of the database as a whole.
 pub fn tune_database(options: &mut Options) {
-    // What a power cut left is cut off before (`wal/mod.rs`). Whatever is damaged then means that acknowledged
-    // entries are gone: refuse to open, the node rejoins under new replica ids.
+    // A tail torn by a power cut is removed before this (`wal/mod.rs`). Any remaining damage means that acknowledged
+    // entries are gone, so refuse to open; the node rejoins under new replica ids.
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
     if mutant!("wal_checksum_skipped") {
         options.set_wal_recovery_mode(DBRecoveryMode::SkipAnyCorruptedRecord);
@@ -56,8 +56,8 @@ pub fn tune_database(options: &mut Options) {
     // The quiet column families hold rows too; without a bound they would pin every WAL file.
     options.set_max_total_wal_size(1 << 30);
     options.set_manual_wal_flush(false);
-    // Files that are written in the background go to the disk as they grow. At once, at their end, they would hold up
-    // the syncs of the log.
+    // Files that are written in the background are synced as they grow. One large sync at their end would delay the
+    // syncs of the log.
     options.set_bytes_per_sync(BACKGROUND_SYNC_BYTES);
 }
 
@@ -309,9 +309,9 @@ impl LogDevice for RocksDevice {
         Ok(logs)
     }
 
-    /// Drops whole files of purged entries, for good at once. The row that says up to where is durable as well: rows
-    /// are seen only after their sync. Keys below the purged position may come back to life by
-    /// that, when a file held only their deletion: nobody reads below it (RFT-4).
+    /// Drops whole files of purged entries, which is durable at once. The row with the purged position is durable too,
+    /// because rows are visible only after their sync. Deleted keys below that position may reappear if a dropped file
+    /// held their deletion, but nothing reads below it (RFT-4).
     fn reclaim(&self) -> io::Result<()> {
         let entries = self.cf(ENTRIES_CF)?;
         for log in self.logs()? {

@@ -27,7 +27,7 @@ pub(crate) struct LogStore<R> {
     writer: Arc<LogWriter>,
     /// Bytes of payload [`RaftLogReader::limited_get_log_entries`] returns at most.
     max_append_bytes: usize,
-    /// Of use in the first store only: its clones read.
+    /// Only the first store uses it; its clones only read.
     votes: Votes,
     runtime: PhantomData<fn() -> R>,
 }

@@ -141,7 +141,7 @@ impl LogView {
         Ok(state.appended)
     }
 
-    /// Tells that the device has everything up to this append; lets go of what exceeds the bound.
+    /// Records that the device has everything up to this append, and evicts written entries beyond the bound.
     pub(crate) fn written(&self, append: u64) {
         let mut state = self.state.lock();
         state.written = state.written.max(append);

@@ -1,11 +1,11 @@
-//! What a vote writes, so that elections end on a slow disk too.
+//! How votes are persisted, so that elections finish on a slow disk too.
 //!
 //! openraft waits one election timeout for a vote, and then begins the next election. A replica whose sync takes longer
-//! would be late in every one. So from the second election in a row on, a replica stores a term that lies ahead, and
-//! gives its votes in the terms before that one without a sync. After a crash it starts in the stored term and refuses
-//! all of them, which is all that a stored vote is for (RFT-2).
+//! would be late in every one. So from the second election in a row on, a replica stores a future term, and gives its
+//! votes in the terms before that one without a sync. After a crash it starts in the stored term and refuses all of
+//! them, which is all that a stored vote is for (RFT-2).
 //!
-//! The first vote is stored as it is: a replica that starts in a term ahead unseats its leader.
+//! The first vote is stored as it is: a replica that starts in a future term unseats its leader.
 
 use quorate_fault::mutant;
 
@@ -20,9 +20,9 @@ const TERMS_AHEAD: u64 = 16;
 pub(super) enum Saving {
     /// This is written and synced.
     Sync(StoredVote),
-    /// This is queued for the next sync. What is on the disk will do until then.
+    /// This is queued for the next sync. The stored vote is sufficient until then.
     Order(StoredVote),
-    /// What is on the disk will do.
+    /// The stored vote is sufficient.
     Nothing,
 }
 
@@ -42,7 +42,7 @@ impl Votes {
     pub(super) fn save(&mut self, last: Option<StoredVote>, vote: StoredVote) -> Saving {
         let is_covered = vote.term < self.ahead;
         if vote.committed {
-            // Entries follow now, and openraft takes a saved vote as proof that all before it is synced.
+            // Entries will follow, and openraft takes a saved vote as proof that everything before it is synced.
             self.ahead = 0;
             return match is_covered {
                 true => Saving::Order(vote),

@@ -1,5 +1,5 @@
-//! Notices a device that does not answer (RFT-12). A hung disk is no error that could be returned: the write
-//! just does not come back, and everything behind it waits.
+//! Notices a device that does not answer (RFT-12). A hung disk is no error that could be returned: the write just does
+//! not come back, and everything after it waits.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use super::device::OnFatal;
 use super::stats::Counters;
 use crate::config::LogOptions;
 
-/// Looks per stall timeout.
+/// The number of checks per stall timeout.
 const LOOKS: u32 = 10;
 
 /// Watches the writer of `counters` until it is gone. The receiver tells whether the device is stalled.
@@ -36,12 +36,12 @@ pub(super) fn start<R: AsyncRuntime>(
 struct Watchdog {
     every: Duration,
     abort: Duration,
-    /// The batch seen at the last look.
+    /// The batch seen at the last check.
     batch: Option<u64>,
-    /// Looks that found the same batch being written. Counted, not measured: a process that was stopped
-    /// for a minute had no minute to write in.
+    /// Checks that found the same batch being written. They are counted instead of timed, so that a pause of the whole
+    /// process is not taken for a stalled device.
     stuck: u32,
-    /// Looks since the device last took longer than half the timeout.
+    /// Checks since the device last took longer than half the timeout.
     calm: u32,
     stalled: watch::Sender<bool>,
 }

@@ -2,7 +2,7 @@
 //! syncs once, then answers in order. While it syncs the next batch gathers in the queue.
 //!
 //! Every batch is synced before the next is written, also one that nobody waits for. It costs a sync where writes
-//! pause, and lets a start tell what a power cut left of the log from damage (`wal/mod.rs`).
+//! pause, and lets recovery distinguish a torn tail from corruption (`wal/mod.rs`).
 
 use std::io;
 use std::sync::Arc;

@@ -189,7 +189,7 @@ impl<R: AsyncRuntime> RaftStateMachine<TypeConfig<R>> for Machine<R> {
             }
             crash_point!("apply_before");
             if mutant!("read_index_of_applied") {
-                // Else a leader has nearly always applied what others have.
+                // Without this delay, a leader has nearly always applied what the others have.
                 let pause = Duration::from_millis(R::thread_rng().next_u64() % 100);
                 R::sleep(pause).await;
             }

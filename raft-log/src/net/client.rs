@@ -50,7 +50,7 @@ pub(crate) struct Peers<R: AsyncRuntime> {
     pub(crate) network: Arc<dyn Network>,
     pub(crate) holds: PurgeHolds<R>,
     pub(crate) config: GroupConfig,
-    /// Told when a heartbeat got no answer.
+    /// Notified when a heartbeat got no answer.
     pub(crate) missed: Arc<Notify>,
     pub(crate) told: SentCommitted,
     pub(crate) spares: Arc<Spares<R>>,
@@ -150,7 +150,7 @@ impl<R: AsyncRuntime> Peer<R> {
     }
 }
 
-/// Tells of a miss when it is dropped: openraft gives a late heartbeat up by dropping its future.
+/// Reports a missed heartbeat when it is dropped, because openraft cancels a late heartbeat by dropping its future.
 struct UnansweredHeartbeat<'a>(Option<&'a Notify>);
 
 impl Drop for UnansweredHeartbeat<'_> {
@@ -169,8 +169,8 @@ fn unreachable<R: AsyncRuntime>(error: impl ToString) -> RPCError<C<R>> {
 
 impl<R: AsyncRuntime> NetBackoff<C<R>> for Peer<R> {
     fn backoff(&self) -> Option<Backoff> {
-        // Doubling pauses, each shortened by up to half at random, so that groups of a returning
-        // node do not knock in step.
+        // Exponential backoff with up to half of jitter, so that groups do not all reconnect to a returning node at
+        // once.
         let mut random = R::thread_rng();
         let jitter: Vec<u64> = (0..8).map(|_| random.next_u64()).collect();
         let pauses = (0u32..).map(move |i| {

@@ -1,4 +1,4 @@
-//! What followers are told to be committed, and when.
+//! Which commit index is sent to followers, and when.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,17 +13,17 @@ use super::Spares;
 use crate::position::{LogPosition, ReplicaId};
 use crate::type_config::{TypeConfig, position};
 
-/// How long a follower may learn later than it could that entries are committed, see [`paced`]. Where a spare may lag
-/// for longer, so may every follower.
+/// The longest that a commit index is held back from a follower, see [`paced`]. If spares may lag for longer, that
+/// longer time applies to every follower.
 pub(super) const COMMIT_WAIT: Duration = Duration::from_millis(20);
 
-/// The newest entry that this replica, as leader, told another one to be committed. Followers apply no more than they
-/// were told, so who reads at one sees no more.
+/// The highest commit index that this replica sent as leader. Followers apply no further, so a read at a follower sees
+/// no later entry.
 #[derive(Default)]
 pub(crate) struct SentCommitted(Mutex<Option<LogPosition>>);
 
 impl SentCommitted {
-    /// Notes what a request tells. To be called before it is sent.
+    /// Records a request's commit index. Call it before the request is sent.
     pub(super) fn note<R: AsyncRuntime>(&self, request: &AppendEntriesRequest<TypeConfig<R>>) {
         let told = request.leader_commit.as_ref().map(position);
         let mut newest = self.0.lock();
@@ -69,7 +69,7 @@ where
             .last()
             .map(|entry| entry.log_id)
             .or(request.prev_log_id);
-        // One that catches up gets no pause.
+        // A follower that is catching up gets no pause.
         let pause = spares
             .pause_of(follower)
             .filter(|_| last >= request.leader_commit);

@@ -1,7 +1,7 @@
 //! Keeps a replica from following a leader whose log contradicts what the replica has committed (RFT-15).
 //!
-//! Raft rules this out, unless a disk has lost what it had synced. openraft takes whatever a leader names at or below
-//! the committed index for equal, so it would put the rest of the leader's log behind another history.
+//! Raft rules this out, unless a disk has lost what it had synced. openraft assumes that logs match up to the committed
+//! index, so it would append the rest of the leader's log to a different history.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -52,8 +52,8 @@ impl Contradictions {
         self.check(request.vote.leader_id.term, named.map(position))
     }
 
-    /// Refuses a leader of `term` if its log, of which `named` are positions, lacks what is committed here. After one
-    /// such leader, all are refused: the next one may send a snapshot, which names too little to tell.
+    /// Refuses a leader of `term` if its log, which contains the positions `named`, lacks what is committed here. After
+    /// one such leader, all are refused: the next one may send a snapshot, which names too few positions to check.
     pub(super) fn check(
         &self,
         term: u64,

@@ -26,7 +26,7 @@ pub(crate) enum Control {
     PreVote = 3,
     TransferLeader = 4,
     ReadIndex = 5,
-    /// Whom a voter follows, asked without a payload.
+    /// Asks for a voter's last vote. No payload.
     LastVote = 6,
     /// Whether a replica has left the group.
     Left = 7,

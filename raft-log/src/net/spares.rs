@@ -60,7 +60,7 @@ impl<R: AsyncRuntime> Spares<R> {
         is_spare.then(|| next_beat(self.node_start, R::Instant::now(), self.lag))
     }
 
-    /// Sends what is held back: entries for spares, and commit indexes.
+    /// Sends at once what is held back: entries for spares, and commit indexes.
     pub(crate) fn hurry(&self) {
         self.hurry.send_replace(());
     }

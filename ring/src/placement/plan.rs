@@ -158,7 +158,7 @@ impl Plan {
                     // load(a) / weight(a) against load(b) / weight(b), each with one replica more.
                     let a_loaded = (loads[a] as u128 + 1) * u128::from(self.units[b]);
                     let b_loaded = (loads[b] as u128 + 1) * u128::from(self.units[a]);
-                    // Of equals, the one that needn't fetch this replica.
+                    // On a tie, prefer the node that needn't fetch this replica.
                     a_loaded
                         .cmp(&b_loaded)
                         .then((held[b] > loads[b]).cmp(&(held[a] > loads[a])))

@@ -27,7 +27,7 @@ pub enum HistogramDecodeError {
     /// The first byte is unknown to this program.
     #[error("a histogram has format {0}, which this program does not know")]
     UnknownVersion(u8),
-    /// The bytes end before the histogram does, go on behind it, or contradict themselves.
+    /// The bytes end before the histogram does, go on after it, or contradict themselves.
     #[error("a histogram is cut or malformed")]
     Malformed,
     /// The histogram has an impossible layout.
@@ -123,7 +123,7 @@ fn put_buckets(out: &mut Vec<u8>, buckets: &[f64], integral: bool) {
     }
 }
 
-/// Everything behind the version; `None` if it can't be.
+/// Everything after the version; `None` if it can't be.
 fn read(bytes: &[u8]) -> Option<Histogram> {
     let mut reader = Reader::new(bytes);
     let flags = reader.u8().filter(|flags| flags & !KNOWN_FLAGS == 0)?;

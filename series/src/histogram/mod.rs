@@ -88,7 +88,7 @@ pub struct Span {
 /// Operations expect a layout that [`Histogram::check_layout`] accepts, and give such a layout.
 #[derive(Clone, Debug, Default)]
 pub struct Histogram {
-    /// Of a reset since the sample before.
+    /// Whether the counter was reset since the previous sample.
     pub counter_reset_hint: CounterResetHint,
     /// Each bucket is 2^(2^-schema) times as wide as the one before; [`CUSTOM_SCHEMA`] for custom buckets.
     pub schema: i32,

@@ -1,4 +1,4 @@
-//! Counter resets: a histogram that is not what the one before can have grown to.
+//! Detects counter resets between consecutive histograms.
 
 use super::add::common_bounds;
 use super::bounds::exponential_bound;
@@ -21,7 +21,7 @@ impl Histogram {
         if self.count < previous.count || self.uses_custom_buckets() != previous.uses_custom_buckets() {
             return true;
         }
-        // What mostly is: nothing moved, and nothing fell.
+        // The common case: the layout is the same and no count fell.
         if self.has_layout_of(previous) && !self.any_count_fell(previous) {
             return false;
         }

@@ -282,7 +282,7 @@ struct Steps {
 #[derive(Default)]
 struct Fork {
     depth: usize,
-    /// The steps behind the worst character, the worst narrow class, and all others.
+    /// The steps after the worst character, the worst narrow class, and all others.
     character: usize,
     narrow: usize,
     wide: usize,
@@ -348,7 +348,7 @@ impl Steps {
         }
     }
 
-    /// Adds the way from the fork to `bottom` and the steps behind it.
+    /// Adds the way from the fork to `bottom` and the steps after it.
     fn add(&self, mut fork: Fork, sequence: &[u8], bottom: usize, steps: usize) -> Fork {
         let steps = steps.saturating_add(bottom - fork.depth);
         match sequence.get(fork.depth) {

@@ -35,7 +35,7 @@ pub(super) fn expand<'t>(
     out
 }
 
-/// Splits the name of a reference off the text behind its `$`.
+/// Splits the name of a reference off the text after its `$`.
 fn reference(text: &str) -> Option<(&str, &str)> {
     let (braced, text) = match text.strip_prefix('{') {
         Some(inner) => (true, inner),

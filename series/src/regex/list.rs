@@ -14,7 +14,7 @@ const NONE: u8 = u8::MAX;
 const LIST_BYTES_MAX: usize = 16 << 20;
 /// The most bytes that are written on the way there.
 const WORK_BYTES_MAX: usize = 64 << 20;
-/// The most sequences that come of many alternatives behind many others…
+/// The most sequences that concatenating two lists of alternatives may produce…
 const PRODUCT_MAX: usize = 4096;
 /// …unless there are so few on one side: a port may follow each of many hosts, or not.
 const FEW: usize = 16;
@@ -40,7 +40,7 @@ impl Item {
 /// Sequences of characters and classes. A text matches if it is one of them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct List {
-    /// One behind the other.
+    /// One after the other.
     pub(super) bytes: Vec<u8>,
     pub(super) items: Vec<Item>,
     /// Whether anything may come before them.
@@ -55,7 +55,7 @@ pub(super) struct List {
 pub(super) enum Piece {
     Class(u8),
     List(Box<List>),
-    /// Takes an automaton.
+    /// Needs an automaton.
     Unlisted,
 }
 

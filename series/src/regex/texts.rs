@@ -10,7 +10,7 @@ pub struct Texts {
 }
 
 impl Texts {
-    /// The caller sees to it that all together have less than 4 GiB.
+    /// The caller ensures that the texts have less than 4 GiB together.
     pub(super) fn new(mut texts: Vec<&str>) -> Texts {
         texts.sort_unstable();
         texts.dedup();

@@ -29,7 +29,7 @@ pub(super) fn pack(values: &[u64], width: u32, out: &mut Vec<u8>) {
     out.extend_from_slice(&word.to_le_bytes()[..used.div_ceil(8) as usize]);
 }
 
-/// Fills `lanes` with the first integers of `bytes`. Zeros stand for what is behind their end. `None` if `width` is too
+/// Fills `lanes` with the first integers of `bytes`. Zeros stand for what is after their end. `None` if `width` is too
 /// large.
 #[inline]
 pub(super) fn unpack(bytes: &[u8], width: u32, lanes: &mut [[u64; LANES]]) -> Option<()> {

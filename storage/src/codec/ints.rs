@@ -256,8 +256,8 @@ fn plan_from(block: &[i64], base: i64) -> Plan {
         width: widest,
         bits: packed(widest),
     };
-    // Values wider than the width, what their high bits take at seven to a byte, and how many of them
-    // take another byte when the width falls to one that is so far below theirs, modulo seven.
+    // Tracks the values wider than the width, the bytes that their high bits take at seven to a byte, and, by their
+    // width modulo seven, how many of them need another byte when the width falls.
     let (mut patches, mut high_bytes, mut by_rest) = (0u64, 0u64, [0u64; 7]);
     for width in (0..widest).rev() {
         let count = u64::from(lengths[width as usize + 1]);

@@ -25,7 +25,7 @@ const CODEC_NEAR: u8 = 32;
 const NEAR_UNITS: i64 = 1 << 12;
 /// In the codec byte: exceptions follow.
 const HAS_EXCEPTIONS: u8 = 0x80;
-/// Of this many values one may be stored raw.
+/// At most one in this many values may be stored raw.
 const VALUES_FOR_AN_EXCEPTION: usize = 16;
 /// The number of values for the first guess of the exponent.
 const GUESS_VALUES: usize = 32;
@@ -74,7 +74,7 @@ impl ValuesEncoder {
             self.put_near_decimals(exponent, out);
             true
         }) {
-            // The shorter one stays.
+            // The shorter encoding is kept.
             let second_from = out.len();
             self.put_plain(bits, guess, out);
             if out.len() - second_from < second_from - from {
@@ -261,7 +261,7 @@ pub(crate) fn codec_of(column: &[u8]) -> Option<u8> {
     column.first().map(|head| head & !HAS_EXCEPTIONS)
 }
 
-/// What a codec stores, for people.
+/// A readable description of a codec.
 pub(crate) fn describe_codec(codec: u8) -> String {
     match codec {
         0 => "integers".to_owned(),

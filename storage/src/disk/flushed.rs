@@ -30,7 +30,7 @@ pub(crate) struct Flushed {
     pub(crate) state: Option<Arc<RowRange>>,
     pub(crate) activity: Option<Arc<RowRange>>,
     pub(crate) extras: Option<Arc<RowRange>>,
-    /// Of the registered series that a flush has contained.
+    /// The metric numbers of the registered series that have been flushed.
     pub(crate) metrics: Arc<Metrics>,
 }
 
@@ -77,7 +77,7 @@ impl Flushed {
         }
     }
 
-    /// Where a series is sorted; `None` if nothing of it was ever flushed, or it is not in memory.
+    /// A series' sort key; `None` if nothing of it was ever flushed, or it is not in memory.
     pub(crate) fn series_key(&self, series: u64) -> Option<SeriesKey> {
         let metric = self.metrics.get(series)?;
         Some(SeriesKey { metric, series })

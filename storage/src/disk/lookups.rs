@@ -22,13 +22,13 @@ const COLUMN_WEIGHT: usize = 16;
 /// How far a series' next column is looked for, step by step: a search passes all columns within its time.
 const LOOK_AHEAD_MS: [u64; 3] = [60_000, 3_600_000, u64::MAX];
 
-/// Where lookups look.
+/// The data that lookups search.
 #[derive(Clone, Copy)]
 pub(crate) struct LookupSource<'a> {
     pub(crate) db: &'a Db,
     pub(crate) key: ReplicaKey,
     pub(crate) flushed: &'a Flushed,
-    /// Where the series is sorted, if it is an ended one that `flushed` may not know.
+    /// The series' sort key, if it is an ended one that `flushed` may not know.
     pub(crate) ended: Option<SeriesKey>,
 }
 

@@ -119,7 +119,7 @@ impl ShardMeta {
         out
     }
 
-    /// Reads a row; the error says what does not fit.
+    /// Reads a row; the error describes the corruption.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, &'static str> {
         let mut reader = Reader::new(unseal(bytes)?);
         if reader.array() != Some(MAGIC) {

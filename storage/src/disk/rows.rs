@@ -49,8 +49,8 @@ pub(crate) fn table_options(cache: Option<&Cache>) -> Options {
     options
 }
 
-/// How every row is written: durable on return. Also where nobody relies on it: that no write begins before the
-/// one before it is synced tells a torn tail of the database's log from damage.
+/// The options of every write: durable on return, even where nothing relies on it. Because no write begins before the
+/// previous one is synced, recovery can distinguish a torn tail of the database's log from corruption.
 pub(crate) fn synced() -> WriteOptions {
     let mut options = WriteOptions::default();
     options.set_sync(true);
@@ -105,7 +105,7 @@ impl ReplicaKey {
         key
     }
 
-    /// The first key behind all rows of the replica.
+    /// The first key after all rows of the replica.
     pub(crate) fn end(self) -> Vec<u8> {
         successor(self.prefix())
     }
@@ -233,7 +233,7 @@ fn ordered(value: i64) -> u64 {
     value as u64 ^ (1 << 63)
 }
 
-/// The first key behind every key that starts with `prefix`.
+/// The first key after every key that starts with `prefix`.
 pub(crate) fn successor(mut prefix: Vec<u8>) -> Vec<u8> {
     while let Some(last) = prefix.pop() {
         if last < u8::MAX {

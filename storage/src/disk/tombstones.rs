@@ -1,12 +1,11 @@
 //! What was deleted and still lies in RocksDB.
 //!
-//! A deletion removes samples from memory at once. Flushed rows are immutable, so there a tombstone hides the
-//! samples: those of its series, in its window, in generations that are older than the deletion. Samples that are
-//! written later are in later generations. The tombstone does not hide them, even at the same timestamps. Every
-//! reader of generations asks [`Tombstones::over`]. A merge leaves out hidden samples and gives the result a number
-//! above all bounds. If a deletion comes meanwhile, its bound is higher still, and it hides samples of the result
-//! too. A tombstone is dropped when every older generation in its window is gone, or was found to hold nothing that
-//! it hides.
+//! A deletion removes samples from memory at once. Flushed rows are immutable, so there a tombstone hides the samples:
+//! those of its series, in its window, in generations that are older than the deletion. Samples that are written later
+//! are in later generations. The tombstone does not hide them, even at the same timestamps. Every reader of generations
+//! asks [`Tombstones::over`]. A compaction leaves out hidden samples and gives the result a number above all bounds. If
+//! a deletion comes meanwhile, its bound is higher still, and it hides samples of the result too. A tombstone is
+//! dropped when every older generation in its window is gone, or was found to hold nothing that it hides.
 //!
 //! Tombstones are the leaves of a few immutable trees, whose inner nodes know the series and the window of all below
 //! them. So a copy shares nearly everything, and a reader visits only the tombstones of its series.
@@ -50,7 +49,7 @@ impl Tombstone {
 /// A tombstone, or a tree of them.
 #[derive(Clone, Debug)]
 struct Node {
-    /// Of a tree, the smallest tombstone that hides all that its leaves hide.
+    /// For a tree, the smallest tombstone that covers all its leaves.
     covers: Tombstone,
     /// 0 for a leaf.
     height: u8,
@@ -254,7 +253,7 @@ impl Tombstones {
         Arc::make_mut(&mut self.unaffected).insert(generation, bound);
     }
 
-    /// Takes over what was noted so in a later copy.
+    /// Copies those notes from a later version of the tombstones.
     pub(crate) fn note_unaffected_of(&mut self, later: &Self) {
         self.unaffected = later.unaffected.clone();
     }

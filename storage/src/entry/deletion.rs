@@ -14,9 +14,9 @@ pub const MAX_DELETION_MATCHERS: usize = 1_000;
 /// Samples to be deleted: those that the shard holds when it applies the command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Deletion {
-    /// Whose series.
+    /// The tenant.
     pub tenant: String,
-    /// A series is meant when it passes all matchers of any set. No set means none.
+    /// A series is selected if it passes all matchers of any set. Without a set, none is.
     pub matcher_sets: Vec<Vec<Matcher>>,
     /// The first timestamp, Unix milliseconds.
     pub start_ms: i64,

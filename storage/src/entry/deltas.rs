@@ -69,7 +69,7 @@ pub(crate) struct DeltaRow<'a> {
     pub(crate) value: Value<'a>,
 }
 
-/// What a sample says.
+/// The value of a sample.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Value<'a> {
     Float(u64),

@@ -1,4 +1,4 @@
-//! Exemplars and metadata of a part, behind its histograms.
+//! Exemplars and metadata of a part, after its histograms.
 //!
 //! Number of exemplars, and for each its series, `ordinal or id << 1 | ordinal`, its timestamp, 8 bytes of its value, and
 //! its canonical labels, which may be none. Then the number of metric families, and for each its name, `u8` type,
@@ -10,7 +10,7 @@ use super::{EntryError, ORDINAL_BIT, malformed};
 use crate::extras::exemplars::StoredExemplar;
 use crate::extras::metadata::MetadataRow;
 
-/// Collects them.
+/// Collects the exemplars and metadata of a part.
 #[derive(Debug, Default)]
 pub(super) struct ExtraRows {
     exemplars: Vec<u8>,

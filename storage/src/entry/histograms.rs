@@ -1,4 +1,4 @@
-//! The native histograms of a part, behind its floats.
+//! The native histograms of a part, after its floats.
 //!
 //! Number of groups, which may be 0, groups. A group holds histograms of one series: `length << 1 | ordinal`, the signed
 //! distance of the series from where the last group of the same sort left off, and for each histogram the
@@ -133,7 +133,7 @@ pub(super) fn decode<'a>(
     Ok(rows)
 }
 
-/// Two histograms are the same if their bytes are, so each has only one spelling.
+/// Checks that a histogram is encoded canonically, because histograms are compared by their bytes.
 pub(super) fn check(encoded: &[u8], scratch: &mut Vec<u8>) -> Result<(), EntryError> {
     let histogram = Histogram::decode(encoded).map_err(|_| malformed("part", "a histogram is invalid"))?;
     if !fits(&histogram) {

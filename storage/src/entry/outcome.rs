@@ -129,7 +129,7 @@ impl PartOutcome {
         }
     }
 
-    /// Reads one outcome from the front of `bytes` and returns it with the bytes behind it.
+    /// Reads one outcome from the front of `bytes` and returns it with the bytes after it.
     pub fn decode(bytes: &[u8]) -> Result<(Self, &[u8]), EntryError> {
         let mut reader = Reader::new(bytes);
         let version = match reader.u8() {

@@ -4,9 +4,9 @@
 //! A run covers samples whose series and timestamp references each stay the same or grow by one, so a
 //! scrape of adjacent ids at one timestamp is a single run.
 //!
-//! A part with native histograms has another version, and them at its end; see `entry::histograms`. One with
-//! exemplars or metadata has another one again, and them behind its histograms; see `entry::extras`. Deltas
-//! come last; see `entry::deltas`. The highest bit of the version's byte marks a backfill.
+//! A part with native histograms has another version, and them at its end; see `entry::histograms`. One with exemplars
+//! or metadata has another one again, and them after its histograms; see `entry::extras`. Deltas come last; see
+//! `entry::deltas`. The highest bit of the version's byte marks a backfill.
 
 use bytes::Bytes;
 use hashbrown::HashMap;
@@ -150,7 +150,7 @@ impl PartBuilder {
         });
     }
 
-    /// Says what a metric family is. Its texts have at most [`crate::MAX_METADATA_BYTES`] together, or
+    /// Adds a metric family's metadata. Its texts have at most [`crate::MAX_METADATA_BYTES`] together, or
     /// [`check_part`] refuses the part.
     pub fn metadata(&mut self, family: &str, metadata: &Metadata) {
         self.extras.metadata(&MetadataRow {
@@ -274,8 +274,8 @@ impl PartBuilder {
                     return guess as u64;
                 }
             }
-            // Where every series has a timestamp of its own, one that was there before is cheaper written again
-            // than looked up: its old place would end the run.
+            // When every series has its own timestamp, repeating an earlier one is cheaper than referring to it, which
+            // would end the run.
             let each_its_own = run.len == 1 || run.series_step == 1 && run.time_step == 1;
             if each_its_own
                 && reference == run.first.wrapping_add(run.len)
@@ -484,7 +484,7 @@ fn decode_runs(reader: &mut Reader<'_>, series: u64, columns: &mut Columns) -> R
         let series_step = u64::from(head & FLAG_SERIES_STEP != 0);
         let time_step = u64::from(head & FLAG_TIME_STEP != 0);
         let len = head >> FLAG_BITS;
-        // Every sample has at least a byte of value behind the runs.
+        // Every sample has at least a byte of value after the runs.
         if len == 0 || len > (reader.remaining() as u64).saturating_sub(columns.refs.len() as u64) {
             return Err(malformed("part", "a run is empty or longer than the values"));
         }
@@ -502,7 +502,7 @@ fn decode_runs(reader: &mut Reader<'_>, series: u64, columns: &mut Columns) -> R
             .filter(|times| time_step * (len - 1) < times.len() as u64)
             .ok_or_else(|| malformed("part", "a run names a timestamp that is not there"))?;
         let tag = if ordinal { ORDINAL_BIT } else { 0 };
-        // Where series come and go, most runs are like this.
+        // With high churn, most runs are like this.
         if len == 1 {
             columns.refs.push(first | tag);
             columns.timestamps.push(times[0]);

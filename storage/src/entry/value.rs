@@ -52,7 +52,7 @@ fn put_decimal(out: &mut Vec<u8>, mantissa: i64, exponent: usize) {
 
 /// The shortest decimal form that gives back exactly these bits.
 fn decimal(value: f64) -> Option<(i64, usize)> {
-    // Of a decimal with any exponent, this is an integer but for two roundings. Most other floats end here.
+    // For a decimal with any exponent, this is an integer up to two roundings. Most other floats are ruled out here.
     let scaled = value * POWERS[EXPONENT_MAX];
     if !value.is_finite() || (scaled - scaled.round_ties_even()).abs() > scaled.abs() * (2.0 * f64::EPSILON) {
         return None;
@@ -76,7 +76,7 @@ fn decimal(value: f64) -> Option<(i64, usize)> {
 #[inline]
 pub(crate) fn get(bytes: &[u8], at: &mut usize) -> Option<f64> {
     let (first, rest) = bytes.get(*at..)?.split_first()?;
-    // What kind of number comes can't be foreseen, so there is no branch for it.
+    // Branchless, because the kind of number is unpredictable.
     let is_small = *first < 0x80;
     let length = select_unpredictable(is_small, 0, usize::from(first & 7));
     let exponent = select_unpredictable(is_small, 0, usize::from(first >> 3 & 15));
@@ -130,7 +130,7 @@ mod tests {
             "{value}"
         );
         assert_eq!(at, len);
-        // With bytes behind it the decoder takes its wide path.
+        // With bytes after it the decoder takes its wide path.
         out.extend([0xff; 8]);
         at = 0;
         assert_eq!(

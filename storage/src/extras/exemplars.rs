@@ -47,8 +47,8 @@ impl StoredExemplar {
         Some(exemplar)
     }
 
-    /// Exemplars of a series come in this order. What does not is late, or a resend; those are told apart by the
-    /// last one only, as in Prometheus.
+    /// The order in which a series' exemplars must arrive. One that doesn't is late or a resend. As in Prometheus, it
+    /// is only compared with the last one.
     fn order(&self, last: &Self) -> Ordering {
         let value = |exemplar: &Self| f64::from_bits(exemplar.bits);
         let times = self.timestamp_ms.cmp(&last.timestamp_ms);
@@ -67,7 +67,7 @@ pub(crate) enum ExemplarVerdict {
     /// Before the retention, or too far ahead.
     OutOfBounds,
     NoSeries,
-    /// None are kept.
+    /// Exemplar storage is disabled.
     Disabled,
 }
 
@@ -125,8 +125,7 @@ pub(crate) struct Exemplars {
 }
 
 impl Exemplars {
-    /// Keeps an exemplar, and lets go of the tenant's oldest ones beyond `most`, unless it does not follow the last
-    /// of its series.
+    /// Stores an exemplar if it follows the last of its series, and evicts the tenant's oldest ones beyond `most`.
     pub(crate) fn push(&mut self, tenant: &str, exemplar: StoredExemplar, most: u64) -> ExemplarVerdict {
         if most == 0 {
             return ExemplarVerdict::Disabled;
@@ -140,7 +139,7 @@ impl Exemplars {
         }
     }
 
-    /// Lets go of each tenant's oldest ones beyond `most`.
+    /// Evicts each tenant's oldest exemplars beyond `most`.
     pub(crate) fn trim(&mut self, most: u64) {
         self.tenants.values_mut().for_each(|ring| ring.trim(most));
     }
@@ -168,7 +167,7 @@ impl Exemplars {
             .sum()
     }
 
-    /// Lets go of the exemplars of series in a window.
+    /// Removes the exemplars of series in a window.
     pub(crate) fn remove(&mut self, tenant: &str, meant: impl Fn(&StoredExemplar) -> bool) {
         let Some(ring) = self.tenants.get_mut(tenant) else {
             return;
@@ -198,7 +197,7 @@ impl Exemplars {
             let tenant = std::str::from_utf8(reader.bytes()?).ok()?;
             let ring = all.tenants.entry(tenant.into()).or_default();
             for _ in 0..reader.varint()? {
-                // What was kept once follows what was kept before.
+                // Stored exemplars are in the order in which they were accepted.
                 let verdict = ring.push(StoredExemplar::decode(reader)?, u64::MAX);
                 (verdict == ExemplarVerdict::Stored).then_some(())?;
             }

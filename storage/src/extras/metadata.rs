@@ -1,4 +1,4 @@
-//! What metrics are: type, help and unit of each metric family, for people and tools.
+//! Metric metadata: the type, help and unit of each metric family.
 //!
 //! Of a family that is described twice, the later description in log order counts.
 
@@ -52,7 +52,7 @@ pub(crate) struct MetadataTable {
 }
 
 impl MetadataTable {
-    /// Takes what a family is said to be; `false` when the tenant has its `most` families already.
+    /// Sets a family's metadata; `false` when the tenant has its `most` families already.
     pub(crate) fn set(&mut self, tenant: &str, row: &MetadataRow<'_>, most: u64) -> bool {
         let families = self.tenants.get_mut(tenant);
         let known = families.as_ref().map_or(0, |families| families.len() as u64);
@@ -71,7 +71,7 @@ impl MetadataTable {
         room
     }
 
-    /// What a family is.
+    /// A family's metadata.
     pub(crate) fn get(&self, tenant: &str, family: &str) -> Option<&Metadata> {
         self.tenants.get(tenant)?.get(family)
     }

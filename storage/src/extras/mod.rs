@@ -92,7 +92,7 @@ impl Extras {
         bytes.chunks(ROW_BYTES).map(row).collect()
     }
 
-    /// Puts together what [`Self::rows`] gave, row by row in `bytes`; the error says what does not fit.
+    /// Puts together what [`Self::rows`] gave, row by row in `bytes`; the error describes the corruption.
     pub(crate) fn from_bytes(bytes: &[u8]) -> Result<Self, &'static str> {
         if bytes.is_empty() {
             return Ok(Self::default());
@@ -111,7 +111,7 @@ impl Extras {
     }
 }
 
-/// The bytes of one row; the error says what does not fit.
+/// The bytes of one row; the error describes the corruption.
 pub(crate) fn row_bytes(row: &[u8]) -> Result<&[u8], &'static str> {
     let reader = open_row(row, VERSION)?;
     let from = reader.position();

@@ -15,7 +15,7 @@ const FULL_CELLS: u32 = u32::MAX - 4 * PAGE_CELLS;
 /// The end of a chain of blocks.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Chain {
-    /// The place behind the last word.
+    /// The place after the last word.
     end: u32,
     /// Words that the last block still has room for.
     room: u8,
@@ -50,7 +50,8 @@ pub(crate) struct Blocks {
 }
 
 impl Blocks {
-    /// Whether places run out, at 16 GiB. Only one chain at a time may still grow then, and has to be freed.
+    /// Whether the address space of 16 GiB is running out. Then only one chain at a time may still grow, and it has to
+    /// be freed.
     #[inline]
     pub(crate) fn is_full(&self) -> bool {
         self.top >= FULL_CELLS
@@ -134,7 +135,7 @@ impl Blocks {
         }
     }
 
-    /// Has the processor fetch where the next word of a chain goes.
+    /// Prefetches where the next word of a chain goes.
     #[inline]
     pub(crate) fn prefetch(&self, chain: Chain) {
         let (page, at) = page_of(chain.end);
@@ -143,7 +144,7 @@ impl Blocks {
         }
     }
 
-    /// Has the processor fetch whole chains. They are walked side by side, so that it waits for many links at once.
+    /// Prefetches whole chains. They are walked side by side, so that it waits for many links at once.
     pub(crate) fn prefetch_whole(&self, chains: &mut [Chain]) {
         for _ in 0..chains.iter().map(|chain| chain.blocks).max().unwrap_or(0) {
             for (_, words) in chains.iter_mut().filter_map(|chain| self.step_back(chain)) {

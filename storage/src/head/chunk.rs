@@ -88,7 +88,7 @@ impl OpenChunk {
         usize::from(self.count) >= SAMPLES_MAX
     }
 
-    /// Has the processor fetch where the next word goes.
+    /// Prefetches where the next word goes.
     #[inline]
     pub(crate) fn prefetch(&self, blocks: &Blocks) {
         blocks.prefetch(self.chain);
@@ -159,7 +159,7 @@ impl OpenChunk {
     fn value_code(&mut self, xor: u64) -> (Code, Code) {
         let own = (xor.leading_zeros(), xor.trailing_zeros());
         let last = (u32::from(self.window_leading), u32::from(self.window_trailing));
-        // Whether the window stays can't be foreseen, so there is no branch.
+        // Branchless, because whether the window changes is unpredictable.
         let stays =
             (own.0 >= last.0) & (own.1 >= last.1) & (own.0 + own.1 <= last.0 + last.1 + WINDOW_SLACK_BITS);
         let leading = select_unpredictable(stays, last.0, own.0);
@@ -236,7 +236,7 @@ impl OpenChunk {
     }
 }
 
-/// One code behind the other; together they have at most 64 bits.
+/// One code after the other; together they have at most 64 bits.
 #[inline(always)]
 fn join(first: Code, second: Code) -> Code {
     (first.0.wrapping_shl(second.1) | second.0, first.1 + second.1)
@@ -360,7 +360,7 @@ fn decode_xor(
             continue;
         }
         left -= 1;
-        // Most series are sampled evenly. Beyond that, what comes can't be foreseen, and branches would cost more.
+        // Most series are sampled evenly. The other cases are unpredictable, so branches would cost more.
         let (change, used) = if word >> 63 == 0 {
             (0, 1)
         } else if let Some((prefix, length)) = TIME_CODES.get(word.leading_ones() as usize - 1) {
@@ -403,7 +403,7 @@ struct BitReader<'a> {
 }
 
 impl BitReader<'_> {
-    /// The next bits, at least 57 of them; zeros stand for those behind the end.
+    /// The next bits, at least 57 of them; zeros stand for those after the end.
     #[inline(always)]
     fn peek(&self) -> u64 {
         let byte = self.at / 8;
@@ -414,7 +414,7 @@ impl BitReader<'_> {
         word << (self.at % 8)
     }
 
-    /// Goes on behind `count` bits.
+    /// Goes on after `count` bits.
     #[inline]
     fn skip(&mut self, count: u32) -> Option<()> {
         let end = self.at.wrapping_add(count as usize);

@@ -31,7 +31,7 @@ pub(crate) struct HistogramWindow {
 }
 
 impl HistogramWindow {
-    /// Takes a histogram, unless it lies behind the inclusive window.
+    /// Takes a histogram, unless it lies after the inclusive window.
     pub(crate) fn take(&mut self, start_ms: i64, end_ms: i64, sample: HistogramSample) {
         let t = sample.0;
         if t >= start_ms {

@@ -24,7 +24,7 @@ pub(crate) type EncodedSample = (i64, Arc<[u8]>);
 #[derive(Debug, Default)]
 pub(crate) struct HistogramHead {
     sealed: Vec<Chunk>,
-    /// In order of time, behind all that is sealed.
+    /// In order of time, after all that is sealed.
     open: Vec<EncodedSample>,
     /// Those that came out of order.
     late: BTreeMap<i64, Arc<[u8]>>,
@@ -115,7 +115,7 @@ impl HistogramHead {
     }
 }
 
-/// What a reader takes along of one series' unflushed histograms.
+/// A reader's copy of one series' unflushed histograms.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HistogramCopy {
     pub(crate) chunks: Vec<Chunk>,

@@ -31,7 +31,7 @@ impl IdTable {
         ((u64::from(hash) * self.buckets.len() as u64) >> 32) as usize
     }
 
-    /// Has the processor fetch the bucket of a hash.
+    /// Prefetches the bucket of a hash.
     #[inline]
     pub(super) fn prefetch(&self, hash: u32) {
         if let Some(bucket) = self.buckets.get(self.home(hash)) {
@@ -76,7 +76,7 @@ impl IdTable {
         true
     }
 
-    /// Holds these `count` hashes and ids from now on, with room for as many more.
+    /// Rebuilds the table from these `count` hashes and ids, with room for as many more.
     pub(super) fn replace(&mut self, count: usize, series: impl Iterator<Item = (u32, u32)>) {
         *self = Self::default();
         self.buckets = vec![Bucket::default(); (2 * count).div_ceil(FULL_IDS)];

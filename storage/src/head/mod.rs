@@ -22,12 +22,12 @@ use crate::head::histogram_head::{HistogramCopy, HistogramHead};
 pub(crate) struct Head {
     /// `i64::MIN` while the series has no sample.
     pub(crate) newest_ms: i64,
-    /// Of the newest float; of no use when the newest sample is a histogram.
+    /// The bits of the newest float; meaningless when the newest sample is a histogram.
     pub(crate) newest_bits: u64,
     rest: Option<Box<Rest>>,
     open: OpenChunk,
     pub(crate) tenant: u32,
-    /// Of the labels; here because there is room.
+    /// The hash of the labels, stored here because the struct has room for it.
     pub(crate) hash: u32,
 }
 
@@ -69,7 +69,7 @@ impl Head {
         }
     }
 
-    /// Has the processor fetch what [`Self::append`] will write to.
+    /// Prefetches what [`Self::append`] will write to.
     #[inline]
     pub(crate) fn prefetch(&self, blocks: &Blocks) {
         self.open.prefetch(blocks);
@@ -90,7 +90,7 @@ impl Head {
     fn append_to_next(&mut self, blocks: &mut Blocks, sample: Sample) {
         self.seal_open(blocks);
         if blocks.is_full() {
-            // Out of blocks, which is billions of samples away; a tree takes anything.
+            // The blocks are exhausted, which takes billions of samples. The tree of late samples has no such limit.
             self.insert_late(sample.0, sample.1);
         } else {
             self.open.begin(blocks, sample);
@@ -105,8 +105,8 @@ impl Head {
         }
     }
 
-    /// Appends an encoded histogram later than `newest_ms`. The open chunk of floats ends, because it
-    /// leans on `newest_ms` for its last sample.
+    /// Appends an encoded histogram later than `newest_ms`. The open chunk of floats is sealed, because it relies on
+    /// `newest_ms` for its last sample.
     pub(crate) fn append_histogram(
         &mut self,
         blocks: &mut Blocks,
@@ -289,7 +289,7 @@ pub(crate) fn find_in(chunks: &[Chunk], timestamp_ms: i64) -> Result<Option<u64>
     Ok(None)
 }
 
-/// What a reader takes along of one series' unflushed samples.
+/// A reader's copy of one series' unflushed samples.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HeadCopy {
     pub(crate) chunks: Vec<Chunk>,

@@ -58,7 +58,7 @@ pub(crate) struct SeriesTable {
     dead: u64,
     /// Series that take no more samples, and wait for a flush to move them to disk.
     ended: RoaringBitmap,
-    /// None of them has a later sample.
+    /// An upper bound of the ended series' timestamps.
     ended_ms: Option<i64>,
 }
 
@@ -100,7 +100,7 @@ impl SeriesTable {
         &self.ended
     }
 
-    /// None of them has a later sample.
+    /// An upper bound of the ended series' timestamps.
     pub(crate) fn ended_ms(&self) -> Option<i64> {
         self.ended_ms
     }
@@ -153,7 +153,7 @@ impl SeriesTable {
         oldest_ms <= end_ms && newest_ms >= start_ms
     }
 
-    /// Those of some series that may.
+    /// Those of `ids` that may have samples in the window.
     pub(crate) fn living_in(&self, ids: RoaringBitmap, window_ms: (i64, i64)) -> RoaringBitmap {
         let mut outside = RoaringBitmap::new();
         ids.iter().for_each(|id| {
@@ -219,7 +219,7 @@ impl SeriesTable {
         Some((head, &mut self.blocks))
     }
 
-    /// Has the processor fetch the head of a series.
+    /// Prefetches the head of a series.
     #[inline]
     pub(crate) fn prefetch_head(&self, id: u64) {
         if let Some(head) = slot(id).and_then(|slot| self.heads.get(slot)) {
@@ -227,7 +227,7 @@ impl SeriesTable {
         }
     }
 
-    /// Has the processor fetch what a sample of the series will be written to.
+    /// Prefetches what a sample of the series will be written to.
     #[inline]
     pub(crate) fn prefetch(&self, id: u64) {
         if let Some(head) = slot(id).and_then(|slot| self.heads.get(slot)) {
@@ -333,7 +333,7 @@ impl SeriesTable {
         head.map(|(head, _)| head.put_back_histograms(chunks)).is_some()
     }
 
-    /// Has the processor fetch the open chunks of some series, if they reach up to `start_ms`.
+    /// Prefetches the open chunks of some series, if they reach up to `start_ms`.
     pub(crate) fn prefetch_chunks(&self, ids: &[u32], start_ms: i64) {
         let heads = ids.iter().filter_map(|id| self.head(u64::from(*id)));
         let mut chains: Vec<_> = heads

@@ -41,7 +41,7 @@ pub(crate) fn span_of(ms: i64) -> i64 {
 struct Span {
     /// Shared with flushes that are writing them.
     ids: Arc<RoaringBitmap>,
-    /// Got ids since it was packed.
+    /// Whether ids were added since it was packed.
     grew: bool,
 }
 
@@ -68,7 +68,7 @@ pub(crate) struct Activity {
 impl Activity {
     /// Notes that a series was active.
     pub(crate) fn mark(&mut self, id: u64, ms: i64) {
-        // Ids fit, see `SERIES_MAX`.
+        // Ids fit in 32 bits, see `SERIES_MAX`.
         let id = id as u32;
         let span = self.spans.entry(span_of(ms)).or_default();
         if !span.ids.contains(id) {
@@ -164,7 +164,7 @@ impl Activity {
         }
     }
 
-    /// Drops the spans that end before a time. If there were any: the series that no later span knows of.
+    /// Drops the spans that end before a time. If there were any, returns the series that are in no later span.
     pub(crate) fn drop_before(&mut self, cut_ms: i64) -> Option<RoaringBitmap> {
         let first = span_of(cut_ms);
         let (oldest, _) = self.spans.first_key_value()?;
@@ -177,7 +177,7 @@ impl Activity {
         Some(gone - self.live())
     }
 
-    /// Takes series out of the spans that end before a time. Those that no later span knows of.
+    /// Removes series from the spans that end before a time. Returns those that are in no later span.
     pub(crate) fn drop_of(&mut self, ids: &RoaringBitmap, cut_ms: i64) -> RoaringBitmap {
         let first = span_of(cut_ms);
         self.spans.retain(|number, span| {
@@ -235,8 +235,8 @@ impl Activity {
         })
     }
 
-    /// Takes up the row of a span; spans come in ascending order. Every id is below `next_id`. The error
-    /// says what does not fit.
+    /// Takes up the row of a span; spans come in ascending order. Every id is below `next_id`. The error describes the
+    /// corruption.
     pub(crate) fn restore(&mut self, span: i64, row: &[u8], next_id: u64) -> Result<(), &'static str> {
         let ids = decode(row)?;
         if ids.max().is_some_and(|max| u64::from(max) >= next_id) || ids.contains(0) {
@@ -251,7 +251,7 @@ impl Activity {
     }
 }
 
-/// The ids in a row; the error says what does not fit.
+/// The ids in a row; the error describes the corruption.
 pub(crate) fn decode(row: &[u8]) -> Result<RoaringBitmap, &'static str> {
     let mut reader = open_row(row, VERSION)?;
     let ids = take_bitmap(&mut reader).ok_or("its set of ids is malformed")?;

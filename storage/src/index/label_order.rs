@@ -1,5 +1,4 @@
-//! What a selection does with labels, done with the numbers of pairs: putting series in order, and leaving out labels
-//! that nobody looks at.
+//! Sorts selected series and drops the labels that a query doesn't need, working on pair numbers instead of strings.
 
 use hashbrown::HashMap;
 use quorate_series::Labels;
@@ -70,7 +69,7 @@ fn number_by_order(pairs: &Pairs, numbers: &mut [PairId]) {
     }
 }
 
-/// Gives series their labels without those that nobody looks at. Series that are left with the same ones share them.
+/// Reduces series' labels to those that a query needs. Series that are left with the same labels share them.
 pub(crate) struct Reduced {
     names: SmallVec<[NameId; 4]>,
     numbers: HashMap<SmallVec<[PairId; 4]>, usize>,

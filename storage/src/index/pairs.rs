@@ -1,7 +1,7 @@
 //! Label pairs of one tenant, each kept once. A series refers to its pairs by number.
 //!
-//! A pair's bytes are its part of the canonical bytes of a label set (`labels.rs`), so the canonical
-//! bytes of a series are its pairs' bytes one behind the other, and comparing needs no allocation.
+//! A pair's bytes are its part of the canonical bytes of a label set (`labels.rs`), so the canonical bytes of a series
+//! are its pairs' bytes one after the other, and comparing needs no allocation.
 
 use std::cmp::Ordering;
 
@@ -206,7 +206,7 @@ struct Sorted {
 }
 
 impl Sorted {
-    /// Inserts behind all entries that `before` holds for.
+    /// Inserts after all entries that `before` holds for.
     fn insert(&mut self, pair: PairId, before: impl Fn(PairId) -> bool) {
         self.len += 1;
         let at = self

@@ -14,7 +14,7 @@ use crate::index::pairs::{NameId, PairId, Pairs};
 const PROBE_MAX: u64 = 256;
 /// A look-up of the values with a given beginning costs as much as testing this many values.
 const SEEK_COST: usize = 8;
-/// To look at the postings of a value costs as much as to look at the labels of this many series.
+/// Reading the postings of a value costs as much as reading the labels of this many series.
 const SERIES_PER_VALUE: u64 = 8;
 
 /// All but the highest id, as a range that ends one too early would give.

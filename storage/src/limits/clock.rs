@@ -14,7 +14,7 @@ pub(crate) struct Clock {
     pub(crate) now_ms: i64,
     /// Samples before it are gone. Only [`Self::set_limits`] moves it back.
     pub(crate) cut_ms: i64,
-    /// The cut stands still until then, because the retention was shortened.
+    /// The cut does not advance until then, because the retention was shortened.
     pub(crate) held_until_ms: i64,
     /// `None` until an entry set them.
     pub(crate) limits: Option<Limits>,
@@ -49,7 +49,7 @@ impl Clock {
         self.advance(self.now_ms);
     }
 
-    /// Until when a cut stands still whose retention is shortened now.
+    /// When the grace period ends for a retention that is shortened now.
     pub(crate) fn grace_ends_ms(&self) -> i64 {
         if mutant!("shorter_retention_drops_at_once") {
             return self.now_ms;
@@ -57,7 +57,7 @@ impl Clock {
         self.now_ms.saturating_add(RETENTION_GRACE_MS)
     }
 
-    /// Samples before it are not read and not taken, though they may still be kept.
+    /// Samples before this time are neither read nor accepted, though they may still be stored.
     pub(crate) fn visible_ms(&self) -> i64 {
         self.cut_ms
             .max(self.now_ms.saturating_sub_unsigned(self.limits().retention_ms))

@@ -24,8 +24,8 @@ pub struct Limits {
     pub max_exemplars_per_shard: u64,
     /// The most metric families of a tenant whose metadata a shard keeps. Later families are dropped.
     pub max_metadata_per_shard: u64,
-    /// 0: tenants may have any number of series. Else a tenant may have as many as its quota of this epoch
-    /// says, and none without one.
+    /// 0: tenants may have any number of series. Otherwise a tenant may have as many as its quota of this epoch says,
+    /// and none without one.
     pub quota_epoch: u64,
     /// Whether the shard follows format level 6: limits count active series, series end, the retention cut can go
     /// back, and a shorter retention can be undone for a while. Once set, it stays set.

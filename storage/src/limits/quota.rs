@@ -61,7 +61,7 @@ impl HeldQuota {
         }
     }
 
-    /// Whether it knows more than the meta group can tell the shard again.
+    /// Whether it holds state that the meta group could not restore.
     fn is_irreplaceable(&self) -> bool {
         self.returned > 0 || self.is_inherited
     }

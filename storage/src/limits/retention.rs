@@ -20,7 +20,7 @@ struct Own {
     retention_ms: Option<u64>,
     /// The cut when this was set.
     floor_ms: i64,
-    /// The cut stands still until then, because the retention was shortened.
+    /// The cut does not advance until then, because the retention was shortened.
     held_until_ms: i64,
 }
 
@@ -75,7 +75,7 @@ impl Retentions {
             .max(own.map_or(i64::MIN, |own| own.cut_ms(clock.now_ms)))
     }
 
-    /// Samples of a tenant before it are not read and not taken, though they may still be kept.
+    /// A tenant's samples before this time are neither read nor accepted, though they may still be stored.
     pub(crate) fn visible_ms(&self, tenant: &str, clock: &Clock) -> i64 {
         let own = self.by_tenant.get(tenant);
         clock

@@ -9,7 +9,7 @@ use crate::extras::exemplars::StoredExemplar;
 use crate::shard::{Shard, State};
 
 impl Shard {
-    /// What the metrics of a tenant are, by the name of the family: of one, or of all, in order.
+    /// A tenant's metadata, of one metric family or of all, sorted by name.
     pub fn metadata(
         &self,
         tenant: &str,

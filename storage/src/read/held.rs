@@ -1,4 +1,4 @@
-//! What a selection takes along of a series, and how its samples are merged from RocksDB and memory.
+//! What a selection copies of a series, and how its samples are merged from RocksDB and memory.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::shard::{Shard, State};
 /// Bytes of rows that a thread keeps between the series that it reads of a selection.
 const READER_BYTES_MAX: usize = 16 << 20;
 
-/// What a selection takes along of a series. Small, because instant queries select very many.
+/// What a selection copies of a series. Small, because instant queries select very many.
 #[derive(Clone, Debug)]
 pub(super) enum Held {
     /// The only sample that is looked at, and how many series it stands for.
@@ -57,13 +57,13 @@ pub(super) struct View {
     key: ReplicaKey,
     /// Pins the rows that samples are read from.
     pub(super) flushed: Arc<Flushed>,
-    /// Those that overlap the window, in order of time: by number, a merged one comes behind later flushes, and the
+    /// Those that overlap the window, in order of time: by number, a merged one comes after later flushes, and the
     /// samples of every series would have to be sorted.
     generations: Vec<Generation>,
     tombstones: Arc<Tombstones>,
     start_ms: i64,
     end_ms: i64,
-    /// One for each thread that reads at the same time. Those that are here are used by none.
+    /// A pool of idle readers, one for each thread that reads concurrently.
     readers: Mutex<Vec<SlabReader>>,
 }
 
@@ -182,7 +182,7 @@ impl SeriesWindow {
             };
             view.with_reader(|reader| {
                 for generation in &view.generations {
-                    // To find that a series is not there costs more than to read it, and many live for a short time.
+                    // Finding that a series is absent costs more than reading it, and many series are short-lived.
                     if generation.max_ms < self.life_ms.0 || generation.min_ms > self.life_ms.1 {
                         continue;
                     }
@@ -192,7 +192,7 @@ impl SeriesWindow {
                 Ok(())
             })?;
         }
-        // A column ascends; where two meet is looked at.
+        // Each column is sorted, so only the boundaries between columns are checked.
         let mut sorted = ends.iter().all(|end| {
             let two = end
                 .checked_sub(1)
@@ -256,7 +256,7 @@ pub(super) fn newest(state: &State, view: &View, id: u32) -> Option<Sample> {
         .then_some((head.newest_ms, head.newest_bits))
 }
 
-/// Takes along what is needed of a series.
+/// Copies what the query needs of a series.
 pub(super) fn hold(state: &State, view: &Arc<View>, id: u32, newest_only: bool) -> Held {
     if newest_only && let Some(sample) = newest(state, view, id) {
         return Held::Newest(sample, 1);

@@ -147,7 +147,7 @@ impl Shard {
             };
             let mut held = take(id);
             if any_starts && let Some(companion) = table.find(tenant, companion_labels(&labels).as_bytes()) {
-                // Ids fit, see `SERIES_MAX`.
+                // Ids fit in 32 bits, see `SERIES_MAX`.
                 held = Held::WithStarts(Box::new([held, take(companion as u32)]));
             }
             bytes += held.copied_bytes();

@@ -280,7 +280,7 @@ impl Rules {
         }
     }
 
-    /// Whether a sample is later than the series' newest and within retention and lead.
+    /// Whether a sample is later than the series' newest, within retention, and not too far in the future.
     #[inline]
     fn in_order(&self, timestamp_ms: i64, newest_ms: i64) -> bool {
         timestamp_ms > newest_ms && timestamp_ms >= self.cut_ms && timestamp_ms <= self.ahead_ms
@@ -382,7 +382,7 @@ fn takes_by_id(
     timestamp_ms: i64,
     outcome: &mut PartOutcome,
 ) -> bool {
-    // Ids fit, see `SERIES_MAX`.
+    // Ids fit in 32 bits, see `SERIES_MAX`.
     let has_room = || !activity.is_current(timestamp_ms) || activity.active().contains(id as u32);
     let takes = table.head_of(tenant, id).is_some() && has_room();
     if !takes {
@@ -392,7 +392,7 @@ fn takes_by_id(
 }
 
 impl PartRun<'_> {
-    /// Whether it is for the series' own samples to decide on a sample. If not, `outcome` has the answer.
+    /// Whether a sample still has to be compared with the series' stored samples. If not, `outcome` has the decision.
     #[inline]
     fn is_undecided(
         &mut self,
@@ -469,7 +469,7 @@ impl PartRun<'_> {
         };
         if matches!(verdict, Verdict::Stored) {
             self.histogram_bytes += row.encoded.len() as u64 + HISTOGRAM_BYTES;
-            // Ids fit, see `SERIES_MAX`.
+            // Ids fit in 32 bits, see `SERIES_MAX`.
             self.with_histograms.insert(id as u32);
         }
         Ok(verdict)
@@ -484,7 +484,7 @@ impl PartRun<'_> {
         value: Value<'_>,
     ) -> Result<Verdict, StorageError> {
         if timestamp_ms < self.rules.cut_ms || timestamp_ms == i64::MIN {
-            // What is before the cut is gone, so presence cannot be asked there.
+            // Samples before the cut are gone, so a duplicate can't be detected there.
             return Ok(Verdict::Rejected(RejectReason::TooOld));
         }
         if timestamp_ms > head.newest_ms {
@@ -501,7 +501,7 @@ impl PartRun<'_> {
 
     /// Whether the newest sample of a series is the float whose bits the head holds.
     fn newest_is_known(&self, id: u64) -> bool {
-        // Ids fit, see `SERIES_MAX`.
+        // Ids fit in 32 bits, see `SERIES_MAX`.
         let id = id as u32;
         let doubtful = |set: &RoaringBitmap| !set.is_empty() && set.contains(id);
         !doubtful(self.vacant) && !doubtful(self.with_histograms)
@@ -527,7 +527,8 @@ impl PartRun<'_> {
         Ok(verdict)
     }
 
-    /// A sample older than the series' newest: presence first, so that a resend is always harmless.
+    /// Decides a sample older than the series' newest. Duplicates are checked first, so that a resend is always
+    /// harmless.
     fn decide_late(
         &mut self,
         (head, blocks): (&mut Head, &Blocks),
@@ -563,7 +564,7 @@ impl PartRun<'_> {
         if let Some(stored) = self.lookup_float((head, blocks), id, timestamp_ms)? {
             return Ok(Some(matches!(value, Value::Float(bits) if bits == stored)));
         }
-        // Ids fit, see `SERIES_MAX`.
+        // Ids fit in 32 bits, see `SERIES_MAX`.
         if self.with_histograms.is_empty() || !self.with_histograms.contains(id as u32) {
             return Ok(None);
         }

@@ -1,4 +1,4 @@
-//! When each stretch of time last changed, for caches of answers.
+//! When each time range last changed, for the query cache.
 //!
 //! This is kept in memory only. A stretch that isn't remembered counts as changed by the latest entry that may have
 //! done so: after a start, by the entry at which the state was loaded. An answer that was right at an entry is
@@ -24,7 +24,7 @@ const NONE: (i64, i64) = (i64::MAX, i64::MIN);
 pub(crate) struct Changes {
     /// By the span's number, the index of the last entry that changed it.
     spans: BTreeMap<i64, u64>,
-    /// No other span was changed by a later entry.
+    /// An upper bound of the last change of every span that is not in `spans`.
     others: u64,
     /// The entry that is being applied.
     entry: u64,
@@ -33,7 +33,7 @@ pub(crate) struct Changes {
 }
 
 impl Changes {
-    /// Of a state about which nothing is known but that it was loaded at this entry.
+    /// Starts from a state that was loaded at this entry, with no history of changes.
     pub(crate) fn after(entry: u64) -> Self {
         Self {
             spans: BTreeMap::new(),
@@ -43,7 +43,7 @@ impl Changes {
         }
     }
 
-    /// What is noted from now on is the work of this entry.
+    /// Attributes the following changes to this entry.
     pub(crate) fn begin(&mut self, entry: u64) {
         self.entry = entry;
         self.current = NONE;
@@ -77,8 +77,7 @@ impl Changes {
         self.others = self.entry;
     }
 
-    /// Forgets the quarter of the spans that have not changed for the longest time. Those who ask mostly know a
-    /// later state.
+    /// Forgets the quarter of the spans that changed longest ago. Most callers ask about a later state.
     fn forget(&mut self) {
         let mut entries: Vec<u64> = self.spans.values().copied().collect();
         let (_, newest_forgotten, _) = entries.select_nth_unstable(SPANS_MAX / 4);

@@ -43,7 +43,7 @@ impl Shard {
         if state.clock.limits().active_series {
             whole.extend(series.iter().filter(|id| {
                 let (oldest_ms, newest_ms) = state.table.life_ms(u64::from(*id));
-                // A series without samples goes if all that it could have would.
+                // A series without samples is deleted if the window covers every time that it could have.
                 let life_ms = if oldest_ms > newest_ms {
                     (cut_ms, state.clock.now_ms)
                 } else {
@@ -139,7 +139,7 @@ impl Shard {
         let Some(known) = state.table.state_of(id).filter(|s| s.newest_ms <= end_ms) else {
             return Ok(());
         };
-        // Ids fit, see `SERIES_MAX`.
+        // Ids fit in 32 bits, see `SERIES_MAX`.
         let short = id as u32;
         if start_ms <= known.oldest_ms.max(cut_ms) {
             // Nothing is left: the series is as if it had never had a sample.
@@ -152,7 +152,7 @@ impl Shard {
             let _ = state.table.restore(id, nothing);
             state.vacant.remove(short);
         } else if start_ms <= known.newest_ms {
-            // The newest time goes on to order the series; the sample there is gone.
+            // The newest timestamp still orders later samples, although its sample is gone.
             state.vacant.insert(short);
         }
         Ok(())

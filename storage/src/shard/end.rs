@@ -10,8 +10,9 @@ use crate::error::StorageError;
 use crate::index::activity::span_of;
 use crate::shard::{Shard, State};
 
-/// Series end after this many were registered, and a quarter as many as there are: history can arrive much faster than
-/// the log's time passes. Those registered since the last time mostly stay, so with a half their number would never fall.
+/// Series end after this many registrations, and at least a quarter of the number of series, because a backfill can
+/// arrive much faster than the log's time passes. Series registered since the last round mostly stay, so with a half
+/// the number of series would never fall.
 const REGISTERED_MIN: u64 = 16_384;
 
 impl Shard {

@@ -45,7 +45,7 @@ pub struct RiderRow {
     pub value: Option<Vec<u8>>,
 }
 
-/// A flush, or a merge of generations, whose rows are ingested. When [`Self::rows`] are durable, give it to
+/// A flush, or a compaction of generations, whose rows are ingested. When [`Self::rows`] are durable, give it to
 /// [`Shard::commit_flush`]. If they certainly never will be, give it to [`Shard::abort_flush`]. Dropping it without
 /// either poisons the shard, because nobody can tell what is durable.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ pub struct PendingFlush {
 }
 
 impl PendingFlush {
-    /// A meta row that lists a merged generation in place of others. The gate is closed for it.
+    /// A meta row that lists a compacted generation in place of others. The gate is closed for it.
     pub(crate) fn of_swap(shard: &Arc<Shard>, meta: ShardMeta, metrics: Arc<Metrics>, written: u64) -> Self {
         Self::new(shard, meta, metrics, vec![written], None)
     }
@@ -170,7 +170,7 @@ fn in_order<'a>(series: &'a [(u64, Vec<Chunk>)], metrics: &Metrics) -> Vec<(u32,
     order
 }
 
-/// Has the processor fetch the chunks of the next series, a pointer at a time: in memory they lie by target.
+/// Prefetches the chunks of the next series, a pointer at a time: in memory they lie by target.
 fn prefetch_next(order: &[(u32, &(u64, Vec<Chunk>))]) {
     let chunks = |ahead: usize| order.get(ahead).map(|(_, (_, chunks))| chunks);
     chunks(3).into_iter().for_each(prefetch);
@@ -279,7 +279,7 @@ impl Shard {
         };
         let first_new = previous.map_or(1, |meta| meta.next_id);
         let table = &state.table;
-        // Ids fit, see `SERIES_MAX`.
+        // Ids fit in 32 bits, see `SERIES_MAX`.
         let stays = |id: &u64| !moved.ids.contains(*id as u32);
         let new_series = (first_new..table.next_id())
             .filter(stays)

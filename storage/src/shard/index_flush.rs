@@ -23,7 +23,7 @@ const BLOCK_SERIES_MAX: u64 = 1 << 17;
 const BLOCK_LABEL_BYTES_MAX: u64 = 32 << 20;
 /// One flush moves about so many full blocks out of memory, and rewrites about as many. The rest waits.
 const BLOCKS_PER_FLUSH: u64 = 2;
-/// Ended series in memory for which a flush pays before its time.
+/// This many ended series in memory justify an early flush.
 const ENDED_MAX: u64 = 1 << 16;
 /// Files that are ingested in one step.
 const FILES_MAX: usize = 16;

@@ -87,7 +87,7 @@ pub struct ShardStats {
     pub metadata: u64,
     /// Exemplars that are kept.
     pub exemplars: u64,
-    /// What came of those that were sent.
+    /// The outcomes of the exemplars and metadata that were sent.
     pub extras: ExtraCounts,
     /// Deletions that still hide flushed samples.
     pub tombstones: u64,
@@ -164,7 +164,7 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// Samples of a tenant before it are not read and not taken.
+    /// A tenant's samples before this time are neither read nor accepted.
     pub(crate) fn cut_ms(&self, tenant: &str) -> i64 {
         self.retentions.visible_ms(tenant, &self.clock)
     }
@@ -434,7 +434,7 @@ impl Shard {
                 kept.push(range);
             }
         }
-        // Whoever reads by an older meta row needs labels of series that were retired since.
+        // Readers of an older meta row need the labels of series that were retired since.
         let read_by_older = kept.iter().any(|range| range.cf == CF_SERIES);
         *retired = kept;
         match read_by_older {

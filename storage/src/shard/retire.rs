@@ -1,11 +1,11 @@
 //! Retiring series: one in memory that has no sample left within retention is forgotten. From format level 6 on, so is
 //! one that is deleted whole.
 //!
-//! Which series go, and when, follows from the log alone: retention drops whole spans of activity
-//! (`activity.rs`), and a series goes with the last span that knows of it. Its id is never used again; a
-//! write that names it is answered like one with an unknown id, and labels that come again get a new one.
-//! On disk a series is there as long as an activity row names it. Its label row is deleted after the next
-//! flush, once nobody reads by an older one; its columns go with their generation, or at a merge.
+//! Which series go, and when, follows from the log alone: retention drops whole spans of activity (`activity.rs`), and
+//! a series goes with the last span that knows of it. Its id is never used again; a write that names it is answered
+//! like one with an unknown id, and labels that come again get a new one. On disk a series is there as long as an
+//! activity row names it. Its label row is deleted after the next flush, once nobody reads by an older one; its columns
+//! go with their generation, or at a compaction.
 
 use std::sync::Arc;
 

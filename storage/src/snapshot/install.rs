@@ -206,7 +206,7 @@ impl SnapshotInstall {
         }
         shard.close_gate();
         let result = switch(&shard, &mut incoming);
-        // If nobody knows whether the switch is durable, a restart may need the rows; or it deletes them.
+        // If it is unknown whether the switch is durable, the rows stay: a restart either needs them or deletes them.
         if result.is_err() && shard.check_poison().is_ok() {
             for range in &ours {
                 let _ = delete_range(&shard.db, shard.key.shard, range);

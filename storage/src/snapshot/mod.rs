@@ -77,7 +77,7 @@ impl Shard {
             to: range.to.clone(),
         };
         let forgotten = usize::from(mutant!("snapshot_drops_range"));
-        // Labels registered later lie behind `next_id` in the same epoch.
+        // Labels registered later lie after `next_id` in the same epoch.
         let labels_end = self.key.labels(meta.epoch, meta.next_id);
         let labels = pin.labels.iter().map(|range| RowRange {
             to: labels_end.clone(),

@@ -1,4 +1,4 @@
-//! What is stored, for people: cardinality, churn, checksums, inspection.
+//! Statistics and diagnostics of stored data: cardinality, churn, checksums, inspection.
 
 pub(crate) mod cardinality;
 pub(crate) mod checksum;

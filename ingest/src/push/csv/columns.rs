@@ -56,7 +56,7 @@ pub(super) struct Columns<'a> {
 
 pub(super) enum TimeFormat {
     Seconds,
-    /// So many units are a millisecond.
+    /// This many units make a millisecond.
     Finer(i64),
     Rfc3339,
     /// Patterns of `strptime`: one for each way to write the zone.

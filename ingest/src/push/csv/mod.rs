@@ -87,7 +87,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
         }
         number += memchr::memchr_iter(line_end, &start[..start.len() - rest.len()]).count();
     }
-    // Exports often begin with the newest row, behind which a series would refuse the old ones.
+    // Exports often begin with the newest row, after which the older ones would be out of order.
     sink.sort_single_samples();
     match header.or(comment) {
         // It may as well be the only row, with a wrong value.
@@ -119,7 +119,7 @@ impl<'a> Table<'a> {
         let columns = Columns::parse(format.ok_or_else(|| DecodeError::Unreadable(missing.into()))?)?;
         let first_line = body.split(|byte| matches!(byte, b'\n' | b'\r')).next();
         let given = choice(context, "delimiter", &DELIMITERS)?.or(first_line.and_then(announced_delimiter));
-        // A comma is meant, unless only another sign gives the first row its columns.
+        // The delimiter is a comma, unless only another character gives the first row its columns.
         let found_in = |rows: &[u8]| {
             DELIMITERS.iter().find_map(|(_, delimiter)| {
                 let mut row = Row::new(*delimiter);
@@ -263,7 +263,7 @@ impl<'a> Table<'a> {
             (_, Some(_)) => {
                 return Err("a value has a comma; add decimal=comma, or leave out separators of thousands");
             }
-            // Who separates cells by semicolons mostly writes a thousand as 1.000.
+            // Locales that separate cells by semicolons mostly write a thousand as 1.000.
             (None, None) if self.row.delimiter == b';' && may_have_thousands(cell) => {
                 return Err("the point in a value may separate thousands; if it doesn't, add decimal=point");
             }
@@ -306,7 +306,7 @@ fn announced_delimiter(line: &[u8]) -> Option<u8> {
     }
 }
 
-/// The sign that a parameter names, or is.
+/// The character that a parameter names or contains.
 fn choice(context: &Context<'_>, parameter: &str, signs: &[(&str, u8)]) -> Result<Option<u8>, DecodeError> {
     let Some(given) = context.parameter(parameter) else {
         return Ok(None);

@@ -18,7 +18,7 @@ pub(super) struct Row {
     pub(super) width: usize,
     /// The same without the empty ones at its end.
     pub(super) filled_width: usize,
-    /// A cell lacks its closing quote, or goes on behind it.
+    /// A cell lacks its closing quote, or goes on after it.
     pub(super) has_wrong_quotes: bool,
     /// A comma between two cells could be a decimal comma between other delimiters, as in `a;1,5`.
     pub(super) may_split_a_number: bool,
@@ -74,7 +74,7 @@ impl Row {
         }
     }
 
-    /// Puts the text of a cell behind `end`. Returns the cell as it is written, and whether it ends its row.
+    /// Puts the text of a cell after `end`. Returns the cell as it is written, and whether it ends its row.
     fn read_cell<'a>(&mut self, rest: &mut &'a [u8], end: &mut usize) -> (&'a [u8], bool) {
         let all = *rest;
         loop {

@@ -24,14 +24,14 @@ pub(super) struct Resource {
     promoted: ByName,
     /// `job` and `instance`.
     target: ByName,
-    /// `None` if it would say nothing, or nothing could be joined with it.
+    /// `None` if it would carry no information, or no series could be joined with it.
     pub(super) target_info: Option<LabelSet>,
 }
 
 /// The labels that all points of a scope have.
 pub(super) struct Shared {
     all: LabelSet,
-    /// Those that beat the attributes of a point. The others give way.
+    /// Labels that override the attributes of a point. The other labels are overridden by them.
     fixed: ByName,
 }
 
@@ -102,7 +102,7 @@ impl Resource {
     }
 }
 
-/// The labels of a point. Used again for each.
+/// The labels of a point. The buffer is reused for each point.
 #[derive(Default)]
 pub(super) struct PointLabels {
     pub(super) labels: LabelSet,

@@ -14,7 +14,7 @@ const CUSTOM: i32 = -53;
 /// What Prometheus takes where none is given.
 const ZERO_THRESHOLD: f64 = 1e-128;
 
-/// Of a `HistogramDataPoint`.
+/// The buckets of a `HistogramDataPoint`.
 pub(super) struct Explicit {
     /// Without `+Inf`.
     pub(super) bounds: Vec<f64>,
@@ -56,7 +56,7 @@ impl Native {
         })
     }
 
-    /// Of an `ExponentialHistogramDataPoint`.
+    /// Reads the buckets of an `ExponentialHistogramDataPoint`.
     pub(super) fn exponential(point: Message<'_>) -> Result<Native, PushError> {
         let [_, _, _, _, _, scale, zero_count, .., threshold] =
             point.numbers::<14>()?.map(Option::unwrap_or_default);
@@ -110,7 +110,7 @@ impl Native {
 #[derive(Default)]
 struct Side {
     spans: Vec<BucketSpan>,
-    /// Of each count from the one before.
+    /// The difference of each count from the one before.
     differences: Vec<i64>,
 }
 

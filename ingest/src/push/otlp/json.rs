@@ -103,7 +103,8 @@ fn field(message: Type, name: &str) -> Option<(u32, Type)> {
         (AnyValue, "kvlistValue") => (6, List(&KeyValue)),
         (AnyValue, "bytesValue") => (7, Base64),
         (List(item), "values") => (1, *item),
-        // The Collector also takes the names of the `.proto` files. Ignored, they would be acknowledged and lost.
+        // The Collector also accepts the field names of the `.proto` files. If we ignored them, their data would be
+        // acknowledged and lost.
         _ if name.contains('_') => return field(message, &camel_case(name)),
         _ => return None,
     })
@@ -204,7 +205,7 @@ impl Writer {
             message => self.message(message, value, depth + 1)?,
         }
         if key == len_key(number) {
-            // The length is known last and stands first.
+            // The length prefix is only known once the content is written.
             let end = self.out.len();
             put_varint(&mut self.out, (end - start) as u64);
             self.out[start..].rotate_left(end - start);

@@ -90,7 +90,7 @@ impl Points {
 struct Point<'a, 's> {
     metric: &'a Metric<'a>,
     labels: &'a mut LabelSet,
-    /// Those that no series has yet, the smallest last.
+    /// The exemplars that are not attached to a series yet, the smallest last.
     exemplars: Vec<Exemplar>,
     start_ms: i64,
     timestamp_ms: i64,
@@ -186,7 +186,7 @@ impl Point<'_, '_> {
         Ok(())
     }
 
-    /// Gives them to the last series.
+    /// Attaches the exemplars up to `bound` to the last series.
     fn exemplars_up_to(&mut self, bound: f64) -> Result<(), DecodeError> {
         while let Some(exemplar) = self.exemplars.pop_if(|exemplar| exemplar.value <= bound) {
             let timestamp_ms = exemplar.timestamp_ms.unwrap_or(self.timestamp_ms);

@@ -1,4 +1,4 @@
-//! What a sender is answered, as protobuf or JSON.
+//! Responses to OTLP requests, as protobuf or JSON.
 
 use serde_json::json;
 

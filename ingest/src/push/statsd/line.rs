@@ -49,7 +49,7 @@ impl<'a> Line<'a> {
         }
         let has_tags_in_name = name.len() < head.len();
         let (mut parts, mut time_ms) = (SmallVec::<[Part<'a>; 1]>::new(), None);
-        // Values that wait for their type. A colon behind a type or a rate begins the next ones.
+        // Values that wait for their type. A colon after a type or a rate begins the next ones.
         let mut waiting = Some(values);
         for section in sections {
             let (word, next) = split_once(section, b':').map_or((section, None), |(a, b)| (a, Some(b)));

@@ -61,7 +61,7 @@ struct Timer {
 }
 
 impl Gathered {
-    /// Nothing yet. It will take about `max_bytes` of memory at most.
+    /// Creates an empty aggregation that takes about `max_bytes` of memory at most.
     pub fn new(max_bytes: usize) -> Gathered {
         Gathered {
             series: HashMap::new(),

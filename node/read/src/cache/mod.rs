@@ -1,10 +1,9 @@
-//! Keeps answers of range queries and reuses the steps that are still right.
+//! The query cache: stores results of range queries and reuses the steps that are still valid.
 //!
-//! Dashboards ask the same query every few seconds, for a range that has moved a little. A step of an earlier
-//! answer is still right if nothing has changed that it was computed from. The replicas that the query reads anyway
-//! are asked for that, once they satisfy its read level. So answers are as fresh with the cache as without it, and
-//! the same to the last bit. Only the other steps are evaluated. A query for which this can't be decided is
-//! evaluated as a whole.
+//! Dashboards ask the same query every few seconds, for a range that has moved a little. A cached step is valid if the
+//! samples that it was computed from have not changed. The replicas that the query reads anyway are asked for that,
+//! once they satisfy its read level. So answers are as fresh with the cache as without it, and the same to the last
+//! bit. Only the other steps are evaluated. A query for which this can't be decided is evaluated as a whole.
 
 mod store;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Kept answers, within a limit of bytes. The answer that was not used for the longest time goes first.
+//! The storage of the query cache: results within a limit of bytes, evicted least recently used first.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use quorate_series::Labels;
 
 use super::Places;
 
-/// The share of all that one answer may take.
+/// One result may take at most the capacity divided by this.
 const SHARE_OF_ONE: u64 = 4;
 /// No evaluation takes times beyond this, in milliseconds. Within it, differences can't overflow.
 const MAX_TIME_MS: i64 = i64::MAX / 4;
@@ -26,7 +26,7 @@ pub(super) struct Steps {
 }
 
 impl Steps {
-    /// `None` if there is no step, or some beyond all time.
+    /// `None` if there is no step, or if a time is out of range.
     pub(super) fn of((start_ms, end_ms, step_ms): (i64, i64, i64)) -> Option<Steps> {
         let is_time = |ms: i64| (-MAX_TIME_MS..=MAX_TIME_MS).contains(&ms);
         if !is_time(start_ms) || !is_time(end_ms) || end_ms < start_ms || step_ms <= 0 {
@@ -68,23 +68,23 @@ impl Steps {
     }
 }
 
-/// What an answer is an answer to, but for the range.
+/// The cache key: everything that identifies a query except its time range.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Key {
     pub(super) tenant: Arc<str>,
     pub(super) query: String,
     pub(super) step_ms: i64,
-    /// Where the steps lie between multiples of their distance.
+    /// The offset of the steps from multiples of the step width.
     pub(super) phase_ms: i64,
     pub(super) lookback_ms: i64,
     pub(super) places: Places,
 }
 
-/// An answer of numbers alone.
+/// A cached result, which has floats only.
 #[derive(Debug)]
 pub(super) struct CachedResult {
     pub(super) steps: Steps,
-    /// For each shard that was read an entry of its log: the answer holds for the samples of then.
+    /// For each shard that was read, the log index at which the result is known to be valid.
     pub(super) shards: Vec<(u32, u64)>,
     /// Sorted by labels.
     series: Vec<Column>,
@@ -108,7 +108,7 @@ enum At {
 }
 
 impl CachedResult {
-    /// Of series without histograms, whose times are steps.
+    /// Builds it from series without histograms whose timestamps are steps.
     pub(super) fn new(steps: Steps, shards: Vec<(u32, u64)>, matrix: &[MatrixSeries]) -> CachedResult {
         let series = matrix.iter().map(|series| {
             let times = &series.timestamps_ms;
@@ -184,7 +184,7 @@ pub(super) fn bytes(matrix: &[MatrixSeries]) -> u64 {
     (OVERHEAD_BYTES + series.sum::<usize>()) as u64
 }
 
-/// Answers by what they answer.
+/// Cached results by key.
 #[derive(Debug)]
 pub(super) struct Store {
     cached: HashMap<Arc<Key>, Slot>,
@@ -223,7 +223,7 @@ impl Store {
         self.bytes
     }
 
-    /// The answer that is kept, which counts as a use.
+    /// Returns the cached result and marks it as recently used.
     pub(super) fn get(&mut self, key: &Key) -> Option<Arc<CachedResult>> {
         let slot = self.cached.get_mut(key)?;
         self.uses += 1;
@@ -234,7 +234,7 @@ impl Store {
         Some(slot.answer.clone())
     }
 
-    /// Keeps an answer in the place of the one before.
+    /// Caches a result, replacing the previous one for its key.
     pub(super) fn put(&mut self, key: Key, answer: CachedResult, bytes: u64) {
         if !self.has_room_for(bytes) {
             return;

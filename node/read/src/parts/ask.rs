@@ -35,7 +35,7 @@ pub(crate) async fn at_node(
     };
     let call = |mut client: PeerClient<_>, request| async move {
         match client.evaluate_part(request).await {
-            // A node from before there were parts.
+            // The node runs a release that can't evaluate parts.
             Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
             answer => answer.map(|answer| answer.map(Some)),
         }

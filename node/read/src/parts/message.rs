@@ -166,7 +166,7 @@ pub(crate) fn unpack(unpacker: &mut Unpacker, sent: &Sent) -> Result<PartSeries,
     })
 }
 
-/// What the last message says of all.
+/// Reads the totals in the last message.
 pub(crate) fn end(message: EvaluatePartResponse) -> Result<PartEnd, String> {
     let annotations = |all: Vec<PartAnnotation>| {
         let one = |sent: PartAnnotation| {

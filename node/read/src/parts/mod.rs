@@ -19,8 +19,8 @@ use crate::memory::Lease;
 pub(super) use answer::{ReplicaSource, answer, here};
 pub(super) use ask::at_node;
 
-/// Of what a part is and how it is answered: the numbers of expressions, the states of aggregations, which labels are still
-/// there, what functions make of start timestamps. A node that has another one sends samples instead.
+/// The version of how parts are described and answered: the numbering of expressions, the states of aggregations, which
+/// labels remain, and how functions use start timestamps. A node with another version sends samples instead.
 pub(super) const VERSION: u32 = 3;
 
 /// What a number of an answer takes with its step.
@@ -33,7 +33,7 @@ pub(super) struct Part {
     spec: PartSpec,
     /// How many numbers may still come, from all shards together.
     room: AtomicU64,
-    /// For the answers.
+    /// The memory that the answers take.
     memory: std::sync::Arc<Lease>,
 }
 

@@ -39,7 +39,7 @@ pub(super) async fn exemplars(
     Ok(of(answer, series))
 }
 
-/// What metrics are, by the name of the family.
+/// The metadata of metrics, by family name.
 pub(super) async fn metadata(
     queries: &Queries,
     caller: Caller,

@@ -58,12 +58,12 @@ pub struct QueryLimits {
     pub lookback_ms: i64,
     /// Which experimental parts of PromQL are on.
     pub features: Features,
-    /// Most bytes that answers of range queries are kept in, 0 for none.
+    /// The size of the query cache in bytes; 0 disables it.
     pub cache_bytes: u64,
 }
 
 impl QueryLimits {
-    /// As the engine takes them.
+    /// The options for the query engine.
     pub(super) fn options(
         self,
         threads: usize,
@@ -90,12 +90,12 @@ pub struct Queries {
     running: Arc<Semaphore>,
     activity: Activity,
     cores: usize,
-    /// If answers are kept.
+    /// `None` if the query cache is disabled.
     cache: Option<Arc<QueryCache>>,
 }
 
 impl Queries {
-    /// Over the replicas that `reader` reaches.
+    /// Creates a query service over the replicas that `reader` reaches.
     pub fn new(reader: Arc<Reader>, limits: QueryLimits) -> Queries {
         let running = Arc::new(Semaphore::new(limits.max_concurrent as usize));
         Queries {
@@ -108,7 +108,7 @@ impl Queries {
         }
     }
 
-    /// Adds what queries are at to the metrics of the process.
+    /// Registers the query metrics.
     pub fn register(&self, registry: &mut Registry) {
         self.activity.register(registry);
         if let Some(cache) = &self.cache {
@@ -148,7 +148,7 @@ impl Queries {
         caller.deadline.min(Instant::now() + self.limits.timeout)
     }
 
-    /// Waits for a turn.
+    /// Waits for a slot among the concurrent queries.
     pub(super) async fn turn(&self, deadline: Instant) -> Result<Turn, ApiError> {
         let _waiting = self.activity.wait();
         let wait = deadline.saturating_duration_since(Instant::now());
@@ -311,7 +311,7 @@ impl Queries {
                         matchers,
                         start_ms,
                         end_ms,
-                        // Nobody looks at samples.
+                        // Only labels are needed.
                         needs: Needs {
                             newest_only: true,
                             without_starts: true,
@@ -370,7 +370,7 @@ impl QueryApi for Queries {
             read,
         } = params;
         let times = (start_ms, end_ms, step_ms);
-        // Which shards an answer does without is found out while it is evaluated.
+        // Which shards are missing from a result is only known after its evaluation.
         let cache = self
             .cache
             .clone()

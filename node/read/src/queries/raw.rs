@@ -24,7 +24,7 @@ use crate::columns::samples_bytes;
 use crate::memory::Purpose;
 use crate::source::ClusterSource;
 
-/// Parts of a stream that wait for a slow taker.
+/// Parts of a stream that are buffered for a slow client.
 const PARTS_AHEAD: usize = 4;
 
 /// Reads the series that any set of matchers selects, within the limits of a query.
@@ -78,10 +78,10 @@ pub(super) fn stream(
     let (out, parts) = mpsc::channel(PARTS_AHEAD);
     tokio::spawn(async move {
         tokio::select! {
-            // Nobody takes the parts any more. Dropping the other future ends its thread.
+            // The receiver is gone. Dropping the other future ends its thread.
             () = out.closed() => {}
             last = read_parts(&queries, caller, params, out.clone()) => {
-                // The taker may have gone.
+                // The receiver may be gone.
                 let _ = out.send(last).await;
             }
         }
@@ -113,7 +113,7 @@ async fn read_parts(
     .await
 }
 
-/// Waits for a turn, and opens what is to be read.
+/// Waits for a slot, and opens the session.
 async fn begin(
     queries: &Queries,
     caller: &Caller,
@@ -174,7 +174,7 @@ fn selects(matchers: &[Matcher], labels: &Labels) -> bool {
     matchers.iter().all(holds)
 }
 
-/// What may be read yet.
+/// What is left of the query's limits.
 struct Room {
     samples: u64,
     bytes: u64,

@@ -1,4 +1,4 @@
-//! Series on their way to somebody who takes them in parts.
+//! Streams series to a client in parts.
 
 use std::time::Instant;
 
@@ -19,8 +19,8 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    /// Whoever takes nothing until `deadline` gets no more: a query must not keep its turn for ever. `runtime` runs
-    /// what has to be awaited.
+    /// A client that receives nothing until `deadline` is cut off, so that a query can't hold its slot for ever.
+    /// `runtime` runs what has to be awaited.
     pub(super) fn new(
         out: mpsc::Sender<Result<RawPart, ApiError>>,
         runtime: Handle,

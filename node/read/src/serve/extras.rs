@@ -27,13 +27,13 @@ pub fn serve_extras(
             Ok(messages) => {
                 for message in messages {
                     if out.send(Ok(message)).await.is_err() {
-                        // The asker has gone.
+                        // The peer has disconnected.
                         return;
                     }
                 }
             }
             Err(e) => {
-                // The asker may have gone.
+                // The peer may have disconnected.
                 let _ = out.send(Err(status(e.code, e.message))).await;
             }
         }

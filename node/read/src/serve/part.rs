@@ -25,7 +25,7 @@ pub fn serve_part(
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         if let Err(e) = serve(reader, request, &out).await {
-            // The asker may have gone.
+            // The peer may have disconnected.
             let _ = out.send(Err(status(e.code, e.message))).await;
         }
     })
@@ -65,7 +65,7 @@ async fn serve(
         let mut writer = Writer::default();
         let mut send = |series| match writer.push(series) {
             None => Ok(()),
-            // Its asker may have gone.
+            // The peer may have disconnected.
             Some(full) => out
                 .blocking_send(Ok(full))
                 .map_err(|_| EvalError::Aborted(Abort::Canceled)),
@@ -79,7 +79,7 @@ async fn serve(
                 ..writer.end(end)
             },
         };
-        // An asker that has gone needs no answer.
+        // A peer that has disconnected needs no answer.
         let _ = out.blocking_send(Ok(last));
         Ok(())
     });

@@ -35,7 +35,7 @@ pub fn serve_shard(
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         if let Err(e) = serve(reader, node, request, &out).await {
-            // The asker may have gone.
+            // The peer may have disconnected.
             let _ = out.send(Err(status(e.code, e.message))).await;
         }
     })
@@ -94,7 +94,7 @@ async fn serve(
         message.applied_before = read.applied_before;
         message.applied_after = read.applied_after;
         message.staleness_ms = read.staleness_ms;
-        // An asker that has gone needs no answer.
+        // A peer that has disconnected needs no answer.
         let _ = out.blocking_send(Ok(message));
         Ok(())
     });

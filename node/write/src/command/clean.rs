@@ -98,7 +98,7 @@ impl ShardCommands {
         }
     }
 
-    /// The index of an entry behind all deletions so far.
+    /// Deletes expired samples on a shard. Returns the index of an entry that follows all deletions so far.
     async fn delete_expired(
         &self,
         current: &CurrentView,
@@ -170,7 +170,7 @@ impl ShardCommands {
                 };
                 encode_deletion_entry(now_ms, &deletion)
             }
-            // An entry without samples lies behind all deletions too, and it moves the log's time.
+            // An empty entry also follows all deletions, and it advances the log's time.
             None => encode_write_entry(now_ms, &[]),
         };
         let committed = replica.group().propose(entry).await;

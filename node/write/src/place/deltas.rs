@@ -10,10 +10,10 @@ use super::extras::add_exemplars;
 use super::split::Parts;
 use super::{BadLabels, Name, Placer, Source, companion_bytes};
 
-/// Makes the key of a companion in the series cache out of that of its series.
+/// Derives a companion's key in the series cache from the key of its series.
 pub(super) const COMPANION: u128 = 0x4465_6c74_6173_206f_6e65_2062_7920_6f6e;
 
-/// Deltas wait until every node can read them in a log.
+/// Refuses deltas until the format level says that every node can read them in a log.
 pub(crate) fn check_level(batch: &Batch, format_level: u32) -> Result<(), ApiError> {
     if !batch.has_deltas() || format_level >= level::DELTAS {
         return Ok(());

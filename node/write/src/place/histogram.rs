@@ -1,4 +1,4 @@
-//! From the fields of a native histogram as they were sent to the histogram that is stored.
+//! Converts a native histogram from its wire fields to its stored form.
 
 use std::ops::Range;
 
@@ -65,7 +65,7 @@ pub(super) fn histograms_of(
     valid
 }
 
-/// A series' labels, for people.
+/// A series' labels, formatted for messages.
 fn name_of(series: &SeriesRef<'_>) -> String {
     let mut canonical = Vec::new();
     let limits = quorate_ingest::DecodeLimits::DEFAULT;

@@ -36,7 +36,7 @@ pub struct Placer<'a> {
     pub cache: &'a SeriesCache,
     /// Makes the cache's keys.
     pub hasher: &'a CacheHasher,
-    /// Metric families that need no description again yet.
+    /// Metric families whose metadata was stored recently.
     pub described: &'a DescribedFamilies,
     /// Whether start timestamps are stored.
     pub starts: bool,
@@ -72,7 +72,7 @@ pub enum Name {
 pub struct ShardPart {
     /// The shard.
     pub shard: u32,
-    /// The encoded samples, in the making.
+    /// The samples encoded so far.
     pub builder: PartBuilder,
     /// The series in it.
     pub series: Vec<Placed>,
@@ -91,7 +91,7 @@ pub struct PlacedRequest {
     pub exemplars: u64,
     /// Metric families whose metadata is in the parts or in the shards, if it comes with every request.
     pub described: HashSet<u128>,
-    /// Left out without telling the sender, who would think that samples were refused.
+    /// Exemplars and metadata that were dropped. The sender gets no error, which it would take for refused samples.
     pub invalid: InvalidExtras,
 }
 
@@ -131,7 +131,7 @@ impl Placer<'_> {
         for (position, series) in (0u32..).zip(batch.iter()) {
             let key = self.hasher.hash(series.raw_labels()) ^ salt;
             let known = cached.get(key);
-            // Nearly all series go this short way.
+            // The fast path, which nearly all series take.
             if let Some(KnownSeries { shard, id }) = known
                 && let ([timestamp_ms], [value]) = (series.timestamps(), series.values())
                 && series.has_only_floats()
@@ -207,14 +207,14 @@ impl Placer<'_> {
         Ok(())
     }
 
-    /// Sends metadata to the shards of the families' names, unless this node's replica knows it. What comes with every
-    /// request is looked at once in a while.
+    /// Sends metadata to the shards of the families' names, unless this node's replica has it. Metadata that comes with
+    /// every request is only checked periodically.
     fn place_metadata(&self, batch: &Batch, salt: u128, request: &mut PlacedRequest, parts: &mut Parts<'_>) {
         let mut due: Vec<MetadataRef<'_>> = batch.metadata().collect();
         if batch.metadata_repeats() && !due.is_empty() {
             let lately = self.described.at(Instant::now());
             due.retain(|sent| {
-                // Turned, so that a tenant and a family that share a name don't cancel each other out.
+                // Rotated, so that the hashes of a tenant and a family with the same name don't cancel out.
                 let family = self.hasher.hash(sent.family) ^ salt.rotate_left(1);
                 !lately.contains(family) && request.described.insert(family)
             });

@@ -12,7 +12,7 @@ use super::split::{PIECE_SAMPLES, Parts, Piece};
 use super::{Name, Placed, Placer, ShardPart, companion_bytes};
 use crate::series_cache::KnownSeries;
 
-/// Makes the key of a companion in the series cache out of that of its series.
+/// Derives a companion's key in the series cache from the key of its series.
 const COMPANION: u128 = 0x5374_6172_7420_7469_6d65_7374_616d_7073;
 
 impl Placer<'_> {

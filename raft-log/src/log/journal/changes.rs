@@ -18,15 +18,15 @@ pub(super) struct Place {
     pub bytes: u32,
 }
 
-/// All but the entries. Where it has `None`, the database's word holds.
+/// A log's state other than its entries. Where a field is `None`, the database's value applies.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::log) struct Marks {
     pub vote: Option<StoredVote>,
     pub committed: Option<Option<LogPosition>>,
     pub purged: Option<LogPosition>,
-    /// From this index on, the database's entries don't count.
+    /// From this index on, the database's entries are superseded.
     pub from: Option<u64>,
-    /// Erasures that the database doesn't know of. While there is one, nothing there counts.
+    /// Erasures that have not reached the database. While there is one, the database's rows of this log are ignored.
     pub erasures: u32,
 }
 
@@ -44,7 +44,7 @@ impl Marks {
         self.erasures > 0 && Marks { erasures: 0, ..*self } == Marks::default()
     }
 
-    /// The vote and the positions that hold, if the database has `stored`.
+    /// The effective vote and positions, given that the database has `stored`.
     pub(super) fn over(&self, stored: &RecoveredLog) -> RecoveredLog {
         RecoveredLog {
             vote: self.vote.or(stored.vote),
@@ -58,7 +58,7 @@ impl Marks {
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     pub marks: Marks,
-    /// Of the entries from `marks.from` on.
+    /// The places of the entries from `marks.from` on.
     pub places: VecDeque<Place>,
 }
 
@@ -68,7 +68,7 @@ impl Changes {
         self.marks.from.unwrap_or(0) + self.places.len() as u64
     }
 
-    /// Takes a step. Its entry, if it has one, is `at` this byte of `segment`.
+    /// Applies a step. Its entry, if it has one, is `at` this byte of `segment`.
     pub(super) fn take(&mut self, log: LogKey, step: Step, segment: u32, at: u32) -> io::Result<()> {
         match step {
             Step::Entry { index, bytes } => {

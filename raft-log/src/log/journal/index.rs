@@ -1,4 +1,4 @@
-//! What the segments hold, for all logs. A start reads them to know it again.
+//! The in-memory index of the segments, for all logs. It is rebuilt from them at startup.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -92,7 +92,7 @@ impl Index {
         fitting.collect()
     }
 
-    /// Shows the entries of a log, until `visit` says `false`. Then this is `false` too.
+    /// Calls `visit` with each entry of a log. Stops and returns `false` when `visit` does.
     pub(in crate::log) fn visit(
         &self,
         db: &Db,
@@ -108,9 +108,9 @@ impl Index {
         Ok(true)
     }
 
-    /// The oldest segments that are worth removing. What is left in them has to be written a second time, so they are
-    /// nearly all purged, or they keep much that is purged on the disk. One that was closed early still has
-    /// `segment_bytes` reserved.
+    /// The oldest segments that are worth removing. Their live entries have to be rewritten, so they qualify only if
+    /// nearly all their entries are purged, or if they hold much purged data on disk. A segment that was closed early
+    /// still has `segment_bytes` reserved.
     pub(super) fn spent_segments(&self, segment_bytes: u64) -> Vec<u32> {
         let mut live: BTreeMap<u32, u64> = BTreeMap::new();
         for changes in self.logs.values() {

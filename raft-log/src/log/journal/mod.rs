@@ -5,7 +5,7 @@
 //! entries are. Before an old segment is removed, the little that is left in it moves to the database.
 //!
 //! So a log is what the database has, changed by all steps in the segments. The database may know of later steps
-//! already. Taking them again gives the same log.
+//! already. Replaying them gives the same log.
 
 mod changes;
 mod index;

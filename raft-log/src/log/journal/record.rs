@@ -11,13 +11,14 @@ use crate::log::rocks::damaged;
 use crate::position::{LogKey, LogPosition};
 
 const VERSION: u8 = 1;
-/// Labels shrink to a fifth, samples hardly at all. Few entries without labels are this long.
+/// Entries of at least this size are compressed. Labels shrink to a fifth, samples hardly at all, and few entries
+/// without labels are this long.
 const PACK_FROM_BYTES: usize = 4 << 10;
 
 /// A change of one log. The order of this list is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Step {
-    /// The entry follows, in so many bytes.
+    /// An entry, whose bytes follow the step.
     Entry {
         index: u64,
         bytes: u32,
@@ -54,7 +55,7 @@ impl Encoder {
         }
     }
 
-    /// The record of all but riders. `None` if there is nothing else.
+    /// Encodes all operations except riders as one record. `None` if there are no others.
     pub(super) fn encode(&mut self, ops: &[DeviceOp]) -> io::Result<Option<&[u8]>> {
         self.record.clear();
         self.record.push(VERSION);
@@ -112,7 +113,7 @@ fn put(out: &mut Vec<u8>, value: &impl Serialize) -> io::Result<()> {
     postcard::to_io(value, out).map(drop).map_err(io::Error::other)
 }
 
-/// Shows each step of a record, and the offset behind it: there its entry begins, if it has one.
+/// Visits each step of a record with the offset after it, where the step's entry begins if it has one.
 pub(super) fn for_each_step(
     record: &[u8],
     mut each: impl FnMut(LogKey, Step, usize) -> io::Result<()>,

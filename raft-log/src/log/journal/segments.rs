@@ -53,8 +53,8 @@ impl Segments {
         Ok(file)
     }
 
-    /// Opens a segment to go on with it, and gives its length. Its last record, from `unsure_from` on, is written
-    /// again: after a kill it may not be synced, and after a failed sync the kernel only believes that it is.
+    /// Opens a segment for appending and returns its length. Its last record, from `unsure_from` on, is written again:
+    /// after a kill it may not be synced, and after a failed sync the kernel wrongly considers it synced.
     pub(super) fn resume(&self, number: u32, unsure_from: u64) -> io::Result<(File, u64)> {
         let file = File::options().read(true).write(true).open(self.path(number))?;
         let length = file.metadata()?.len();
@@ -114,9 +114,9 @@ impl Segments {
     }
 }
 
-/// Sets the space of a segment aside. If something else fills the disk, the node has time to refuse writes.
+/// Preallocates a segment, so that the node has time to refuse writes if something else fills the disk.
 pub(super) fn reserve(file: &File, bytes: u64) {
-    // Not every file system can. A disk that is full already fails the write itself.
+    // Not every file system supports this. If the disk is full already, the write itself fails.
     let _ = rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, bytes);
 }
 
@@ -131,7 +131,7 @@ pub(super) fn uncache(file: &File, added: Range<u64>) {
     }
 }
 
-/// The segments that count. None until the journal begins.
+/// The numbers of the live segments. Empty until the journal begins.
 pub(super) fn numbers(db: &Db) -> io::Result<Range<u32>> {
     let number = |key| {
         let row = db.get(key).map_err(failed)?;

@@ -39,7 +39,7 @@ impl Witness {
         })
     }
 
-    /// Takes note that a segment is durable up to `length`. Says whether that is news.
+    /// Records that a segment is durable up to `length`. Returns whether that is a change.
     pub(super) fn reached(&mut self, segment: u32, length: u64) -> bool {
         self.synced.lengths.insert(segment, length) != Some(length)
     }
@@ -104,7 +104,7 @@ pub fn check_synced(db: &Db, torn: &[TornTail]) -> io::Result<()> {
     check(db, torn).map(drop)
 }
 
-/// Gives what the row says.
+/// Runs the check and returns the content of the row.
 fn check(db: &Db, torn: &[TornTail]) -> io::Result<Synced> {
     let (rows, file) = (rows(db)?, Synced::read_file(db.path())?);
     let row = rows.last().cloned().unwrap_or_default();
@@ -123,7 +123,7 @@ fn check(db: &Db, torn: &[TornTail]) -> io::Result<Synced> {
         let log = segments.path(*number);
         let sound_bytes = match torn.iter().find(|tail| tail.log == log) {
             Some(tail) => tail.sound_bytes,
-            // Whoever reads the journal reports a missing segment.
+            // A missing segment is reported when the journal is read.
             None if !log.try_exists()? => continue,
             None => log.metadata()?.len(),
         };

@@ -36,7 +36,7 @@ impl<'a> Fragment<'a> {
     pub(super) fn read(rest: &'a [u8]) -> Option<Fragment<'a>> {
         let ([c0, c1, c2, c3, l0, l1, kind], after) = rest.split_first_chunk::<HEADER>()?;
         let part = match kind {
-            // From 9 on: notes to who reads the file, like the compression of what follows.
+            // Kinds from 9 on carry metadata for the reader, such as the compression of what follows.
             1 | 9 | 10 | 130 => Part::Whole,
             2 => Part::First,
             3 => Part::Middle,
@@ -64,7 +64,7 @@ impl<'a> Fragment<'a> {
     }
 }
 
-/// Checksums are stored so that those of bytes which hold checksums stay good ones.
+/// The masked checksum. Masking keeps a CRC reliable over data that itself contains CRCs.
 fn checksum(kind: u8, bytes: &[u8]) -> u32 {
     let checksum = crc32c::crc32c_append(crc32c::crc32c(&[kind]), bytes);
     checksum.rotate_right(15).wrapping_add(0xa282_ead8)
@@ -146,7 +146,7 @@ pub(in crate::log) fn read_content(file: &File, mut at: u64, bytes: usize) -> io
     Ok(content)
 }
 
-/// Shows each record of a file and where it begins. Fails at the first that can't be read.
+/// Visits each record of a file with its offset. Fails at the first that can't be read.
 pub(in crate::log) fn for_each_record(
     file: File,
     mut each: impl FnMut(u64, &[u8]) -> io::Result<()>,

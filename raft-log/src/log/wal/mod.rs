@@ -1,4 +1,4 @@
-//! Tells what a power cut left of the write-ahead log's end from damage, before RocksDB opens it.
+//! Distinguishes a torn tail of the write-ahead log from corruption, before RocksDB opens it.
 //!
 //! **What is known.** Every write to the database is synced before the next one begins: [`LogWriter`] asks for a
 //! sync with each batch, the series store with each write of its own, and RocksDB lets one group of writers at its
@@ -16,7 +16,7 @@
 //! ([`Synced`]): a tail that begins within what was synced is damage too.
 //!
 //! RocksDB alone only knows a tail that is *short*. It refuses one of full length with missing bytes, and it skips
-//! zeros in the middle of a log without a word (`db/log_reader.cc`, `kBadRecord`).
+//! zeros in the middle of a log silently (`db/log_reader.cc`, `kBadRecord`).
 //!
 //! [`LogWriter`]: super::LogWriter
 
@@ -34,7 +34,7 @@ pub(super) use synced::{JOURNAL, Synced};
 
 /// The smallest unit that disks write at once.
 const SECTOR: usize = 512;
-/// This many zeros at the end of a sector are missing bytes. Entries have fewer in a row, a few batches apart.
+/// This many zeros at the end of a sector count as missing bytes. Entries have fewer in a row, except in a few batches.
 const ZEROS: usize = 32;
 /// Ending of the files that hold what was cut off.
 const CUT: &str = "cut";
@@ -99,7 +99,7 @@ pub struct TornTail {
     pub log: PathBuf,
     /// Up to here it is sound.
     pub sound_bytes: u64,
-    /// What lies behind.
+    /// The number of bytes after that.
     pub torn_bytes: u64,
 }
 
@@ -272,7 +272,7 @@ fn first_unreadable(log: File, synced_bytes: Option<u64>) -> io::Result<Option<U
         if found.is_none() {
             from = read_records(block_at, block, &mut begun);
             let rest = block.get(from..).unwrap_or_default();
-            // The rest of a full block is filled up, that of the last one is the beginning of a fragment.
+            // The rest of a full block is padding. The rest of the last block is the beginning of a fragment.
             if rest.len() >= HEADER || (block.len() < BLOCK && !rest.is_empty()) {
                 found = Some(Unreadable {
                     at: begun.unwrap_or(block_at + from as u64),
@@ -283,7 +283,7 @@ fn first_unreadable(log: File, synced_bytes: Option<u64>) -> io::Result<Option<U
         }
         if let Some(found) = &mut found {
             found.lacks |= lacks_bytes(block, from);
-            // Only behind what was synced: before it, a damaged length could hide acknowledged records.
+            // Only after what was synced: before it, a damaged length could hide acknowledged records.
             if synced_bytes.is_some_and(|synced| synced <= found.at) {
                 from += torn_fragment(block, from).unwrap_or(0);
             }
@@ -349,8 +349,8 @@ fn lacks_bytes(block: &[u8], from: usize) -> bool {
     })
 }
 
-/// Where a readable record begins in a block, at `from` or behind. Lengths can't be trusted behind a damaged
-/// fragment, so it may be anywhere. Later fragments of a record that began before don't count.
+/// Where a readable record begins in a block, at `from` or behind. Lengths can't be trusted after a damaged fragment,
+/// so it may be anywhere. Later fragments of a record that began before don't count.
 fn record_in(block: &[u8], from: usize) -> Option<usize> {
     let mut at = from;
     while at + HEADER <= block.len() {

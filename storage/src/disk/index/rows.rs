@@ -39,7 +39,7 @@ pub(crate) struct EndedSeries {
 }
 
 impl EndedSeries {
-    /// Of a series that is still in memory.
+    /// Describes a series that is still in memory.
     pub(crate) fn in_memory(
         table: &SeriesTable,
         id: u32,
@@ -91,7 +91,8 @@ pub(super) fn numbered(kind: u8, number: u32) -> [u8; 5] {
     [kind, a, b, c, d]
 }
 
-/// The key, within its block, of the postings row of a label that begins with a value. No text holds the byte between.
+/// The key, within its block, of the postings row of a label that begins with a value. The separator byte occurs in no
+/// text.
 pub(super) fn postings_key(name: &[u8], value: &[u8]) -> Vec<u8> {
     [&[KIND_POSTINGS], name, &[0xff], value].concat()
 }

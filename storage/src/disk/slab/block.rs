@@ -85,7 +85,7 @@ pub(crate) struct Slab {
 }
 
 impl Slab {
-    /// Reads the directory; the error says what does not fit.
+    /// Reads the directory; the error describes the corruption.
     pub(crate) fn parse(bytes: Vec<u8>) -> Result<Self, &'static str> {
         let columns = parse_columns(&bytes)?;
         let is_end = |at: &usize| {

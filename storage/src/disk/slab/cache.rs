@@ -1,4 +1,4 @@
-//! Timestamp columns at hand.
+//! A cache of timestamp columns.
 
 use std::sync::Arc;
 

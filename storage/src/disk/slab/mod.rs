@@ -30,8 +30,7 @@ const COLUMN_SAMPLES: usize = 2048;
 /// Generations never reach across a multiple of it, so that retention drops whole generations.
 pub(crate) const BUCKET_MS: i64 = 24 * 3600 * 1000;
 
-/// Orders series on disk: a hash of tenant and metric name. Two metrics with the same number are
-/// mingled and nothing else.
+/// Orders series on disk: a hash of tenant and metric name. A collision only interleaves the series of two metrics.
 pub(crate) fn metric_number(tenant: &str, labels: &Labels) -> u32 {
     let mut hasher = Xxh3::new();
     hasher.update(tenant.as_bytes());

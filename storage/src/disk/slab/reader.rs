@@ -218,7 +218,7 @@ impl SlabReader {
     }
 }
 
-/// Appends the samples of a column that lie in the window; the error says what does not fit.
+/// Appends the samples of a column that lie in the window; the error describes the corruption.
 fn append(
     decoder: &mut ValuesDecoder,
     times: &[i64],

@@ -28,7 +28,7 @@ pub(super) struct FinishedRow {
 
 type PlacedColumn = (u64, Box<[u8]>);
 
-/// Gives columns their places, equal ones the same.
+/// Assigns places to timestamp columns. Equal columns share a place.
 #[derive(Default)]
 pub(super) struct TimesBuilder {
     /// By length and hash. Encoded, so that a day of many thousand targets has room.
@@ -126,7 +126,7 @@ pub(crate) struct TimesRow {
 }
 
 impl TimesRow {
-    /// Reads the directory; the error says what does not fit.
+    /// Reads the directory; the error describes the corruption.
     pub(crate) fn parse(bytes: Vec<u8>) -> Result<Self, &'static str> {
         let mut reader = open_row(&bytes, VERSION)?;
         let (from, ends) = directory(&mut reader).ok_or("its directory is malformed")?;
@@ -142,8 +142,7 @@ impl TimesRow {
         self.bytes.len() + self.ends.len() * 8 + 100
     }
 
-    /// How many timestamps the column at a place has, and what they are read from; the error says what does
-    /// not fit.
+    /// How many timestamps the column at a place has, and what they are read from; the error describes the corruption.
     fn open(&self, place: u64) -> Result<(usize, Reader<'_>), &'static str> {
         let at = (place % ROW_COLUMNS) as usize;
         let to = *self.ends.get(at).ok_or("it lacks a column")?;
@@ -163,7 +162,7 @@ impl TimesRow {
         self.open(place).map(|(count, _)| count)
     }
 
-    /// The timestamps of the column at a place, strictly ascending; the error says what does not fit.
+    /// The timestamps of the column at a place, strictly ascending; the error describes the corruption.
     pub(crate) fn column(&self, place: u64) -> Result<Vec<i64>, &'static str> {
         let (count, mut reader) = self.open(place)?;
         let mut timestamps = Vec::new();

@@ -56,7 +56,7 @@ struct Slabs {
     kind: SlabKind,
     file: SstFile,
     open: SlabBuilder,
-    /// Of the open slab.
+    /// The key of the open slab.
     key: Vec<u8>,
 }
 
@@ -70,7 +70,7 @@ impl Slabs {
         }
     }
 
-    /// Writes the open slab, if there is one, and says so.
+    /// Writes the open slab, and returns whether there was one.
     fn close(&mut self, lost: bool) -> Result<bool, StorageError> {
         if self.open.is_empty() {
             return Ok(false);
@@ -114,8 +114,7 @@ impl GenerationWriter {
         }
     }
 
-    /// Adds a series, which comes behind all before it in the order of metric and id, with its floats in
-    /// order of time.
+    /// Adds a series, which comes after all before it in the order of metric and id, with its floats in order of time.
     pub(crate) fn series(
         &mut self,
         metric: u32,
@@ -144,7 +143,7 @@ impl GenerationWriter {
         Ok(())
     }
 
-    /// Adds the native histograms of a series, which comes behind all others that had some.
+    /// Adds the native histograms of a series, which comes after all others that had some.
     pub(crate) fn histogram_series(
         &mut self,
         metric: u32,
@@ -250,7 +249,7 @@ impl GenerationWriter {
             return Ok(None);
         }
         if self.times_file.is_empty() {
-            // The last file of slabs takes them; rows of timestamps sort behind all slabs.
+            // The last file of slabs takes them; rows of timestamps sort after all slabs.
             std::mem::swap(&mut self.times_file, &mut self.values.file);
             self.spill()?;
         } else {

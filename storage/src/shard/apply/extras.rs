@@ -40,7 +40,7 @@ pub(super) fn apply_extras(
         extras.counts.count(verdict);
     }
     for row in &part.metadata {
-        // What is known is newer than history.
+        // A backfill must not replace current metadata.
         if part.backfill && extras.metadata.get(part.tenant, row.family).is_some() {
             continue;
         }

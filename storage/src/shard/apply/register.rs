@@ -10,7 +10,7 @@ use crate::index::activity::Activity;
 use crate::limits::Limits;
 use crate::shard::State;
 
-/// What is said of a series that was not registered.
+/// What is needed to report why a series was not registered.
 pub(super) struct Registration<'a> {
     pub(super) part: &'a PartView<'a>,
     limits: Limits,
@@ -112,7 +112,7 @@ fn register_active(state: &mut State, part: &PartView<'_>, mut room: u64) -> Res
     let first_new = table.next_id();
     let mut activated = RoaringBitmap::new();
     let admit = |ordinal: usize, id: u64| {
-        // Ids fit, see `SERIES_MAX`.
+        // Ids fit in 32 bits, see `SERIES_MAX`.
         let short = id as u32;
         if !activity.is_current(times[ordinal])
             || activity.active().contains(short)

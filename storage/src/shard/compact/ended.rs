@@ -1,4 +1,4 @@
-//! What a merge has to know of the series in index blocks.
+//! What a compaction has to know of the series in index blocks.
 
 use std::sync::Arc;
 

@@ -151,7 +151,7 @@ impl Shard {
         waiting.map(|(g, _)| *g).collect()
     }
 
-    /// Notes that a generation holds nothing that had expired when the merge began.
+    /// Notes that a generation holds nothing that had expired when the compaction began.
     pub(super) fn note_expiry(&self, begun: &Begun, generation: &Generation) {
         let meta = &begun.meta;
         let mut expiries = self.expiries.lock();
@@ -215,7 +215,7 @@ enum Found {
     BrokenOff,
 }
 
-/// Looks for a sample that a merge would leave out.
+/// Looks for a sample that a compaction would leave out.
 fn find_hidden(
     inputs: &Inputs<'_>,
     generation: &Generation,

@@ -22,7 +22,7 @@ use crate::shard::Shard;
 /// Bytes of timestamps that all inputs keep together.
 pub(super) const TIMES_BYTES_MAX: usize = 64 << 20;
 
-/// What a merge reads and how it is slowed down.
+/// What a compaction reads and how it is slowed down.
 pub(super) struct Inputs<'a> {
     pub(super) shard: &'a Shard,
     pub(super) flushed: &'a Flushed,

@@ -202,7 +202,7 @@ impl Shard {
         meta.tombstones = Tombstones::clone(&state.tombstones);
         let number = state.next_generation;
         state.next_generation += 1;
-        // By the cuts that are durable: what a restart asks for has to be there.
+        // Uses the durable cuts, because samples that a restart would need must not be dropped.
         let cuts = meta.retentions.cuts(&meta.clock);
         let of_tenant = |(tenant, cut_ms): (&str, i64)| {
             let index = state.table.index_of(tenant)?;

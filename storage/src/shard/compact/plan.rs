@@ -1,28 +1,28 @@
-//! Which generations are merged next.
+//! Which generations are compacted next.
 //!
-//! Flushes are merged a few at a time, results of that again, and once a bucket is over, all that it
-//! holds. So every sample is rewritten about twice, and a bucket that is over is one generation.
+//! Flushes are compacted a few at a time, results of that again, and once a bucket is over, all that it holds. So every
+//! sample is rewritten about twice, and a bucket that is over is one generation.
 
 use std::collections::BTreeMap;
 
 use crate::disk::generation::{Generation, Level};
 use crate::disk::slab::BUCKET_MS;
 
-/// The number of flushes of a bucket that are merged into one generation: two hours of flushes every 15 minutes.
+/// The number of flushes of a bucket that are compacted into one generation: two hours of flushes every 15 minutes.
 const FLUSHES: usize = 8;
-/// The number of merged generations of a bucket that are merged again, while the bucket is not over.
+/// The number of compacted generations of a bucket that are compacted again, while the bucket is not over.
 const MERGED: usize = 12;
 /// A bucket is over this long after its end: out-of-order samples come late.
 const CLOSED_AFTER_MS: i64 = 2 * 3600 * 1000;
 /// The most small generations, with late samples, beside the large generation of a bucket.
 const LATE: usize = 4;
-/// Small ones are merged with a large one when they have this part of its bytes together.
+/// Small ones are compacted with a large one when they have this part of its bytes together.
 const WORTHWHILE: u64 = 4;
 
-/// How eager to merge.
+/// What to compact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Compaction {
-    /// What pays in the long run.
+    /// The generations whose compaction pays off in the long run.
     Due,
     /// Every bucket into one generation, and then every day without what is hidden.
     All,
@@ -36,19 +36,19 @@ pub(super) fn bucket_of(generation: &Generation) -> i64 {
     generation.min_ms.div_euclid(BUCKET_MS)
 }
 
-/// The first time behind a bucket.
+/// The first time after a bucket.
 pub(super) fn end_ms(bucket: i64) -> i64 {
     bucket.saturating_add(1).saturating_mul(BUCKET_MS)
 }
 
-/// Generations of one bucket to be merged, ascending by number.
+/// Generations of one bucket to be compacted, ascending by number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Plan {
     pub(super) inputs: Vec<Generation>,
     pub(super) level: Level,
 }
 
-/// The first bucket with something to merge. `now_ms` is the log's time.
+/// The first bucket with something to compact. `now_ms` is the log's time.
 pub(super) fn plan(generations: &[Generation], now_ms: i64, compaction: Compaction) -> Option<Plan> {
     let mut buckets: BTreeMap<i64, Vec<Generation>> = BTreeMap::new();
     for generation in generations {
@@ -74,7 +74,7 @@ fn whole(inputs: Vec<Generation>) -> Option<Plan> {
     (inputs.len() > 1).then_some(Plan { inputs, level })
 }
 
-/// Whether merging a bucket that is over is worth rewriting its largest generation.
+/// Whether compacting a bucket that is over is worth rewriting its largest generation.
 fn pays(inputs: &[Generation]) -> bool {
     let all: u64 = inputs.iter().map(|g| g.bytes).sum();
     let largest = inputs.iter().map(|g| g.bytes).max().unwrap_or_default();
@@ -82,7 +82,7 @@ fn pays(inputs: &[Generation]) -> bool {
     !merged || inputs.len() > LATE || (all - largest) * WORTHWHILE >= largest
 }
 
-/// What to merge in a bucket that still grows.
+/// What to compact in a bucket that still grows.
 fn part(generations: Vec<Generation>) -> Option<Plan> {
     let of = |level: Level| generations.iter().filter(move |g| g.level == level).copied();
     let of_level = |from: Level, enough: usize, to: Level| {

@@ -18,7 +18,7 @@ const READER_BYTES_MAX: usize = 32 << 20;
 /// A series and its flushed samples.
 #[derive(Debug)]
 pub struct DumpedSeries<'a> {
-    /// Whose.
+    /// The tenant.
     pub tenant: &'a str,
     /// Its id in the shard.
     pub id: u64,

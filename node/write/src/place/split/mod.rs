@@ -23,7 +23,7 @@ const HISTOGRAM_BYTES: usize = 96;
 const CELL_BYTES: usize = 10;
 /// Most numbers in a piece.
 pub(super) const PIECE_SAMPLES: usize = PIECE_BYTES / SAMPLE_BYTES;
-/// So many single samples are added to a part between two looks at its size.
+/// A part's size is checked once per this many single samples.
 const UNCHECKED_SAMPLES: usize = 1_024;
 
 /// Which items of a series are in a part. Numbers are counted first, then histograms, then exemplars: a shard applies
@@ -75,7 +75,7 @@ impl Piece {
     }
 }
 
-/// The parts of a request, in the making. Those of one shard are in the order in which they have to be committed.
+/// The parts of a request that are being built. Those of one shard are in the order in which they have to be committed.
 pub(super) struct Parts<'a> {
     tenant: &'a str,
     epoch: u64,
