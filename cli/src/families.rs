@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_client::{Client, MetricMetadata};
-use quorate_ingest::{Says, TextDescription};
+use quorate_ingest::{MetadataField, TextDescription};
 
 /// The number of families in one request.
 const REQUEST_FAMILIES: usize = 1_000;
@@ -34,9 +34,9 @@ impl Families {
             ..MetricMetadata::default()
         });
         match description.says {
-            Says::Help(help) => current.help = help.into_owned(),
-            Says::Type(kind) => current.r#type = kind,
-            Says::Unit(unit) => current.unit = unit.into_owned(),
+            MetadataField::Help(help) => current.help = help.into_owned(),
+            MetadataField::Type(kind) => current.r#type = kind,
+            MetadataField::Unit(unit) => current.unit = unit.into_owned(),
         }
     }
 
@@ -99,8 +99,11 @@ mod tests {
             ("temperature", 2, Some("temperature")),
             ("silent", 1, None),
         ] {
-            families.add(says(family, Says::Type(kind)));
-            families.add(says(family, Says::Help(format!("About {family}.").into())));
+            families.add(says(family, MetadataField::Type(kind)));
+            families.add(says(
+                family,
+                MetadataField::Help(format!("About {family}.").into()),
+            ));
             if let Some(metric) = first_sample {
                 families.sample(metric);
                 families.sample("unrelated");

@@ -50,6 +50,6 @@ pub use text::exposition::{
     ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample, ExpositionValue, read_exposition,
 };
 pub use text::{
-    MAX_TEXT_LABELS, METRIC_TYPES, OpenMetricsLine, Says, TextDescription, TextEntries, TextEntry, TextError,
-    TextExemplar, TextParser, TextSample, parse_openmetrics_line, parse_text,
+    MAX_TEXT_LABELS, METRIC_TYPES, MetadataField, OpenMetricsLine, TextDescription, TextEntries, TextEntry,
+    TextError, TextExemplar, TextParser, TextSample, parse_openmetrics_line, parse_text,
 };

@@ -25,7 +25,7 @@ use crate::extras::{ExemplarEntry, MetadataEntry, MetadataRef, family_of};
 use crate::refused::refuse;
 use crate::remote_write::plain_sample;
 use crate::starts::Start;
-use crate::symbols::{Request2, Symbols, SymbolsError, Trouble, check_room, read_references};
+use crate::symbols::{ErrorScope, Request2, Symbols, SymbolsError, check_room, read_references};
 use crate::wire::{self, end_of_field, fixed64_key, len_key, varint_key};
 use crate::{DecodeError, DecodeLimits, METRIC_NAME_LABEL, decompress_snappy};
 
@@ -144,7 +144,7 @@ struct Walk<'a> {
 
 /// Where a series' items begin in the batch.
 #[derive(Clone, Copy)]
-struct Firsts {
+struct FirstIndexes {
     sample: usize,
     exemplar: usize,
     histogram: usize,
@@ -154,7 +154,7 @@ struct Firsts {
 impl Walk<'_> {
     /// Reads the `TimeSeries` at `at`.
     fn series(&mut self, at: Range<usize>) -> Result<(), DecodeError> {
-        let firsts = Firsts {
+        let firsts = FirstIndexes {
             sample: self.batch.timestamps.len(),
             exemplar: self.batch.exemplars.len(),
             histogram: self.batch.histograms.len(),
@@ -168,8 +168,8 @@ impl Walk<'_> {
                 firsts.exemplar..self.batch.exemplars.len(),
                 firsts.histogram..self.batch.histograms.len(),
             )),
-            Err(Trouble::Request(error)) => return Err(error),
-            Err(Trouble::One(error)) => {
+            Err(ErrorScope::Request(error)) => return Err(error),
+            Err(ErrorScope::One(error)) => {
                 let samples = self.batch.samples() - firsts.sample - firsts.histogram;
                 self.batch.timestamps.truncate(firsts.sample);
                 self.batch.values.truncate(firsts.sample);
@@ -183,7 +183,7 @@ impl Walk<'_> {
     }
 
     /// Reads the fields of a series: references to labels into `self`, samples and the like into the batch.
-    fn fields(&mut self, at: Range<usize>, firsts: Firsts) -> Result<Description, DecodeError> {
+    fn fields(&mut self, at: Range<usize>, firsts: FirstIndexes) -> Result<Description, DecodeError> {
         let (msg, mut pos) = (&self.raw[..at.end], at.start);
         let (mut description, mut created_ms) = (Description::default(), 0);
         self.labels.clear();
@@ -236,7 +236,7 @@ impl Walk<'_> {
     }
 
     /// Notes the start timestamp of a whole series, as 2.0 had it at first: samples have none then.
-    fn created(&mut self, created_ms: i64, firsts: Firsts) {
+    fn created(&mut self, created_ms: i64, firsts: FirstIndexes) {
         if created_ms == 0 || self.batch.starts.len() > firsts.start {
             return;
         }
@@ -282,14 +282,14 @@ impl Walk<'_> {
                 let exemplar = ExemplarEntry::new(labels, timestamp_ms, value);
                 self.batch.exemplars.push(exemplar);
             }
-            Err(Trouble::Request(error)) => return Err(error),
-            Err(Trouble::One(error)) => self.refuse(error, 0),
+            Err(ErrorScope::Request(error)) => return Err(error),
+            Err(ErrorScope::One(error)) => self.refuse(error, 0),
         }
         Ok(())
     }
 
     /// Writes out the labels of the series that was read, and its metadata.
-    fn name(&mut self, description: &Description, firsts: Firsts) -> Result<Range<usize>, Trouble> {
+    fn name(&mut self, description: &Description, firsts: FirstIndexes) -> Result<Range<usize>, ErrorScope> {
         let batch = &mut *self.batch;
         let labels = self
             .symbols
@@ -305,7 +305,7 @@ impl Walk<'_> {
     }
 
     /// Adds the metadata of a series, unless a series of the same name has added it.
-    fn describe(&mut self, description: &Description, has_histograms: bool) -> Result<(), Trouble> {
+    fn describe(&mut self, description: &Description, has_histograms: bool) -> Result<(), ErrorScope> {
         let (raw, symbols) = (self.raw, self.symbols);
         let text = |reference: u32| symbols.get(raw, reference).map(|symbol| &raw[symbol.text]);
         // An absent reference is 0, whether or not there is such a symbol.

@@ -70,20 +70,20 @@ impl SymbolsError {
 }
 
 /// Whether an error refuses the whole request or only a part of it.
-pub(crate) enum Trouble {
+pub(crate) enum ErrorScope {
     One(SymbolsError),
     Request(DecodeError),
 }
 
-impl From<SymbolsError> for Trouble {
+impl From<SymbolsError> for ErrorScope {
     fn from(error: SymbolsError) -> Self {
-        Trouble::One(error)
+        ErrorScope::One(error)
     }
 }
 
-impl From<DecodeError> for Trouble {
+impl From<DecodeError> for ErrorScope {
     fn from(error: DecodeError) -> Self {
-        Trouble::Request(error)
+        ErrorScope::Request(error)
     }
 }
 
@@ -107,7 +107,7 @@ impl Symbols {
     }
 
     #[inline]
-    pub(crate) fn get(&self, raw: &[u8], reference: u32) -> Result<Symbol, Trouble> {
+    pub(crate) fn get(&self, raw: &[u8], reference: u32) -> Result<Symbol, ErrorScope> {
         let Some(length_at) = self.lengths_at.get(reference as usize) else {
             return Err(SymbolsError::Reference(reference).into());
         };
@@ -128,7 +128,7 @@ impl Symbols {
         references: &[u32],
         limits: &DecodeLimits,
         bytes: &mut Vec<u8>,
-    ) -> Result<Range<usize>, Trouble> {
+    ) -> Result<Range<usize>, ErrorScope> {
         if references.len() > most_references(limits) {
             return Err(SymbolsError::TooManyLabels.into());
         }

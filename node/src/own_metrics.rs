@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use prometheus_client::metrics::counter::Counter;
 use quorate_api::{ApiError, Caller, WriteApi as _};
 use quorate_context::Context;
-use quorate_ingest::{Batch, DecodeError, DecodeLimits, MetadataRef, Says, TextEntries, TextEntry};
+use quorate_ingest::{Batch, DecodeError, DecodeLimits, MetadataField, MetadataRef, TextEntries, TextEntry};
 use quorate_metrics::Metrics;
 use quorate_proto::{DEFAULT_TENANT, ErrorCode};
 use quorate_runtime::Clock;
@@ -143,9 +143,9 @@ fn fill(
             TextEntry::Description(description) if described => {
                 let family = families.entry(description.family).or_default();
                 match description.says {
-                    Says::Type(kind) => family.kind = kind,
-                    Says::Help(help) => family.help = help,
-                    Says::Unit(_) => {}
+                    MetadataField::Type(kind) => family.kind = kind,
+                    MetadataField::Help(help) => family.help = help,
+                    MetadataField::Unit(_) => {}
                 }
             }
             TextEntry::Description(_) => {}

@@ -147,9 +147,9 @@ impl Ring {
         spread: u32,
         members: Members,
         slots: Box<[u32; SLOTS]>,
-    ) -> Result<Ring, Broken> {
+    ) -> Result<Ring, InvalidRing> {
         if !(1..=MAX_SPREAD).contains(&spread) {
-            return Err(Broken::Spread { spread });
+            return Err(InvalidRing::Spread { spread });
         }
         let total: u64 = members.units.iter().sum();
         let maxima: Vec<usize> = members
@@ -165,12 +165,12 @@ impl Ring {
         };
         let owned = ring.owned();
         if owned.len() != ring.shards.len() {
-            return Err(Broken::UnknownOwner);
+            return Err(InvalidRing::UnknownOwner);
         }
         // Both are ascending by shard number.
         for ((&shard, &slots), max) in owned.iter().zip(maxima) {
             if slots > max {
-                return Err(Broken::Overloaded { shard, slots, max });
+                return Err(InvalidRing::Overloaded { shard, slots, max });
             }
         }
         Ok(ring)
@@ -224,7 +224,7 @@ impl fmt::Debug for Ring {
 
 /// What is wrong with the parts of a ring.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Broken {
+pub(crate) enum InvalidRing {
     #[error("spread {spread} is out of range")]
     Spread { spread: u32 },
     #[error("a slot is owned by a shard that isn't listed")]

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::json;
 use super::labels::LabelSet;
 use super::sink::{PushError, Sink};
-use crate::{DecodeError, METRIC_NAME_LABEL, MetadataRef, Says, TextEntries, TextEntry};
+use crate::{DecodeError, METRIC_NAME_LABEL, MetadataField, MetadataRef, TextEntries, TextEntry};
 
 /// `{"metric": {"__name__": "up"}, "values": [1], "timestamps": [1700000000000]}`
 pub(super) fn decode_json_lines(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError> {
@@ -65,9 +65,9 @@ pub(super) fn decode_text(body: &[u8], sink: &mut Sink<'_>) -> Result<(), Decode
                     family.name = description.family;
                 }
                 match description.says {
-                    Says::Help(help) => family.help = help,
-                    Says::Type(kind) => family.kind = kind,
-                    Says::Unit(unit) => family.unit = unit,
+                    MetadataField::Help(help) => family.help = help,
+                    MetadataField::Type(kind) => family.kind = kind,
+                    MetadataField::Unit(unit) => family.unit = unit,
                 }
             }
         }

@@ -62,12 +62,12 @@ pub struct TextDescription<'a> {
     /// The metric's name, without the suffixes of its series.
     pub family: Cow<'a, str>,
     /// The help text, type or unit.
-    pub says: Says<'a>,
+    pub says: MetadataField<'a>,
 }
 
 /// The metadata that a line carries.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Says<'a> {
+pub enum MetadataField<'a> {
     /// The help text.
     Help(Cow<'a, str>),
     /// Its type, a position in [`METRIC_TYPES`].
@@ -207,9 +207,9 @@ fn description<'a>(line: &mut Line<'a>) -> Option<TextDescription<'a>> {
         return None;
     }
     let says = match keyword {
-        "HELP" => Says::Help(unescape(text)),
-        "TYPE" => Says::Type(metric_type(text.trim_end())?),
-        _ => Says::Unit(Cow::Borrowed(text.trim_end())),
+        "HELP" => MetadataField::Help(unescape(text)),
+        "TYPE" => MetadataField::Type(metric_type(text.trim_end())?),
+        _ => MetadataField::Unit(Cow::Borrowed(text.trim_end())),
     };
     Some(TextDescription { family, says })
 }
@@ -314,11 +314,11 @@ mod tests {
         assert_eq!(
             said,
             [
-                ("m".to_owned(), Says::Help("a \\ b\nc \\d".into())),
-                ("m".to_owned(), Says::Type(1)),
-                ("my.m".to_owned(), Says::Type(0)),
-                ("m_seconds".to_owned(), Says::Unit("seconds".into())),
-                ("m".to_owned(), Says::Help("".into())),
+                ("m".to_owned(), MetadataField::Help("a \\ b\nc \\d".into())),
+                ("m".to_owned(), MetadataField::Type(1)),
+                ("my.m".to_owned(), MetadataField::Type(0)),
+                ("m_seconds".to_owned(), MetadataField::Unit("seconds".into())),
+                ("m".to_owned(), MetadataField::Help("".into())),
             ]
         );
     }

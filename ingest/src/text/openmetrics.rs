@@ -112,7 +112,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::Says;
+    use crate::MetadataField;
 
     fn sample(text: &str) -> (TextSample<'_>, Option<TextExemplar<'_>>) {
         match parse_openmetrics_line(text, 1) {
@@ -163,7 +163,7 @@ mod tests {
         }
         let said = TextDescription {
             family: "a_seconds".into(),
-            says: Says::Unit("seconds".into()),
+            says: MetadataField::Unit("seconds".into()),
         };
         assert_eq!(
             read("# UNIT a_seconds seconds"),

@@ -52,8 +52,8 @@ impl Activity {
     }
 
     /// Counts a query as running while it holds `permit`.
-    pub(super) fn begin(&self, permit: OwnedSemaphorePermit) -> Turn {
-        Turn {
+    pub(super) fn begin(&self, permit: OwnedSemaphorePermit) -> QuerySlot {
+        QuerySlot {
             _running: Counted::new(&self.running),
             ended: self.ended.clone(),
             outcome: "canceled",
@@ -85,7 +85,7 @@ impl Drop for Counted {
 }
 
 /// A slot among the concurrent queries. Dropping it frees the slot and counts the outcome.
-pub(super) struct Turn {
+pub(super) struct QuerySlot {
     // Stops counting as running before another query may begin.
     _running: Counted,
     ended: Family<OutcomeLabels, Counter>,
@@ -94,7 +94,7 @@ pub(super) struct Turn {
     _permit: OwnedSemaphorePermit,
 }
 
-impl Turn {
+impl QuerySlot {
     /// The query is answered.
     pub(super) fn succeeded(&mut self) {
         self.outcome = "success";
@@ -112,7 +112,7 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for QuerySlot {
     fn drop(&mut self) {
         let outcome = self.outcome;
         self.ended.get_or_create(&OutcomeLabels { outcome }).inc();
@@ -129,22 +129,22 @@ pub(super) fn aborted(abort: Abort, doing: &str) -> ApiError {
 
 /// Runs `work` on a blocking thread that holds its slot. `work` gets a signal to stop at the deadline or when this
 /// future is dropped, as frontends do when the client disconnects.
-pub(super) async fn on_a_thread<T: Send + 'static>(
-    turn: Turn,
+pub(super) async fn run_blocking<T: Send + 'static>(
+    slot: QuerySlot,
     deadline: Instant,
     work: impl FnOnce(&(dyn Fn() -> Option<Abort> + Sync)) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
     until(deadline, move |abort| {
         // Moves the whole slot in, so that it is freed when the thread ends, not when this future does.
-        let mut turn = turn;
-        let value = work(abort).map_err(|e| turn.failed(e))?;
-        turn.succeeded();
+        let mut slot = slot;
+        let value = work(abort).map_err(|e| slot.failed(e))?;
+        slot.succeeded();
         Ok(value)
     })
     .await
 }
 
-/// Like [`on_a_thread`], for work whose caller already holds a slot.
+/// Like [`run_blocking`], for work whose caller already holds a slot.
 pub(super) async fn until<T: Send + 'static>(
     deadline: Instant,
     work: impl FnOnce(&(dyn Fn() -> Option<Abort> + Sync)) -> Result<T, ApiError> + Send + 'static,
@@ -205,8 +205,8 @@ mod tests {
     #[tokio::test]
     async fn a_query_that_never_began_is_counted() {
         let activity = Activity::default();
-        let turns = Arc::new(Semaphore::new(2));
-        let begin = || activity.begin(turns.clone().try_acquire_owned().unwrap());
+        let slots = Arc::new(Semaphore::new(2));
+        let begin = || activity.begin(slots.clone().try_acquire_owned().unwrap());
         let outcomes = || {
             ["canceled", "limit", "success"]
                 .map(|o| activity.ended.get_or_create(&OutcomeLabels { outcome: o }).get())
@@ -222,11 +222,11 @@ mod tests {
     #[tokio::test]
     async fn an_abandoned_query_stops_and_is_counted() {
         let activity = Activity::default();
-        let turns = Arc::new(Semaphore::new(1));
-        let turn = activity.begin(turns.clone().acquire_owned().await.unwrap());
+        let slots = Arc::new(Semaphore::new(1));
+        let slot = activity.begin(slots.clone().acquire_owned().await.unwrap());
         let deadline = Instant::now() + Duration::from_secs(600);
         let (started, running) = tokio::sync::oneshot::channel();
-        let query = tokio::spawn(on_a_thread(turn, deadline, |abort| {
+        let query = tokio::spawn(run_blocking(slot, deadline, |abort| {
             started.send(()).unwrap();
             loop {
                 if let Some(abort) = abort() {
@@ -236,16 +236,16 @@ mod tests {
             }
         }));
         running.await.unwrap();
-        assert_eq!((activity.running.get(), turns.available_permits()), (1, 0));
+        assert_eq!((activity.running.get(), slots.available_permits()), (1, 0));
         query.abort();
         // Comes back when the thread has ended.
-        let permit = turns.clone().acquire_owned().await.unwrap();
+        let permit = slots.clone().acquire_owned().await.unwrap();
         assert_eq!(activity.running.get(), 0);
         let count = |outcome| activity.ended.get_or_create(&OutcomeLabels { outcome }).get();
         assert_eq!((count("canceled"), count("success")), (1, 0));
 
-        let turn = activity.begin(permit);
-        let late = on_a_thread(turn, Instant::now(), |abort| match abort() {
+        let slot = activity.begin(permit);
+        let late = run_blocking(slot, Instant::now(), |abort| match abort() {
             Some(abort) => Err(aborted(abort, "a test")),
             None => Ok(()),
         });

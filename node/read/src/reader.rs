@@ -67,7 +67,7 @@ pub struct Reader {
     options: ReaderOptions,
     /// Slots for parts, separate from those of queries. With shared slots, nodes that wait for each other would
     /// deadlock.
-    part_turns: Arc<Semaphore>,
+    part_slots: Arc<Semaphore>,
     received_bytes: Counter,
     started: Instant,
 }
@@ -88,7 +88,7 @@ impl Reader {
         };
         let mut balancer = Balancer::new(balancing, BackoffOptions::default());
         balancer.set_targets(peers.nodes().iter().map(|n| (n.id, n.weight)));
-        let part_turns = Arc::new(Semaphore::new(options.max_concurrent as usize));
+        let part_slots = Arc::new(Semaphore::new(options.max_concurrent as usize));
         Arc::new(Reader {
             shards,
             view,
@@ -97,7 +97,7 @@ impl Reader {
             freshness,
             balancer: Mutex::new(balancer),
             options,
-            part_turns,
+            part_slots,
             received_bytes: Counter::default(),
             started: Instant::now(),
         })
@@ -220,10 +220,10 @@ impl Reader {
     }
 
     /// Waits for a slot to evaluate a part of another node's query.
-    pub(super) async fn turn_of_a_part(&self, deadline: Instant) -> Result<OwnedSemaphorePermit, ApiError> {
+    pub(super) async fn part_slot(&self, deadline: Instant) -> Result<OwnedSemaphorePermit, ApiError> {
         let wait = deadline.saturating_duration_since(Instant::now());
-        match tokio::time::timeout(wait, self.part_turns.clone().acquire_owned()).await {
-            Ok(Ok(turn)) => Ok(turn),
+        match tokio::time::timeout(wait, self.part_slots.clone().acquire_owned()).await {
+            Ok(Ok(slot)) => Ok(slot),
             Ok(Err(_)) => Err(ApiError::new(ErrorCode::ShuttingDown, "the node is stopping")),
             Err(_) => Err(ApiError::new(
                 ErrorCode::Overloaded,

@@ -40,7 +40,7 @@ impl Item {
 /// Sequences of characters and classes. A text matches if it is one of them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct List {
-    /// One after the other.
+    /// The sequences, one after the other.
     pub(super) bytes: Vec<u8>,
     pub(super) items: Vec<Item>,
     /// Whether anything may come before them.

@@ -217,10 +217,10 @@ fn near_mantissa(bits: u64, power: f64) -> Option<(i64, i64)> {
 }
 
 /// The smallest exponent that suits all values but those that none suits; `None` if those are more than
-/// `hopeless_max`.
-fn find_exponent(bits: &[u64], hopeless_max: usize) -> Option<u8> {
+/// `unsuited_max`.
+fn find_exponent(bits: &[u64], unsuited_max: usize) -> Option<u8> {
     let mut exponent = 0;
-    let mut hopeless = 0;
+    let mut unsuited = 0;
     let mut previous = None;
     for bits_of in bits {
         if *bits_of == STALE_BITS || previous == Some(*bits_of) {
@@ -234,8 +234,8 @@ fn find_exponent(bits: &[u64], hopeless_max: usize) -> Option<u8> {
         match (exponent + 1..=EXPONENT_MAX).find(fits) {
             Some(found) => exponent = found,
             None => {
-                hopeless += 1;
-                if hopeless > hopeless_max {
+                unsuited += 1;
+                if unsuited > unsuited_max {
                     return None;
                 }
             }

@@ -44,18 +44,18 @@ struct Rest {
 }
 
 /// The tenant of heads whose series are retired.
-const NOBODY: u32 = u32::MAX;
+const NO_TENANT: u32 = u32::MAX;
 /// Set in the tenant of heads whose series have ended, so that no write finds them.
 pub(crate) const ENDED: u32 = 1 << 31;
 
 impl Head {
     /// What stays in the place of a retired series.
     pub(crate) fn retired() -> Self {
-        Self::new(NOBODY, 0)
+        Self::new(NO_TENANT, 0)
     }
 
     pub(crate) fn is_retired(&self) -> bool {
-        self.tenant == NOBODY
+        self.tenant == NO_TENANT
     }
 
     pub(crate) fn new(tenant: u32, hash: u32) -> Self {

@@ -100,8 +100,8 @@ impl TenantIndex {
     }
 
     fn postings(&self, pair: PairId) -> &Postings {
-        const NOBODY: &Postings = &Postings::One(0);
-        self.postings.get(pair as usize).unwrap_or(NOBODY)
+        const EMPTY: &Postings = &Postings::One(0);
+        self.postings.get(pair as usize).unwrap_or(EMPTY)
     }
 
     /// All label names, unsorted, that occur on `within`; on any series when it is `None`.

@@ -58,8 +58,8 @@ pub enum Op {
     Abort,
     /// All steps of a flush, or of a merge of a bucket, at once.
     Flush,
-    Compact,
-    /// Merges all generations of a bucket, without showing the result.
+    CompactAndSwap,
+    /// Compacts all generations of a bucket, without showing the result.
     Compact,
     /// Begins to show a merged generation.
     Swap,
@@ -157,7 +157,7 @@ pub fn op() -> impl Strategy<Value = Op> {
         3 => Just(Op::Commit),
         1 => Just(Op::Abort),
         4 => Just(Op::Flush),
-        3 => Just(Op::Compact),
+        3 => Just(Op::CompactAndSwap),
         2 => Just(Op::Compact),
         2 => Just(Op::Swap),
         2 => any::<bool>().prop_map(Op::Crash),

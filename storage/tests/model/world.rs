@@ -231,7 +231,7 @@ impl World {
                     self.node.flush();
                 }
             }
-            Op::Compact => {
+            Op::CompactAndSwap => {
                 self.node.compact_and_swap();
             }
             Op::Compact => {

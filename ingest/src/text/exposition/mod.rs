@@ -11,7 +11,7 @@ use std::borrow::Cow;
 
 use super::line::{Line, TextLabel};
 use super::openmetrics::{exemplar, parse_seconds};
-use super::{Says, TextDescription, TextError, TextExemplar, description};
+use super::{MetadataField, TextDescription, TextError, TextExemplar, description};
 use crate::{DecodeError, HistogramRef};
 
 /// How a body is written.
@@ -147,7 +147,7 @@ fn read_text(
                 let Some(said) = description(&mut line) else {
                     continue;
                 };
-                if let Says::Type(kind) = said.says {
+                if let MetadataField::Type(kind) = said.says {
                     bound_label = bound_label_of(kind);
                 }
                 reader.description(said);
@@ -168,7 +168,7 @@ fn read_text(
         }
     }
     if is_openmetrics && !has_ended {
-        return Err(wrong(number, "the page doesn't end with # EOF"));
+        return Err(wrong(number, "the body doesn't end with # EOF"));
     }
     Ok(())
 }

@@ -18,7 +18,7 @@ use std::borrow::Cow;
 use super::{ExpositionError, ExpositionReader, ExpositionSample, ExpositionValue, show_bound};
 use crate::message::Checked;
 use crate::text::line::{NORMAL_NAN_BITS, TextLabel};
-use crate::text::{MAX_TEXT_LABELS, Says, TextDescription, TextExemplar, metric_type};
+use crate::text::{MAX_TEXT_LABELS, MetadataField, TextDescription, TextExemplar, metric_type};
 use crate::{BucketSpan, DecodeError, HistogramRef, WireCount};
 
 /// By the number of a family's type: its name, and the field of `Metric` that holds the values.
@@ -53,9 +53,9 @@ pub(super) fn read(
             .and_then(|number| TYPES.get(number));
         let &(kind, field) = known.ok_or_else(|| family.wrong("an unknown type of metric"))?;
         for says in [
-            Says::Type(metric_type(kind).unwrap_or_default()),
-            Says::Help(family.text(2)?.into()),
-            Says::Unit(family.text(5)?.into()),
+            MetadataField::Type(metric_type(kind).unwrap_or_default()),
+            MetadataField::Help(family.text(2)?.into()),
+            MetadataField::Unit(family.text(5)?.into()),
         ] {
             reader.description(TextDescription {
                 family: name.into(),

@@ -166,9 +166,9 @@ fn a_histogram_is_native_or_classic_or_both() {
 }
 
 /// Looks at all labels, and keeps nothing.
-struct Looker;
+struct LabelVisitor;
 
-impl ExpositionReader for Looker {
+impl ExpositionReader for LabelVisitor {
     fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError> {
         Ok(sample.labels().map(drop)?)
     }
@@ -183,7 +183,7 @@ proptest! {
             let length = body.len();
             damage.iter().for_each(|(at, byte)| body[at % length] = *byte);
             for format in [ExpositionFormat::Text, ExpositionFormat::OpenMetrics, protobuf(true, true)] {
-                let _any = read_exposition(&body, format, &mut Looker);
+                let _any = read_exposition(&body, format, &mut LabelVisitor);
             }
         }
     }

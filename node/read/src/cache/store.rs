@@ -324,7 +324,7 @@ mod tests {
                     series(whole.labels.get("a").unwrap(), &numbers)
                 });
                 let expected: Vec<_> = expected.filter(|series| !series.values.is_empty()).collect();
-                assert_eq!(kept.at(steps, 3), expected, "{first} to {last}");
+                assert_eq!(cached.at(steps, 3), expected, "{first} to {last}");
             }
         }
     }
@@ -354,7 +354,7 @@ mod tests {
         put(&mut store, "too large", 26);
         put(&mut store, "e", 25);
         assert_eq!(store.bytes(), 100);
-        let kept = ["a", "b", "c", "d", "e", "too large"].map(|query| store.get(&key(query)).is_some());
+        let cached = ["a", "b", "c", "d", "e", "too large"].map(|query| store.get(&key(query)).is_some());
         assert_eq!(cached, [true, false, true, true, true, false]);
         assert_eq!((store.cached.len(), store.by_use.len()), (4, 4));
     }

@@ -10,7 +10,7 @@ use quorate_series::{Metadata, SeriesExemplars};
 use tokio::runtime::Handle;
 
 use super::Queries;
-use crate::activity::{aborted, on_a_thread};
+use crate::activity::{aborted, run_blocking};
 use crate::extras::{ExtrasQuery, FoundExtras};
 use crate::pinning::shards_of;
 use crate::session::Session;
@@ -85,7 +85,7 @@ async fn read(
     query: ExtrasQuery,
 ) -> Result<Answer<FoundExtras>, ApiError> {
     let deadline = queries.deadline(&caller);
-    let mut turn = queries.turn(deadline).await?;
+    let mut slot = queries.slot(deadline).await?;
     let level = queries.level(options);
     let session = Session::begin(
         queries.reader().indexes(),
@@ -97,9 +97,9 @@ async fn read(
         deadline,
     )
     .await
-    .map_err(|e| turn.failed(e))?;
+    .map_err(|e| slot.failed(e))?;
     let (session, reader, runtime) = (Arc::new(session), queries.reader().clone(), Handle::current());
-    on_a_thread(turn, deadline, move |abort| {
+    run_blocking(slot, deadline, move |abort| {
         let mut all = FoundExtras::default();
         for shard in session.shards() {
             if let Some(abort) = abort() {

@@ -26,7 +26,7 @@ use quorate_series::{Labels, MatchOp, Matcher, Metadata, Needs, SeriesExemplars}
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-use super::activity::{Activity, Turn, aborted, eval_error, on_a_thread};
+use super::activity::{Activity, QuerySlot, aborted, eval_error, run_blocking};
 use super::cache::{Asked, QueryCache};
 use super::memory::Purpose;
 use super::pinning::shards_of;
@@ -149,7 +149,7 @@ impl Queries {
     }
 
     /// Waits for a slot among the concurrent queries.
-    pub(super) async fn turn(&self, deadline: Instant) -> Result<Turn, ApiError> {
+    pub(super) async fn slot(&self, deadline: Instant) -> Result<QuerySlot, ApiError> {
         let _waiting = self.activity.wait();
         let wait = deadline.saturating_duration_since(Instant::now());
         match tokio::time::timeout(wait, self.running.clone().acquire_owned()).await {
@@ -218,10 +218,10 @@ impl Queries {
         .await?;
         let deadline = self.deadline(&caller);
         let waiting = Instant::now();
-        let mut turn = self.turn(deadline).await?;
+        let mut slot = self.slot(deadline).await?;
         let queued = waiting.elapsed();
         let session = self.session(&caller, read, &query.expr.reads(), deadline).await;
-        let (view, session) = session.map_err(|e| turn.failed(e))?;
+        let (view, session) = session.map_err(|e| slot.failed(e))?;
         let memory = self.reader.memory().lease(Purpose::Query, deadline);
         let _waiting = memory.cancel_on_drop();
         let source = ClusterSource {
@@ -237,7 +237,7 @@ impl Queries {
             .activity
             .share_of(self.cores)
             .min(limits.max_threads as usize);
-        on_a_thread(turn, deadline, move |abort| {
+        run_blocking(slot, deadline, move |abort| {
             let options = EvalOptions {
                 lookback_ms: lookback_ms.unwrap_or(limits.lookback_ms),
                 ..limits.options(threads, abort)
@@ -286,17 +286,17 @@ impl Queries {
             sets.push(vec![every_series()?]);
         }
         let deadline = self.deadline(&caller);
-        let mut turn = self.turn(deadline).await?;
+        let mut slot = self.slot(deadline).await?;
         let selectors: Vec<&[Matcher]> = sets.iter().map(Vec::as_slice).collect();
         let session = self.session(&caller, params.read, &selectors, deadline).await;
-        let (view, session) = session.map_err(|e| turn.failed(e))?;
+        let (view, session) = session.map_err(|e| slot.failed(e))?;
         let (reader, runtime) = (self.reader.clone(), Handle::current());
         let (start_ms, end_ms) = (params.start_ms, params.end_ms);
         let most = params.max_results.unwrap_or(usize::MAX);
         let reads = session.clone();
         let memory = reader.memory().lease(Purpose::Query, deadline);
         let (lease, _waiting) = (memory.clone(), memory.cancel_on_drop());
-        let value = on_a_thread(turn, deadline, move |abort| {
+        let value = run_blocking(slot, deadline, move |abort| {
             let (mut found, mut bytes) = (BTreeSet::new(), 0);
             for matchers in &sets {
                 for shard in shards_of(&view.ring, reads.shards(), &reads.tenant, matchers) {

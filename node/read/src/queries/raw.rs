@@ -19,7 +19,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::Queries;
 use super::raw_parts::Parts;
-use crate::activity::{Turn, aborted, eval_error, on_a_thread};
+use crate::activity::{QuerySlot, aborted, eval_error, run_blocking};
 use crate::columns::samples_bytes;
 use crate::memory::Purpose;
 use crate::source::ClusterSource;
@@ -33,10 +33,10 @@ pub(super) async fn read(
     caller: Caller,
     params: RawParams,
 ) -> Result<Answer<Vec<RawSeries>>, ApiError> {
-    let (turn, deadline, source) = begin(queries, &caller, &params).await?;
+    let (slot, deadline, source) = begin(queries, &caller, &params).await?;
     let limits = queries.limits();
     let _waiting = source.memory.cancel_on_drop();
-    on_a_thread(turn, deadline, move |abort| {
+    run_blocking(slot, deadline, move |abort| {
         let mut room = Room {
             samples: limits.max_samples,
             bytes: limits.max_memory_bytes,
@@ -103,9 +103,9 @@ async fn read_parts(
         },
         ..params
     };
-    let (turn, deadline, source) = begin(queries, &caller, &params).await?;
+    let (slot, deadline, source) = begin(queries, &caller, &params).await?;
     let _waiting = source.memory.cancel_on_drop();
-    on_a_thread(turn, deadline, move |abort| {
+    run_blocking(slot, deadline, move |abort| {
         let mut parts = Parts::new(out, source.runtime.clone(), deadline);
         each_series(&source, &params, abort, |series| parts.push(series))?;
         Ok(parts.last(source.session.report()))
@@ -118,12 +118,12 @@ async fn begin(
     queries: &Queries,
     caller: &Caller,
     params: &RawParams,
-) -> Result<(Turn, Instant, ClusterSource), ApiError> {
+) -> Result<(QuerySlot, Instant, ClusterSource), ApiError> {
     let deadline = queries.deadline(caller);
-    let mut turn = queries.turn(deadline).await?;
+    let mut slot = queries.slot(deadline).await?;
     let sets: Vec<&[Matcher]> = params.matchers.iter().map(Vec::as_slice).collect();
     let session = queries.session(caller, params.read, &sets, deadline).await;
-    let (view, session) = session.map_err(|e| turn.failed(e))?;
+    let (view, session) = session.map_err(|e| slot.failed(e))?;
     let source = ClusterSource {
         reader: queries.reader().clone(),
         memory: queries.reader().memory().lease(Purpose::Query, deadline),
@@ -132,7 +132,7 @@ async fn begin(
         runtime: Handle::current(),
         query: None,
     };
-    Ok((turn, deadline, source))
+    Ok((slot, deadline, source))
 }
 
 /// Reads the series that any set of matchers selects, shard by shard, each once.

@@ -43,7 +43,7 @@ async fn serve(
         return Ok(());
     };
     let spec = message::spec(&request, features);
-    let turn = reader.turn_of_a_part(deadline).await?;
+    let slot = reader.part_slot(deadline).await?;
     let text = std::mem::take(&mut request.query);
     let query = parsing::parse(parsing::is_quick(&text), move || {
         ParsedQuery::parse(text, features).map_err(|e| ApiError::new(ErrorCode::BadData, e.to_string()))
@@ -56,7 +56,7 @@ async fn serve(
         .await?;
     let out = out.clone();
     let work = tokio::task::spawn_blocking(move || {
-        let _turn = turn;
+        let _slot = slot;
         let abort = || match () {
             () if out.is_closed() => Some(Abort::Canceled),
             () if Instant::now() >= deadline => Some(Abort::Timeout),

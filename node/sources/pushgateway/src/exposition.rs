@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_api::{ApiError, GroupPush, GroupingKey};
 use quorate_ingest::{
     Batch, DecodeError, DecodeLimits, ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample,
-    ExpositionValue, METRIC_TYPES, MetadataRef, Says, TextDescription, read_exposition,
+    ExpositionValue, METRIC_TYPES, MetadataField, MetadataRef, TextDescription, read_exposition,
 };
 use quorate_proto::ErrorCode;
 
@@ -130,7 +130,7 @@ impl ExpositionReader for Reader<'_> {
 
     fn description(&mut self, description: TextDescription<'_>) {
         self.bytes += ITEM_BYTES + description.family.len();
-        if let Says::Help(text) | Says::Unit(text) = &description.says {
+        if let MetadataField::Help(text) | MetadataField::Unit(text) = &description.says {
             self.bytes += text.len();
         }
         if self.bytes > MAX_BYTES {
@@ -142,9 +142,9 @@ impl ExpositionReader for Reader<'_> {
             .entry(description.family.into())
             .or_default();
         match description.says {
-            Says::Type(kind) => known.kind = kind,
-            Says::Help(help) => known.help = help.into(),
-            Says::Unit(unit) => known.unit = unit.into(),
+            MetadataField::Type(kind) => known.kind = kind,
+            MetadataField::Help(help) => known.help = help.into(),
+            MetadataField::Unit(unit) => known.unit = unit.into(),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use hashbrown::{HashMap, HashSet};
 use quorate_ingest::{
-    ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample, ExpositionValue, Says,
+    ExpositionError, ExpositionFormat, ExpositionReader, ExpositionSample, ExpositionValue, MetadataField,
     TextDescription, TextError, TextExemplar, read_exposition,
 };
 use quorate_proto::v1::MetricMetadata;
@@ -458,7 +458,7 @@ impl ExpositionReader for Reader<'_> {
         if let Err(error) = self.store_collected() {
             self.scrape.error.get_or_insert(error.into());
         }
-        if let (Some(collector), Says::Type(kind)) = (&mut self.collector, &said.says) {
+        if let (Some(collector), MetadataField::Type(kind)) = (&mut self.collector, &said.says) {
             collector.begin(&said.family, *kind);
         }
         if !self.sampler.reads_metadata {
@@ -471,9 +471,9 @@ impl ExpositionReader for Reader<'_> {
             ..MetricMetadata::default()
         });
         match said.says {
-            Says::Type(kind) => family.r#type = kind,
-            Says::Help(help) => family.help = help.into(),
-            Says::Unit(unit) => family.unit = unit.into(),
+            MetadataField::Type(kind) => family.r#type = kind,
+            MetadataField::Help(help) => family.help = help.into(),
+            MetadataField::Unit(unit) => family.unit = unit.into(),
         }
     }
 }

@@ -11,9 +11,9 @@ mod changes;
 mod index;
 mod record;
 mod segments;
+mod sync_marker;
 #[cfg(test)]
 mod tests;
-mod witness;
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -35,8 +35,8 @@ use changes::{Marks, Place};
 pub(super) use index::Index;
 use record::Encoder;
 use segments::{FIRST, LAST, Segments, reserve, set_number, uncache};
-use witness::Witness;
-pub use witness::check_synced;
+use sync_marker::SyncMarker;
+pub use sync_marker::check_synced;
 
 /// A [`LogDevice`] that writes to the database until it is told to [begin](Self::begin) its journal.
 pub struct JournalDevice {
@@ -63,7 +63,7 @@ struct End {
     riders: Vec<DeviceOp>,
     /// Whether entries were purged since the last sync. From then on, only the database has what they said.
     has_purged: bool,
-    witness: Witness,
+    sync_marker: SyncMarker,
     encoder: Encoder,
     framed: Vec<u8>,
 }
@@ -73,7 +73,7 @@ impl JournalDevice {
     /// once it has `segment_bytes`. Errors of the kind `InvalidData` mean damage.
     pub fn open(db: Arc<Db>, segment_bytes: u64) -> io::Result<JournalDevice> {
         let (segments, mut index) = (Segments::of(&db), Index::default());
-        let mut witness = Witness::open(db.clone())?;
+        let mut sync_marker = SyncMarker::open(db.clone())?;
         let last_at = index.replay(&db)?;
         let newest = index.sizes.keys().last().copied();
         let (file, length) = newest
@@ -86,15 +86,15 @@ impl JournalDevice {
         let database = RocksDevice::new(db)?;
         // An older version closes segments without recording their lengths.
         let mut has_unrecorded = false;
-        witness.forget_before(index.sizes.keys().next().copied().unwrap_or(0));
+        sync_marker.forget_before(index.sizes.keys().next().copied().unwrap_or(0));
         for number in index.sizes.keys().copied() {
-            let is_news = witness.reached(number, segments.open(number)?.metadata()?.len());
-            has_unrecorded |= is_news && Some(number) != newest;
+            let has_grown = sync_marker.reached(number, segments.open(number)?.metadata()?.len());
+            has_unrecorded |= has_grown && Some(number) != newest;
         }
         if has_unrecorded {
-            witness.write_row(&database, Vec::new())?;
+            sync_marker.write_row(&database, Vec::new())?;
         } else {
-            witness.write_file()?;
+            sync_marker.write_file()?;
         }
         Ok(JournalDevice {
             database,
@@ -110,7 +110,7 @@ impl JournalDevice {
                 is_synced: true,
                 riders: Vec::new(),
                 has_purged: false,
-                witness,
+                sync_marker,
                 encoder: Encoder::new(),
                 framed: Vec::new(),
             }),
@@ -144,8 +144,8 @@ impl JournalDevice {
             _ => {
                 let file = self.segments.create(end.segment + 1)?;
                 reserve(&file, self.segment_bytes);
-                end.witness.reached(end.segment + 1, 0);
-                end.witness
+                end.sync_marker.reached(end.segment + 1, 0);
+                end.sync_marker
                     .write_row(&self.database, vec![set_number(LAST, end.segment + 1)])?;
                 (end.segment, end.length) = (end.segment + 1, 0);
                 end.file.insert(file)
@@ -229,7 +229,7 @@ impl JournalDevice {
         }
         // Removing a file can take long, and no reader finds these any more.
         drop(alone);
-        self.end.lock().witness.forget_before(segment + 1);
+        self.end.lock().sync_marker.forget_before(segment + 1);
         self.segments.remove_before(segment + 1)
     }
 }
@@ -271,12 +271,12 @@ impl LogDevice for JournalDevice {
             file.sync_data()?;
         }
         end.is_synced = true;
-        end.witness.reached(end.segment, end.length);
-        let relies_on_database = std::mem::take(&mut end.has_purged) && end.witness.is_behind();
+        end.sync_marker.reached(end.segment, end.length);
+        let relies_on_database = std::mem::take(&mut end.has_purged) && end.sync_marker.is_behind();
         if relies_on_database || !riders.is_empty() {
-            end.witness.write_row(&self.database, riders)
+            end.sync_marker.write_row(&self.database, riders)
         } else {
-            end.witness.write_file()
+            end.sync_marker.write_file()
         }
     }
 
@@ -335,8 +335,8 @@ impl LogDevice for JournalDevice {
         {
             // Merges of the store rely on their rows too, and the journal doesn't hear of them.
             let end = &mut *self.end.lock();
-            if end.file.is_some() && end.witness.is_behind() {
-                end.witness.write_row(&self.database, Vec::new())?;
+            if end.file.is_some() && end.sync_marker.is_behind() {
+                end.sync_marker.write_row(&self.database, Vec::new())?;
             }
         }
         self.database.reclaim()

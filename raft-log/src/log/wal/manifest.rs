@@ -87,7 +87,7 @@ mod tests {
         assert_eq!(log_to_keep(&edit), Some(299));
         assert_eq!(log_to_keep(&edit[..8]), None);
         assert_eq!(log_to_keep(&edit[..9]), None, "cut short");
-        // A file is added: what comes after is of no interest.
+        // A file is added: what follows is of no interest.
         assert_eq!(log_to_keep(&[103, 10, 5]), None);
     }
 }

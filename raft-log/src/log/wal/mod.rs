@@ -283,7 +283,7 @@ fn first_unreadable(log: File, synced_bytes: Option<u64>) -> io::Result<Option<U
         }
         if let Some(found) = &mut found {
             found.lacks |= lacks_bytes(block, from);
-            // Only after what was synced: before it, a damaged length could hide acknowledged records.
+            // Only past the synced length: before it, a damaged length could hide acknowledged records.
             if synced_bytes.is_some_and(|synced| synced <= found.at) {
                 from += torn_fragment(block, from).unwrap_or(0);
             }

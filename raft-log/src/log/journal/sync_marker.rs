@@ -20,7 +20,7 @@ use crate::log::wal::{LogDamage, Synced, TornTail};
 const PREFIX: &[u8] = b"journal/synced/";
 
 /// Writes the row and the file.
-pub(super) struct Witness {
+pub(super) struct SyncMarker {
     db: Arc<Db>,
     synced: Synced,
     file: Option<File>,
@@ -28,10 +28,10 @@ pub(super) struct Witness {
     sequence: u64,
 }
 
-impl Witness {
+impl SyncMarker {
     /// Fails if something that was synced is missing.
-    pub(super) fn open(db: Arc<Db>) -> io::Result<Witness> {
-        Ok(Witness {
+    pub(super) fn open(db: Arc<Db>) -> io::Result<SyncMarker> {
+        Ok(SyncMarker {
             synced: check(&db, &[])?,
             file: None,
             sequence: db.latest_sequence_number(),
