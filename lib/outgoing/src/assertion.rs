@@ -2,10 +2,9 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use aws_lc_rs::rand::SystemRandom;
-use aws_lc_rs::signature::{RSA_PKCS1_SHA256, RSA_PKCS1_SHA384, RSA_PKCS1_SHA512, RsaEncoding, RsaKeyPair};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
@@ -17,24 +16,19 @@ const LIFETIME_S: u64 = 300;
 
 /// What all assertions of a client have in common.
 pub(crate) struct Assertion {
-    encoding: &'static dyn RsaEncoding,
-    head: Value,
+    header: Header,
     claims: Value,
 }
 
 impl Assertion {
     pub(crate) fn new(config: &OAuth2) -> Assertion {
         let given = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
-        let algorithm = given(&config.signature_algorithm).unwrap_or_else(|| "RS256".into());
-        let encoding: &'static dyn RsaEncoding = match algorithm.as_str() {
-            "RS384" => &RSA_PKCS1_SHA384,
-            "RS512" => &RSA_PKCS1_SHA512,
-            _ => &RSA_PKCS1_SHA256,
-        };
-        let mut head = json!({"alg": algorithm, "typ": "JWT"});
-        if let Some(id) = given(&config.client_certificate_key_id) {
-            head["kid"] = id.into();
-        }
+        let mut header = Header::new(match config.signature_algorithm.as_deref() {
+            Some("RS384") => Algorithm::RS384,
+            Some("RS512") => Algorithm::RS512,
+            _ => Algorithm::RS256,
+        });
+        header.kid = given(&config.client_certificate_key_id);
         let mut claims = json!({
             "iss": given(&config.iss).as_ref().unwrap_or(&config.client_id),
             "sub": config.client_id,
@@ -46,23 +40,17 @@ impl Assertion {
         for (name, value) in config.claims.iter().flatten() {
             claims[name] = value.clone();
         }
-        Assertion {
-            encoding,
-            head,
-            claims,
-        }
+        Assertion { header, claims }
     }
 
     /// Signs a new assertion with a key in PEM.
     pub(crate) fn sign(&self, key: &str) -> Result<String, Error> {
-        let key = match PrivateKeyDer::from_pem_slice(key.as_bytes()) {
-            Ok(PrivateKeyDer::Pkcs1(key)) => RsaKeyPair::from_der(key.secret_pkcs1_der()).ok(),
-            Ok(PrivateKeyDer::Pkcs8(key)) => RsaKeyPair::from_pkcs8(key.secret_pkcs8_der()).ok(),
-            _ => None,
+        let unfit = || {
+            let what =
+                "oauth2.client_certificate_key: expected a private key of RSA in PEM, of 2048 bits or more";
+            Error::Config(what.into())
         };
-        let unfit =
-            "oauth2.client_certificate_key: expected a private key of RSA in PEM, of 2048 bits or more";
-        let key = key.ok_or_else(|| Error::Config(unfit.into()))?;
+        let key = rsa_key(key).ok_or_else(unfit)?;
         let failed = |_| Error::Config("oauth2: the assertion can't be signed".into());
         let now_s = SystemTime::now()
             .duration_since(UNIX_EPOCH)
@@ -74,17 +62,26 @@ impl Assertion {
         claims["iat"] = now_s.into();
         claims["exp"] = (now_s + LIFETIME_S).into();
         claims["jti"] = URL_SAFE_NO_PAD.encode(id).into();
-        let message = [&self.head, &claims]
-            .map(|part| URL_SAFE_NO_PAD.encode(part.to_string()))
-            .join(".");
-        let mut signature = vec![0; key.public_modulus_len()];
-        key.sign(
-            self.encoding,
-            &SystemRandom::new(),
-            message.as_bytes(),
-            &mut signature,
-        )
-        .map_err(failed)?;
-        Ok(format!("{message}.{}", URL_SAFE_NO_PAD.encode(signature)))
+        // The library checks the key only now, and nothing else can fail.
+        jsonwebtoken::encode(&self.header, &claims, &key).map_err(|_| unfit())
+    }
+}
+
+/// Reads a key in PKCS #1 or PKCS #8. The library takes only the first, which the second wraps.
+fn rsa_key(pem: &str) -> Option<EncodingKey> {
+    match PrivateKeyDer::from_pem_slice(pem.as_bytes()).ok()? {
+        PrivateKeyDer::Pkcs1(key) => Some(EncodingKey::from_rsa_der(key.secret_pkcs1_der())),
+        PrivateKeyDer::Pkcs8(key) => {
+            let wrapped = yasna::parse_der(key.secret_pkcs8_der(), |reader| {
+                reader.read_sequence(|fields| {
+                    let (_version, _algorithm) = (fields.next().read_der()?, fields.next().read_der()?);
+                    let wrapped = fields.next().read_bytes()?;
+                    let _attributes = fields.read_optional(|field| field.read_der())?;
+                    Ok(wrapped)
+                })
+            });
+            Some(EncodingKey::from_rsa_der(&wrapped.ok()?))
+        }
+        _ => None,
     }
 }

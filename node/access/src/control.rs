@@ -173,7 +173,7 @@ impl AccessControl {
         let (Some(Ok(text)), None | Some(WebLogin::Needed)) = (presented.token(), presented.web) else {
             return Ok(());
         };
-        if oidc::is_one(&text) {
+        if oidc::is_jwt(&text) {
             if let Some(provider) = self.provider.get() {
                 provider.learn(&text).await;
             }
@@ -264,7 +264,7 @@ impl AccessControl {
                 Role::Write,
             ));
         }
-        if let Some(provider) = self.provider.get().filter(|_| oidc::is_one(&text)) {
+        if let Some(provider) = self.provider.get().filter(|_| oidc::is_jwt(&text)) {
             let identity = provider
                 .check(&text, self.clock.now_ms())
                 .map_err(Refusal::Oidc)?;

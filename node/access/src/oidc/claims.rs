@@ -1,71 +1,19 @@
-//! What a token says (RFC 7519), and what that allows.
+//! The claims of a verified token (RFC 7519), and the roles that they give.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_api::{Role, Scope};
 use quorate_config::OidcConfig;
 use quorate_proto::DEFAULT_TENANT;
-use serde::Deserialize;
 use serde_json::{Map, Value};
 
 /// Most characters of a name in the audit log.
 const MAX_NAME: usize = 128;
-
-/// A token that nobody has checked yet.
-pub(super) struct Unchecked<'a> {
-    pub(super) head: Head,
-    /// What the signature is about.
-    pub(super) message: &'a str,
-    pub(super) signature: Vec<u8>,
-    pub(super) claims: Map<String, Value>,
-}
-
-#[derive(Deserialize)]
-pub(super) struct Head {
-    pub(super) alg: String,
-    pub(super) kid: Option<String>,
-    /// Extensions that the reader has to understand. We know none.
-    crit: Option<Value>,
-}
-
-/// Whether a credential looks like a token of a provider, which begins with an object in base64.
-pub(crate) fn is_one(text: &str) -> bool {
-    text.starts_with("ey") && text.bytes().filter(|byte| *byte == b'.').count() == 2
-}
-
-impl Unchecked<'_> {
-    pub(super) fn read(text: &str) -> Option<Unchecked<'_>> {
-        let (message, signature) = text.rsplit_once('.')?;
-        let (head, claims) = message.split_once('.')?;
-        let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).ok();
-        let head: Head = serde_json::from_slice(&decode(head)?).ok()?;
-        if head.crit.is_some() {
-            return None;
-        }
-        Some(Unchecked {
-            head,
-            message,
-            signature: decode(signature)?,
-            claims: serde_json::from_slice(&decode(claims)?).ok()?,
-        })
-    }
-}
-
-/// Whether a token was made for this audience, alone or among others.
-pub(super) fn is_for(claims: &Map<String, Value>, audience: &str) -> bool {
-    match claims.get("aud") {
-        Some(Value::String(one)) => one == audience,
-        Some(Value::Array(all)) => all.iter().any(|one| one == audience),
-        _ => false,
-    }
-}
 
 /// A time in seconds since 1970. Some providers write fractions.
 pub(super) fn time_s(claims: &Map<String, Value>, name: &str) -> Option<i64> {
     claims.get(name)?.as_f64().map(|seconds| seconds as i64)
 }
 
-/// Who it is, for people: the name that never changes, and one that they know.
+/// The name for the audit log: the subject, which never changes, and a name that people recognize.
 pub(super) fn who(claims: &Map<String, Value>) -> String {
     let text = |name: &str| {
         let text = claims.get(name)?.as_str()?;
@@ -79,7 +27,7 @@ pub(super) fn who(claims: &Map<String, Value>) -> String {
     }
 }
 
-/// What the claims allow. Words that mean nothing here allow nothing.
+/// The roles that the claims give. Unknown roles are ignored.
 pub(super) fn scopes(claims: &Map<String, Value>, config: &OidcConfig) -> Vec<Scope> {
     let tenants = match config.tenants_claim.as_str() {
         "" => vec![DEFAULT_TENANT.to_owned()],

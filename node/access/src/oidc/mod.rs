@@ -1,6 +1,7 @@
 //! Logins by OpenID Connect: tokens that an identity provider has signed, with roles and tenants in them.
 
 mod claims;
+mod jwt;
 mod keys;
 
 use std::collections::HashMap;
@@ -12,6 +13,7 @@ use anyhow::{Context as _, ensure};
 use arc_swap::ArcSwap;
 use aws_lc_rs::digest::{SHA256, digest};
 use http::{HeaderMap, Method};
+use jsonwebtoken::Header;
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use quorate_api::Scope;
@@ -23,26 +25,25 @@ use serde::Deserialize;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-use claims::Unchecked;
-pub(crate) use claims::is_one;
+pub(crate) use jwt::is_jwt;
 use keys::Key;
 
 /// How far clocks may be apart.
 const LEEWAY_S: i64 = 60;
-/// Keys are fetched again without anybody's asking, so that those taken back stop counting.
-const ROUND: Duration = Duration::from_secs(3_600);
+/// Keys are also refreshed at this interval, so that revoked ones stop being accepted.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(3_600);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a request waits for new keys.
 const LONGEST_WAIT: Duration = Duration::from_secs(5);
 const MAX_ANSWER_BYTES: usize = 1 << 20;
 const MAX_REMEMBERED: usize = 4_096;
 
-/// Knows the keys of an identity provider.
+/// Verifies the tokens of an identity provider with the keys that it publishes.
 pub struct Provider {
     config: OidcConfig,
     client: Client,
     known: ArcSwap<Known>,
-    /// Somebody shows a token that was signed with an unknown key.
+    /// Signals that a client has sent a token with an unknown key.
     wanted: Notify,
     /// Changes after each try to fetch keys.
     tries: watch::Sender<()>,
@@ -53,13 +54,13 @@ pub struct Provider {
 #[derive(Default)]
 struct Known {
     keys: Vec<Key>,
-    /// When they were last asked for.
+    /// When the last fetch ended.
     tried: Option<Instant>,
-    /// Whether the last response was one.
+    /// Whether the last fetch succeeded.
     is_answered: bool,
 }
 
-/// Whom a token is for.
+/// The subject of a verified token, with its roles and its period of validity.
 pub(crate) struct Identity {
     pub(crate) who: String,
     pub(crate) scopes: Vec<Scope>,
@@ -74,16 +75,16 @@ pub(crate) enum TokenError {
     Unreadable,
     /// None of the provider's keys has signed it.
     Unsigned,
-    /// It is for somebody else, or by somebody else.
+    /// It has another audience or another issuer.
     Foreign,
-    /// It has ended, or not begun.
+    /// It has expired, or is not valid yet.
     Expired,
     /// The provider can't be asked for its keys.
     Unreachable,
 }
 
 impl TokenError {
-    /// In a word for metrics, and for people.
+    /// The label `reason` of the metric, and the message for the client.
     pub(crate) fn explained(self) -> (&'static str, &'static str) {
         match self {
             TokenError::Unreadable => (
@@ -117,7 +118,7 @@ struct Discovered {
 }
 
 impl Provider {
-    /// The one that the configuration names, if it does.
+    /// The provider that the configuration names, if any.
     ///
     /// # Errors
     /// If its `http_config_file` can't be used.
@@ -176,7 +177,7 @@ impl Provider {
             if is_answered {
                 tokio::select! {
                     () = self.wanted.notified() => {}
-                    () = tokio::time::sleep(ROUND) => {}
+                    () = tokio::time::sleep(REFRESH_INTERVAL) => {}
                 }
             }
         }
@@ -192,7 +193,7 @@ impl Provider {
                     tried,
                     is_answered,
                 }));
-                // A key that was taken back may have signed some of them.
+                // A revoked key may have signed some of the cached tokens.
                 self.checked.lock().clear();
             }
             None => {
@@ -243,30 +244,30 @@ impl Provider {
 
     /// Waits for the provider's new keys, if a token needs them and the last ones were fetched long enough ago.
     pub(crate) async fn learn(&self, text: &str) {
-        let Some(token) = Unchecked::read(text) else {
+        let Ok(header) = jwt::header(text) else {
             return;
         };
         let mut tries = self.tries.subscribe();
-        // The first answer may be older than the question.
+        // The first fetch to end may have started before this request.
         for _ in 0..2 {
             let known = self.known.load_full();
-            if !self.is_due(&known) || known.candidates(&token).next().is_some() {
+            if !self.is_due(&known) || known.candidates(&header).next().is_some() {
                 return;
             }
             self.wanted.notify_one();
-            // Who has waited for nothing is told so by the next step.
+            // After a timeout, `check` reports the error.
             let _late = tokio::time::timeout(LONGEST_WAIT, tries.changed()).await;
         }
     }
 
-    /// Whether keys may be asked for: strangers with invented keys can't have us do it all the time.
+    /// Whether keys may be fetched again. The pause keeps invented key ids from causing constant fetches.
     fn is_due(&self, known: &Known) -> bool {
         known
             .tried
             .is_none_or(|tried| tried.elapsed() >= self.config.refresh_pause)
     }
 
-    /// Whom a token is for, if it counts at this time.
+    /// The identity in a token, if the token is valid at `now_ms`.
     pub(crate) fn check(&self, text: &str, now_ms: i64) -> Result<Arc<Identity>, TokenError> {
         let mut hash = [0; 32];
         hash.copy_from_slice(digest(&SHA256, text.as_bytes()).as_ref());
@@ -280,7 +281,7 @@ impl Provider {
                 if checked.len() >= MAX_REMEMBERED {
                     checked.clear();
                 }
-                // Else the key may have been taken back meanwhile.
+                // If the keys have changed meanwhile, the token's key may have been revoked.
                 if Arc::ptr_eq(&known, &self.known.load()) {
                     checked.insert(hash, identity.clone());
                 }
@@ -294,11 +295,8 @@ impl Provider {
     }
 
     fn verify(&self, text: &str, known: &Known) -> Result<Identity, TokenError> {
-        let token = Unchecked::read(text).ok_or(TokenError::Unreadable)?;
-        if !["RS256", "ES256", "EdDSA"].contains(&token.head.alg.as_str()) {
-            return Err(TokenError::Unreadable);
-        }
-        let mut candidates = known.candidates(&token).peekable();
+        let header = jwt::header(text)?;
+        let mut candidates = known.candidates(&header).peekable();
         if candidates.peek().is_none() {
             let is_due = self.is_due(known);
             if is_due {
@@ -309,18 +307,7 @@ impl Provider {
                 false => TokenError::Unreachable,
             });
         }
-        let message = token.message.as_bytes();
-        if !candidates.any(|key| key.has_signed(&token.head.alg, message, &token.signature)) {
-            return Err(TokenError::Unsigned);
-        }
-        let claims = &token.claims;
-        let is_ours = claims
-            .get("iss")
-            .is_some_and(|issuer| *issuer == self.config.issuer)
-            && claims::is_for(claims, &self.config.audience);
-        if !is_ours {
-            return Err(TokenError::Foreign);
-        }
+        let claims = &jwt::verify(text, candidates, &self.config)?;
         let begins = ["nbf", "iat"].map(|name| claims::time_s(claims, name).unwrap_or(0));
         Ok(Identity {
             who: claims::who(claims),
@@ -333,8 +320,8 @@ impl Provider {
 
 impl Known {
     /// The keys that may have signed a token: the one that it names, or all if it names none.
-    fn candidates<'a>(&'a self, token: &'a Unchecked<'_>) -> impl Iterator<Item = &'a Key> {
-        let wanted = token.head.kid.as_deref();
+    fn candidates<'a>(&'a self, header: &'a Header) -> impl Iterator<Item = &'a Key> {
+        let wanted = header.kid.as_deref();
         let keys = self.keys.iter();
         keys.filter(move |key| wanted.is_none() || key.id.is_none() || key.id.as_deref() == wanted)
     }

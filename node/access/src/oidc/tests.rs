@@ -183,6 +183,12 @@ async fn tokens_count_if_the_provider_has_signed_them_for_us() {
         ("aud", json!("grafana"), Err(TokenError::Foreign)),
         ("aud", json!(["grafana", "quorate"]), Ok(())),
         ("iss", json!("https://other"), Err(TokenError::Foreign)),
+        ("iss", json!([publisher.url]), Err(TokenError::Foreign)),
+        ("iss", Value::Null, Err(TokenError::Foreign)),
+        ("aud", Value::Null, Err(TokenError::Foreign)),
+        ("aud", json!([]), Err(TokenError::Foreign)),
+        ("sub", json!(7), Ok(())),
+        ("exp", json!(NOW_S as f64 + 0.5), Ok(())),
         ("exp", json!(NOW_S - 59), Ok(())),
         ("exp", json!(NOW_S - 60), Err(TokenError::Expired)),
         ("exp", Value::Null, Err(TokenError::Unreadable)),
@@ -198,6 +204,7 @@ async fn tokens_count_if_the_provider_has_signed_them_for_us() {
         json!({"alg": "none"}),
         json!({"alg": "HS256", "kid": "a"}),
         json!({"alg": "ES256", "kid": "b", "crit": ["exp"]}),
+        json!({"alg": "ES256", "kid": "b", "crit": ["b64"], "b64": true}),
     ] {
         let token = format!("{}.", message(&head, &good));
         assert_eq!(
