@@ -55,7 +55,8 @@ impl OwnMetrics {
     async fn run(self) {
         let lost = Counter::<u64>::default();
         self.metrics.register(|registry| {
-            let help = "Samples of this node's own metrics that the cluster didn't take, mostly for want of a majority";
+            let help =
+                "Samples of this node's own metrics that could not be stored, usually for lack of a majority";
             registry.register("quorate_own_metrics_lost_samples", help, lost.clone());
         });
         let begin = tokio::time::Instant::now() + self.every.min(ELECTIONS);

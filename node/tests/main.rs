@@ -22,6 +22,7 @@ mod open_files;
 mod own_metrics;
 mod push;
 mod query_memory;
+mod reference;
 mod released;
 mod remote_write_2;
 mod rule_commands;

@@ -96,7 +96,7 @@ impl Connections {
             );
             registry.register(
                 name("allowed"),
-                "Most connections at a time: as configured, or fewer if the limit of open files is low",
+                "Maximum number of connections: as configured, or fewer if the limit of open files is low",
                 limit,
             );
         });

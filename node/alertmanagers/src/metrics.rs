@@ -54,7 +54,7 @@ impl Collector for Metrics {
             ),
             (
                 "quorate_alertmanager_queued_alerts",
-                "Alerts that wait for an Alertmanager",
+                "Alerts that are queued for an Alertmanager",
                 self.by_alertmanager(|counts| counts.queued),
             ),
         ] {
@@ -63,7 +63,7 @@ impl Collector for Metrics {
         for (name, help, values) in [
             (
                 "quorate_alertmanager_sent_alerts",
-                "Alerts that an Alertmanager has taken",
+                "Alerts that an Alertmanager has accepted",
                 self.by_alertmanager(|counts| counts.sent),
             ),
             (
@@ -73,7 +73,7 @@ impl Collector for Metrics {
             ),
             (
                 "quorate_alertmanager_dropped_alerts",
-                "Alerts that an Alertmanager refused, or that found no room or expired in its queue",
+                "Alerts that were dropped because an Alertmanager rejected them, its queue was full, or they expired there",
                 self.by_alertmanager(|counts| counts.dropped),
             ),
             (

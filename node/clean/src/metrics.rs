@@ -22,13 +22,13 @@ impl Metrics {
     pub(crate) fn register(&self, registry: &mut Registry) {
         registry.register(
             "quorate_cleaning_cache_bytes",
-            "Memory that remembers what becomes of series",
+            "Memory of the cache that holds the result of the cleaning rules for each series",
             self.cache_bytes.clone(),
         );
         for (name, help, counter) in [
             (
                 "quorate_cleaning_cache_misses",
-                "Series that the rules ran for",
+                "Times that the cleaning rules had to run because a series was not cached",
                 &self.cache_misses,
             ),
             (
@@ -38,22 +38,22 @@ impl Metrics {
             ),
             (
                 "quorate_pair_dropped_samples",
-                "Samples that were left to the other server of a pair",
+                "Samples from the standby server of an HA pair that were dropped as duplicates",
                 &self.deduplicated,
             ),
             (
                 "quorate_pair_takeovers",
-                "Standby servers that this node elected",
+                "Failovers of HA pairs in which this node elected the standby server",
                 &self.takeovers,
             ),
             (
                 "quorate_pair_deferred_requests",
-                "Requests that standby servers had to send again",
+                "Requests that the standby server of an HA pair was asked to retry",
                 &self.deferred,
             ),
             (
                 "quorate_aggregation_late_samples",
-                "Inputs that came too late for their window",
+                "Samples that arrived too late for their aggregation window",
                 &self.late,
             ),
             (
@@ -63,7 +63,7 @@ impl Metrics {
             ),
             (
                 "quorate_aggregation_incomplete_windows",
-                "Windows that lack results for good",
+                "Aggregation windows whose results are permanently incomplete",
                 &self.incomplete,
             ),
             (

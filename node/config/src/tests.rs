@@ -30,7 +30,7 @@ fn the_example_is_right_and_equals_the_defaults() {
     let text = include_str!("../../../deploy/quorate.example.yaml");
     assert!(
         text == example(),
-        "the example is out of date: write it with `quorate config example`"
+        "the example is out of date: run `make reference`"
     );
     let loaded = read(text).unwrap();
     assert_eq!(loaded.warnings, []);

@@ -31,17 +31,17 @@ impl Activity {
     pub(super) fn register(&self, registry: &mut Registry) {
         registry.register(
             "quorate_queries_running",
-            "Queries that are evaluated now, of clients that went away too until they have stopped",
+            "Queries that are being evaluated, including canceled ones that have not stopped yet",
             self.running.clone(),
         );
         registry.register(
             "quorate_queries_waiting",
-            "Queries that wait for a turn, because read.max_concurrent run",
+            "Queries that are queued because of read.max_concurrent",
             self.waiting.clone(),
         );
         registry.register(
             "quorate_queries",
-            "Queries that had a turn, by outcome: success, canceled, timeout, limit, error",
+            "Evaluated queries, by outcome: success, canceled, timeout, limit or error",
             self.ended.clone(),
         );
     }

@@ -34,24 +34,20 @@ impl CompactionStats {
     pub fn counters(&self) -> [(&'static str, &'static str, u64); 4] {
         let of = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         [
-            (
-                "quorate_compactions",
-                "Merges of stored generations that took effect",
-                of(&self.merges),
-            ),
+            ("quorate_compactions", "Completed compactions", of(&self.merges)),
             (
                 "quorate_compaction_generations",
-                "Generations that they replaced",
+                "Generations (sets of flushed samples) that compactions replaced",
                 of(&self.generations),
             ),
             (
                 "quorate_compaction_samples",
-                "Samples that they wrote",
+                "Samples that compactions wrote",
                 of(&self.samples),
             ),
             (
                 "quorate_compaction_failures",
-                "Merges that failed; what they read stays",
+                "Failed compactions, which leave their input in place",
                 of(&self.failures),
             ),
         ]

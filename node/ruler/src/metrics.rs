@@ -96,22 +96,22 @@ impl RulerMetrics {
         );
         registry.register(
             "quorate_rule_group_evaluations",
-            "Evaluations of rule groups that count",
+            "Completed evaluations of rule groups",
             self.ticks.clone(),
         );
         registry.register(
             "quorate_rule_group_evaluations_postponed",
-            "Evaluations that the cluster couldn't answer and that are tried again",
+            "Evaluations of rule groups that are retried because the cluster could not answer their queries",
             self.failed_ticks.clone(),
         );
         registry.register(
             "quorate_rule_group_evaluations_missed",
-            "Ticks that were left out: their group takes longer than its interval, or they were too long ago",
+            "Evaluations of rule groups that were skipped because the group is slower than its interval, or they were too long overdue",
             self.missed_ticks.clone(),
         );
         registry.register(
             "quorate_rule_group_delay_seconds",
-            "Time from the tick of a group to its result, summed over all evaluations",
+            "Time from the scheduled evaluation of a rule group to its result, summed over all evaluations",
             self.delay_seconds.clone(),
         );
         registry.register(
@@ -121,12 +121,12 @@ impl RulerMetrics {
         );
         registry.register(
             "quorate_notifications_sending",
-            "Notifications that are on their way from this node",
+            "Notifications that this node is sending",
             self.sending.clone(),
         );
         registry.register(
             "quorate_rules_failing",
-            "Rules whose last evaluation failed, at the node that evaluates",
+            "Rules whose last evaluation failed; exposed by the node that evaluates rules",
             self.failing_rules.clone(),
         );
         registry.register(
@@ -136,17 +136,17 @@ impl RulerMetrics {
         );
         registry.register(
             "quorate_rule_samples_not_stored",
-            "Samples of recording rules and of ALERTS that storage did not take",
+            "Samples of recording rules and of ALERTS that could not be stored",
             self.not_stored.clone(),
         );
         registry.register(
             "quorate_rule_template_failures",
-            "Alerts that began to fire with the error of a template in a label or an annotation",
+            "Alerts that began to fire with a template error in a label or an annotation",
             self.broken_templates.clone(),
         );
         registry.register(
             "quorate_alerts_not_routed",
-            "Alerts that had to wait for a group because of alerting.max_routed",
+            "Alerts whose routing was delayed by the limit alerting.max_routed",
             self.not_routed.clone(),
         );
         registry.register(

@@ -152,7 +152,7 @@ impl Provider {
         metrics.register(|registry| {
             registry.register(
                 "quorate_oidc_keys_fetched_timestamp_seconds",
-                "When the identity provider last gave its keys; 0: never",
+                "When the identity provider's keys were last fetched, or 0 if never",
                 fetched.clone(),
             );
         });

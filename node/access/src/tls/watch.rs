@@ -32,7 +32,7 @@ impl Tls {
         metrics.register(|registry| {
             registry.register(
                 "quorate_insecure",
-                "1 if this node takes connections that aren't encrypted",
+                "1 if this node accepts unencrypted connections",
                 insecure,
             );
             registry.register(
@@ -42,7 +42,7 @@ impl Tls {
             );
             registry.register(
                 "quorate_certificates_unusable",
-                "1 if the certificate files have changed and can't be used: those before are still in force",
+                "1 if the certificate files have changed and can't be loaded, so that the previous ones are still in use",
                 unusable.clone(),
             );
         });

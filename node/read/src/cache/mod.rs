@@ -79,17 +79,17 @@ impl QueryCache {
     pub(super) fn register(&self, registry: &mut Registry) {
         registry.register(
             "quorate_query_cache_hits",
-            "Range queries that used steps of an earlier answer",
+            "Range queries that used steps from the query cache",
             self.hits.clone(),
         );
         registry.register(
             "quorate_query_cache_misses",
-            "Range queries that could have, but there was no earlier answer, or all of it had changed",
+            "Cacheable range queries that found no valid steps in the query cache",
             self.misses.clone(),
         );
         registry.register(
             "quorate_query_cache_bytes",
-            "Memory that answers of range queries take (read.cache_bytes)",
+            "Memory of the query cache, which read.cache_bytes limits",
             self.bytes.clone(),
         );
     }

@@ -116,7 +116,7 @@ impl Queries {
         }
         registry.register(
             "quorate_read_received_bytes",
-            "Bytes of series, and of what parts of queries came to, that other nodes sent for queries of this node",
+            "Bytes of series and partial results that other nodes sent for queries of this node",
             self.reader.received_bytes().clone(),
         );
     }

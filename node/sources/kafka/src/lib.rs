@@ -12,3 +12,4 @@ mod offset;
 mod partition;
 
 pub use consumer::start;
+pub use metrics::register_example_metrics;

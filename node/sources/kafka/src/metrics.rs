@@ -19,6 +19,11 @@ fn labels(topic: &str, partition: i32) -> [Label; 2] {
     [("topic", topic.into()), ("partition", partition.to_string())]
 }
 
+/// Registers the consumer's metrics with one series each, so that their reference can be generated without a broker.
+pub fn register_example_metrics(of_node: &Metrics) {
+    KafkaMetrics::new(of_node, ["example"].into_iter()).set_progress("example", 0, 0, 0);
+}
+
 #[derive(Default)]
 pub(crate) struct ByTopic(Family<[Label; 1], Counter>);
 
@@ -43,31 +48,34 @@ impl KafkaMetrics {
     pub(crate) fn new<'a>(of_node: &Metrics, topics: impl Iterator<Item = &'a str> + Clone) -> KafkaMetrics {
         let metrics = KafkaMetrics::default();
         of_node.register(|registry| {
-            let registry = registry.sub_registry_with_prefix("quorate_kafka");
             registry.register(
-                "lag_messages",
-                "Messages that wait in a partition which this node reads",
+                "quorate_kafka_lag_messages",
+                "Messages not yet consumed in a partition that this node reads",
                 metrics.lag.clone(),
             );
             registry.register(
-                "committed_offset",
-                "Where the next reader of such a partition would begin",
+                "quorate_kafka_committed_offset",
+                "Stored offset of a partition that this node reads",
                 metrics.committed.clone(),
             );
             for (name, help, counter) in [
-                ("messages", "Messages that were read", &metrics.messages),
                 (
-                    "unreadable_messages",
-                    "Messages that were passed over",
+                    "quorate_kafka_messages",
+                    "Kafka messages that were consumed",
+                    &metrics.messages,
+                ),
+                (
+                    "quorate_kafka_unreadable_messages",
+                    "Kafka messages that were skipped because they could not be decoded",
                     &metrics.unreadable,
                 ),
                 (
-                    "offset_resets",
-                    "Times that Kafka no longer had the next message",
+                    "quorate_kafka_offset_resets",
+                    "Times that an offset was reset because Kafka no longer had its message",
                     &metrics.resets,
                 ),
                 (
-                    "failures",
+                    "quorate_kafka_failures",
                     "Attempts to read or store that failed and are repeated",
                     &metrics.failures,
                 ),

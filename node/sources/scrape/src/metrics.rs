@@ -32,17 +32,17 @@ impl ScrapeMetrics {
             ),
             (
                 "quorate_scrape_missed_slots",
-                "Slots that this node was too late for, or couldn't store",
+                "Scheduled scrapes that this node started too late or could not store",
                 &self.missed,
             ),
             (
                 "quorate_scrape_yielded_slots",
-                "Scrapes that were dropped because another node had the slot",
+                "Scrapes that were dropped because another node had scraped the target for the same interval",
                 &self.yielded,
             ),
             (
                 "quorate_scrape_discovery_failures",
-                "Failed attempts to find targets",
+                "Failed attempts of service discovery",
                 &self.discovery_failures,
             ),
         ] {

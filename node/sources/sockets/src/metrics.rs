@@ -27,15 +27,18 @@ impl SocketMetrics {
     pub(crate) fn new(of_node: &Metrics) -> SocketMetrics {
         let metrics = SocketMetrics::default();
         of_node.register(|registry| {
-            let registry = registry.sub_registry_with_prefix("quorate_socket");
             registry.register(
-                "connections",
-                "Open connections of protocols with ports of their own",
+                "quorate_socket_connections",
+                "Open connections on the ports of the section sockets",
                 metrics.connections.clone(),
             );
-            registry.register("listeners", "1 for each such port", metrics.listeners.clone());
             registry.register(
-                "drops",
+                "quorate_socket_listeners",
+                "1 for each configured port of the section sockets",
+                metrics.listeners.clone(),
+            );
+            registry.register(
+                "quorate_socket_drops",
                 "Connections, datagrams and batches of lines that were dropped, by reason",
                 metrics.drops.clone(),
             );

@@ -1,0 +1,259 @@
+//! The reference of the metrics, from what running nodes expose.
+//!
+//! A metric with labels appears only after its first use, so the test uses every feature that has one. It searches the
+//! source code for the names of metrics, and waits until it has seen each of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use quorate_config::Config;
+use quorate_metrics::Metrics;
+
+use super::agent_metrics;
+use super::exposition::{Metric, read};
+use super::generated::{NOTICE, check, repository, table_head};
+use crate::support::secured::{Node, certificates, free_address, output};
+use crate::support::{Cluster, agent, get, now_ms, quorate};
+
+const INTRODUCTION: &str = "\
+# Metrics
+
+Each node serves its metrics at `/metrics` on its HTTP port. Unless `own_metrics_interval` is 0, it also stores them in
+the tenant `default`, with the labels `job=\"quorate\"` and `instance`.
+
+A metric with labels appears after its first use, and the metrics of Kafka, sockets and OpenID Connect appear only if
+that feature is configured. The label `group` is the id of a Raft group: 0 is the meta group, 65536 is the rules group,
+and the others are shards. A histogram has the series `_bucket`, `_sum` and `_count`.
+";
+
+const AGENT_INTRODUCTION: &str = "\
+## Agent and development cluster
+
+`quorate agent` and `quorate dev` send these metrics to the cluster, with the labels `job` and `instance`. The metrics of
+the machine have the names that node_exporter gives them.
+";
+
+/// The sections of the page, each with how the names of its metrics begin after `quorate_`. The first match counts.
+const SECTIONS: &[(&str, &[&str])] = &[
+    (
+        "Process",
+        &[
+            "process_",
+            "build_info",
+            "memory_",
+            "log_lines_",
+            "own_metrics_",
+            "clock_",
+        ],
+    ),
+    (
+        "Connections and access",
+        &["http_", "grpc_", "certificate", "insecure", "oidc_", "refused_"],
+    ),
+    (
+        "Writes",
+        &[
+            "received_",
+            "rejected_",
+            "duplicate_",
+            "skipped_",
+            "shed_",
+            "bytes_in_",
+            "cached_",
+            "start_",
+        ],
+    ),
+    ("Limits", &["limit", "tenant_", "max_"]),
+    ("Queries", &["queries", "query_", "read_", "replica_reads"]),
+    ("Raft groups", &["group_", "format_level", "erased_"]),
+    ("Log and disk", &["log_", "disk_"]),
+    (
+        "Storage",
+        &["compaction", "tombstones", "retired_", "exemplars", "metadata_"],
+    ),
+    ("Rules and notifications", &["rule", "alerts_", "notification"]),
+    ("External Alertmanagers", &["alertmanager"]),
+    ("Scraping", &["scrape"]),
+    ("Cleaning", &["cleaning_", "pair_", "aggregation_"]),
+    (
+        "Kafka, sockets and the Pushgateway",
+        &["kafka_", "socket_", "pushgateway_"],
+    ),
+];
+
+/// Adds the string literals in a folder's code, outside of tests, that look like the name of a metric.
+fn add_names_in_code(folder: &Path, names: &mut BTreeSet<String>) {
+    for entry in std::fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        let stem = path.file_stem().unwrap().to_string_lossy();
+        // The targets of the log are names of crates.
+        if stem.ends_with("tests") || path.ends_with("server/targets.rs") {
+            continue;
+        }
+        if path.is_dir() {
+            add_names_in_code(&path, names);
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let text = std::fs::read_to_string(&path).unwrap();
+            let pieces = text.split("mod tests {").next().unwrap().split('"');
+            let is_name = |piece: &&str| {
+                piece.starts_with("quorate_") && piece.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+            };
+            names.extend(pieces.filter(is_name).map(str::to_owned));
+        }
+    }
+}
+
+/// Starts a server that answers every request with 200, and returns its address.
+fn accepting_server() -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            std::thread::spawn(move || {
+                BufReader::new(&stream).read_line(&mut String::new())?;
+                stream.write_all(b"HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 0\r\n\r\n")?;
+                stream.read_to_end(&mut Vec::new())
+            });
+        }
+    });
+    address
+}
+
+/// A node with certificates, an identity provider, a socket, rules, a receiver, an Alertmanager and a limited tenant.
+fn node_with_all_features(dir: &Path) -> Node {
+    let (server, graphite) = (accepting_server(), free_address());
+    certificates(dir);
+    let settings = [
+        "--insecure".to_owned(),
+        format!("--oidc-issuer=http://{server}"),
+        "--oidc-audience=quorate".to_owned(),
+        format!("--sockets-graphite-listen={graphite}"),
+    ];
+    let node = Node::start(dir, &settings);
+    let rules = "groups: [{name: g, interval: 1s, rules: [{alert: Always, expr: vector(1)}]}]".to_owned();
+    let receivers = format!(
+        "route: {{receiver: r, group_wait: 0s}}\nreceivers: [{{name: r, webhook_configs: [{{url: 'http://{server}'}}]}}]"
+    );
+    let alertmanagers =
+        format!("alerting: {{alertmanagers: [{{static_configs: [{{targets: ['{server}']}}]}}]}}");
+    for (command, text) in [
+        ("alerts config", receivers),
+        ("scrape", alertmanagers),
+        ("rules", rules),
+    ] {
+        let file = dir.join("applied.yml");
+        std::fs::write(&file, text).unwrap();
+        let words: Vec<&str> = command
+            .split(' ')
+            .chain(["apply", file.to_str().unwrap()])
+            .collect();
+        output(&mut node.admin(dir, &words));
+    }
+    output(&mut node.admin(
+        dir,
+        &[
+            "cluster",
+            "limits",
+            "set",
+            "max_series=100000",
+            "max_labels=3",
+            "--for",
+            "limited",
+        ],
+    ));
+
+    // A sample, a value that is no number, and a series with too many labels.
+    let lines = format!(
+        "a value=1,text=\"b\" {0}\na,b=1,c=1,d=1 value=1 {0}",
+        now_ms() * 1_000_000
+    );
+    let request = agent().post(format!("http://{}/write", node.http));
+    request.header("x-scope-orgid", "limited").send(lines).unwrap();
+    assert_eq!(get(&node.http, "/api/v1/query", &[("query", "a")]).0, 200);
+    // The node drops a line of this length, and may close the connection before all of it is sent.
+    let _sent = TcpStream::connect(graphite)
+        .unwrap()
+        .write_all(&vec![b'a'; 1 << 20]);
+    node
+}
+
+/// The metrics of a node that has refused a request for lack of a credential.
+fn metrics_after_a_refusal(dir: &Path) -> String {
+    let cluster = Cluster::start(dir, 1);
+    let add = [
+        "access",
+        "token",
+        "add",
+        "admin",
+        "--role",
+        "admin@*",
+        "--endpoint",
+        cluster.grpc(0),
+    ];
+    let token = output(quorate().args(add));
+    assert_eq!(get(cluster.http(0), "/api/v1/query", &[("query", "a")]).0, 401);
+    let request = agent().get(format!("http://{}/metrics", cluster.http(0)));
+    let mut response = request
+        .header("authorization", format!("Bearer {}", token.trim()))
+        .call()
+        .unwrap();
+    response.body_mut().read_to_string().unwrap()
+}
+
+/// Every metric of a node.
+fn node_metrics() -> BTreeMap<String, Metric> {
+    let dir = tempfile::tempdir().unwrap();
+    let kafka = Metrics::new(&Config::default());
+    quorate_kafka::register_example_metrics(&kafka);
+    let mut found = read(&kafka.render_text().unwrap());
+    found.extend(read(&metrics_after_a_refusal(&dir.path().join("refusing"))));
+
+    let mut missing = BTreeSet::new();
+    for folder in ["node", "cli/agent"] {
+        add_names_in_code(&repository().join(folder), &mut missing);
+    }
+    assert!(missing.len() > 100, "the search found only {missing:?}");
+    let of_agent = agent_metrics::listed();
+    missing.retain(|name| !of_agent.contains_key(name));
+    let node = node_with_all_features(dir.path());
+    let deadline = Instant::now() + Duration::from_secs(60);
+    loop {
+        found.extend(read(&get(&node.http, "/metrics", &[]).1));
+        missing.retain(|name| !found.contains_key(name) && !found.contains_key(&format!("{name}_total")));
+        if missing.is_empty() {
+            return found;
+        }
+        assert!(
+            Instant::now() < deadline,
+            "no sample of {missing:?}: make this test use the feature that has them"
+        );
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+fn table(metrics: &BTreeMap<String, Metric>) -> String {
+    let rows: String = metrics.iter().map(|(name, metric)| metric.row(name)).collect();
+    table_head(&["Metric", "Type", "Labels", "Description"]) + &rows
+}
+
+#[test]
+fn the_reference_of_the_metrics_is_current() {
+    let mut rest = node_metrics();
+    let mut page = format!("{NOTICE}\n\n{INTRODUCTION}");
+    for (title, starts) in SECTIONS {
+        let belongs = |name: &str| {
+            starts
+                .iter()
+                .any(|start| name.trim_start_matches("quorate_").starts_with(start))
+        };
+        let (section, others) = rest.into_iter().partition(|(name, _)| belongs(name));
+        page += &format!("\n## {title}\n\n{}", table(&section));
+        rest = others;
+    }
+    assert!(rest.is_empty(), "add these to SECTIONS: {:?}", rest.keys());
+    page += &format!("\n{AGENT_INTRODUCTION}\n{}", table(&agent_metrics::listed()));
+    check("docs/reference/metrics.md", &page);
+}
