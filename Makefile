@@ -157,7 +157,7 @@ ui: ## Build the web UI that nodes serve, after a change in ui/
 .PHONY: reference
 reference: ## Write the references of configuration, commands and metrics, and the example configuration, from the code
 	@scripts/setup.sh test
-	@QUORATE_REGENERATE=1 $(CARGO) test $(LOCKED) --package quorate-node --package quorate-proto --test main -- reference::
+	@QUORATE_REGENERATE=1 $(CARGO) test $(LOCKED) --workspace --tests -- reference::
 
 .PHONY: pictures
 pictures: build ## Take the README's picture of the web UI again, from a cluster that gets samples

@@ -330,7 +330,11 @@ mod tests {
             "quorate_http_request_duration_seconds_bucket{le=\"0.004\",handler=\"query\"} 1",
             "quorate_bytes_in_flight 77",
             "quorate_limit{limit=\"write_bytes_in_flight\"} 268435456.0",
-            "quorate_build_info{version=\"0.1.0\"} 1",
+            concat!(
+                "quorate_build_info{version=\"",
+                env!("CARGO_PKG_VERSION"),
+                "\"} 1"
+            ),
         ] {
             assert!(text.lines().any(|found| found == line), "{line}\n{text}");
         }

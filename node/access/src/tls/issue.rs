@@ -19,14 +19,12 @@ use rustls::pki_types::pem::PemObject as _;
 use super::Holder;
 use super::folder::{AUTHORITIES, CERTIFICATE, KEY, REVOKED};
 use super::holder::scope_name;
-use super::signed::Signed;
+use super::signed::{AUTHORITY_DAYS, DAY, Signed};
 
 const AUTHORITY_KEY: &str = "ca.key";
 const SIGNED: &str = "signed.txt";
-pub(super) const AUTHORITY_DAYS: u32 = 3_650;
 /// Clocks of nodes may be behind this one.
 const VALID_BEFORE: Duration = Duration::from_secs(3_600);
-pub(super) const DAY: Duration = Duration::from_secs(86_400);
 
 /// Signs the certificates of a cluster.
 pub struct Authority {

@@ -12,6 +12,10 @@ use rcgen::{
 
 use super::Holder;
 
+/// How long an authority, and its list of revoked certificates, is valid.
+pub(super) const AUTHORITY_DAYS: u32 = 3_650;
+pub(super) const DAY: Duration = Duration::from_secs(86_400);
+
 /// The certificates that one authority has signed.
 #[derive(Default)]
 pub(super) struct Signed(Vec<Entry>);
@@ -98,7 +102,7 @@ impl Signed {
         let list = CertificateRevocationListParams {
             this_update: time(now),
             // There is no other place to get a newer one from.
-            next_update: time(now + super::issue::DAY * super::issue::AUTHORITY_DAYS),
+            next_update: time(now + DAY * AUTHORITY_DAYS),
             crl_number: number(u128::from(now.as_secs())),
             issuing_distribution_point: None,
             revoked_certs,

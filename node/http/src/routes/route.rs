@@ -44,6 +44,7 @@ pub(crate) struct Section {
 }
 
 /// What serves a route.
+#[expect(clippy::large_enum_variant, reason = "routes are made once, at the start")]
 pub(crate) enum Service {
     /// The same handler at each path of the route.
     Handler(MethodRouter<App>),

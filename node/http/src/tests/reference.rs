@@ -19,12 +19,12 @@ fn the_reference_is_what_the_route_table_gives() {
         ("http-api.md", markdown(&sections)),
         ("openapi.yaml", openapi(&sections)),
     ] {
-        if std::env::var_os("QUORATE_BLESS").is_some() {
+        if std::env::var("QUORATE_REGENERATE").is_ok_and(|value| value == "1") {
             std::fs::write(folder.join(name), &text).unwrap();
         }
         assert!(
             std::fs::read_to_string(folder.join(name)).unwrap() == text,
-            "docs/reference/{name} is out of date; run this test again with QUORATE_BLESS=1, and commit the file"
+            "docs/reference/{name} is out of date; run `make reference`, and commit the file"
         );
     }
 }
