@@ -252,6 +252,8 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "config",
             "metrics",
             "access",
+            "scrape",
+            "ruler-api",
             "scrape-service",
             "clean-service",
             "context",
