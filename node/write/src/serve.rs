@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use quorate_api::ApiError;
 use quorate_cluster::groups::Replica;
+use quorate_cluster::meta::is_shard;
 use quorate_cluster::{CurrentView, Leaders};
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{ForwardRequest, ForwardResponse};
@@ -86,7 +87,7 @@ async fn commit(
     view: &CurrentView,
     request: ForwardRequest,
 ) -> Result<Committed, ApiError> {
-    let shard = request.shard;
+    let shard = shard_of(&request)?;
     let epoch = view.get().map(|v| v.ring.epoch());
     if epoch != Some(request.ring_epoch) {
         let what = format!(
@@ -111,6 +112,18 @@ async fn commit(
     commit_here(batchers, &replica, request.part, origin, wait).await
 }
 
+/// The shard that a request names. Samples in the log of another kind of group would stop all its replicas for good.
+fn shard_of(request: &ForwardRequest) -> Result<u32, ApiError> {
+    if is_shard(request.shard) {
+        return Ok(request.shard);
+    }
+    let what = format!(
+        "a part was forwarded to group {}, which is not a shard",
+        request.shard
+    );
+    Err(ApiError::new(ErrorCode::Internal, what))
+}
+
 /// Commits a part at this node's replica, which leads.
 pub(super) async fn commit_here(
     batchers: &Batchers,
@@ -124,4 +137,23 @@ pub(super) async fn commit_here(
         let what = format!("shard {} did not commit in time", replica.id());
         Err(ApiError::new(ErrorCode::NoQuorum, what))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_for_the_meta_group_and_the_rules_group_are_refused() {
+        let to = |shard| {
+            shard_of(&ForwardRequest {
+                shard,
+                ..ForwardRequest::default()
+            })
+        };
+        assert_eq!(to(1).unwrap(), 1);
+        for group in [0, 65_536] {
+            assert!(to(group).unwrap_err().message.contains("not a shard"), "{group}");
+        }
+    }
 }
