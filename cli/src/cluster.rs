@@ -262,17 +262,25 @@ async fn checksums(connect: &ConnectArgs, json: bool) -> anyhow::Result<()> {
     } else {
         print::text(describe_checksums(&responses, &comparisons))?;
     }
-    match comparisons
+    verdict(&responses, &comparisons)
+}
+
+/// Fails if replicas differ, or if those of a node could not be compared. Operators delete old disks on this result.
+fn verdict(responses: &Checksums, comparisons: &BTreeMap<u32, Comparison>) -> anyhow::Result<()> {
+    let different = comparisons
         .values()
         .filter(|comparison| **comparison == Comparison::Different)
-        .count()
-    {
-        0 => Ok(()),
-        different => bail!(
+        .count();
+    if different > 0 {
+        bail!(
             "the replicas of {} differ",
             table::counted(different as u64, "group")
-        ),
+        );
     }
+    if let Some((node, _)) = responses.iter().find(|(_, response)| response.is_err()) {
+        bail!("the replicas of node {node} were not compared; run the command again when the node answers");
+    }
+    Ok(())
 }
 
 fn comparisons(responses: &Checksums) -> BTreeMap<u32, Comparison> {
@@ -384,6 +392,15 @@ mod tests {
             .iter()
             .map(|(node, groups)| (*node, Ok(by_group(groups))))
             .collect()
+    }
+
+    #[test]
+    fn a_node_without_an_answer_fails_the_comparison() {
+        let mut all = responses(&[(1, &[response(1, 10, 7)]), (2, &[response(1, 10, 7)])]);
+        verdict(&all, &comparisons(&all)).unwrap();
+        all.insert(3, Err(anyhow::anyhow!("it is away")));
+        let error = verdict(&all, &comparisons(&all)).unwrap_err().to_string();
+        assert!(error.contains("node 3 were not compared"), "{error}");
     }
 
     #[test]

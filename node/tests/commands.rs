@@ -91,6 +91,8 @@ fn files(below: &[&str], ending: &str) -> Vec<(PathBuf, String)> {
 fn documents() -> Vec<(PathBuf, String)> {
     let mut documents = files(&["README.md"], ".md");
     documents.extend(files(&["CONTRIBUTING.md", "docs", "deploy"], ".md"));
+    // It has synopses, not examples. Its help texts are checked at their source.
+    documents.retain(|(path, _)| !path.ends_with("reference/commands.md"));
     documents
 }
 

@@ -16,6 +16,7 @@ const CRATES: &[&str] = &[
     "quorate_context",
     "quorate_grpc",
     "quorate_http",
+    "quorate_intake",
     "quorate_kafka",
     "quorate_metrics",
     "quorate_notifier",

@@ -16,6 +16,7 @@ use crate::value::EvalError;
 
 /// Pushes an expression down to the source, if it is a part and the source evaluates parts. `None` if the expression
 /// has to be evaluated here.
+#[inline(never)] // keeps the stack frames of nested expressions small
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     expr: &'q Expr,

@@ -30,6 +30,7 @@ pub(super) enum Take {
 }
 
 /// Evaluates an instant selector.
+#[inline(never)] // keeps the stack frames of nested expressions small
 pub(super) fn instant<'q>(
     ctx: &'q Context<'q>,
     selector: &'q VectorSelector,

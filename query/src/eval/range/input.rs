@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_series::{CounterResetHint, Histogram, Labels, Needs, SampleColumns};
 
 use crate::ast::functions::{FunctionSpec, StartTimeUse};
-use crate::ast::{Boundary, Expr};
+use crate::ast::{Boundary, Expr, MatrixSelector};
 use crate::eval::column::{Cell, Column};
 use crate::eval::context::Context;
 use crate::eval::grid::{Grid, Times};
@@ -93,43 +93,7 @@ impl<'q> RangeVector<'q> {
         function: Option<&'static FunctionSpec>,
     ) -> Result<RangeVector<'q>, EvalError> {
         match expr.without_parens() {
-            Expr::MatrixSelector(matrix) => {
-                let selector = &matrix.selector;
-                let range_ms = ctx.positive_ms(&matrix.range)?;
-                let times = ctx.times(selector.at, selector.offset.as_ref())?;
-                let uses_starts = ctx.options.use_start_timestamps
-                    && (uses_starts(function, selector.boundary) || ctx.repeated.has_range(expr));
-                let hints = SelectHints {
-                    step_ms: grid.step_ms(),
-                    range_ms,
-                    function: function.map(|func| func.name),
-                    needs: Needs {
-                        without_starts: !uses_starts,
-                        ..Needs::default()
-                    },
-                };
-                let lookback_ms = ctx.options.lookback_ms;
-                let outside_ms = match selector.boundary {
-                    None => (0, 0),
-                    Some(Boundary::Anchored) => (lookback_ms, 0),
-                    Some(Boundary::Smoothed) => (lookback_ms, lookback_ms),
-                };
-                let span = grid
-                    .span(times)
-                    .map(|(first, last)| (first, last.saturating_add(outside_ms.1)));
-                let depth_ms = range_ms.saturating_add(outside_ms.0);
-                let open = || Selected::open(ctx, selector, span, depth_ms, hints);
-                let selected = repeats::samples(ctx, expr, grid, selector, open)?;
-                let labels = selected.as_ref().map(Selected::labels).unwrap_or_default();
-                Self::new(
-                    ctx,
-                    labels,
-                    selected.map_or(Samples::None, Samples::Selected),
-                    times,
-                    range_ms,
-                    outside_ms,
-                )
-            }
+            Expr::MatrixSelector(matrix) => Self::select(ctx, expr, matrix, grid, function),
             Expr::Subquery(subquery) => {
                 let range_ms = ctx.positive_ms(&subquery.range)?;
                 let times = ctx.times(subquery.at, subquery.offset.as_ref())?;
@@ -160,6 +124,53 @@ impl<'q> RangeVector<'q> {
         }
     }
 
+    // Inlined, its variables would take stack space at every level of nested subqueries.
+    #[inline(never)]
+    fn select(
+        ctx: &'q Context<'q>,
+        expr: &'q Expr,
+        matrix: &'q MatrixSelector,
+        grid: Grid,
+        function: Option<&'static FunctionSpec>,
+    ) -> Result<RangeVector<'q>, EvalError> {
+        let selector = &matrix.selector;
+        let range_ms = ctx.positive_ms(&matrix.range)?;
+        let times = ctx.times(selector.at, selector.offset.as_ref())?;
+        let uses_starts = ctx.options.use_start_timestamps
+            && (uses_starts(function, selector.boundary) || ctx.repeated.has_range(expr));
+        let hints = SelectHints {
+            step_ms: grid.step_ms(),
+            range_ms,
+            function: function.map(|func| func.name),
+            needs: Needs {
+                without_starts: !uses_starts,
+                ..Needs::default()
+            },
+        };
+        let lookback_ms = ctx.options.lookback_ms;
+        let outside_ms = match selector.boundary {
+            None => (0, 0),
+            Some(Boundary::Anchored) => (lookback_ms, 0),
+            Some(Boundary::Smoothed) => (lookback_ms, lookback_ms),
+        };
+        let span = grid
+            .span(times)
+            .map(|(first, last)| (first, last.saturating_add(outside_ms.1)));
+        let depth_ms = range_ms.saturating_add(outside_ms.0);
+        let open = || Selected::open(ctx, selector, span, depth_ms, hints);
+        let selected = repeats::samples(ctx, expr, grid, selector, open)?;
+        let labels = selected.as_ref().map(Selected::labels).unwrap_or_default();
+        Self::new(
+            ctx,
+            labels,
+            selected.map_or(Samples::None, Samples::Selected),
+            times,
+            range_ms,
+            outside_ms,
+        )
+    }
+
+    #[inline(never)]
     fn new(
         ctx: &'q Context<'q>,
         labels: Vec<Labels>,

@@ -90,6 +90,7 @@ enum Gain {
     OfGauge,
 }
 
+#[inline(never)] // keeps the stack frames of nested expressions small
 fn gain<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid, gain: Gain) -> Result<Vector<'q>, EvalError> {
     let input = open(ctx, call, grid)?;
     let (is_counter, is_rate) = (gain != Gain::OfGauge, gain == Gain::PerSecond);
@@ -110,6 +111,7 @@ fn gain<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid, gain: Gain) -> Res
 }
 
 /// `changes` and `resets`.
+#[inline(never)] // keeps the stack frames of nested expressions small
 fn count<'q>(
     ctx: &'q Context<'q>,
     call: &'q Call,
@@ -123,6 +125,7 @@ fn count<'q>(
 }
 
 /// `double_exponential_smoothing`.
+#[inline(never)] // keeps the stack frames of nested expressions small
 fn smooth<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Result<Vector<'q>, EvalError> {
     let smoothing = scalar::evaluate(ctx, &call.args[1], grid)?;
     let trend = scalar::evaluate(ctx, &call.args[2], grid)?;
@@ -159,6 +162,7 @@ fn open<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Result<RangeVec
 }
 
 /// Slides `kernel` over the call's range vector.
+#[inline(never)] // keeps the stack frames of nested expressions small
 fn rolling<'q>(
     ctx: &'q Context<'q>,
     call: &'q Call,
@@ -169,6 +173,7 @@ fn rolling<'q>(
 }
 
 /// Slides `kernel` over `input`.
+#[inline(never)] // keeps the stack frames of nested expressions small
 fn rolling_over<'q>(
     ctx: &'q Context<'q>,
     call: &'q Call,
