@@ -67,7 +67,7 @@ replication_factor: 3
 spread: 1
 
 # A directory with this node's certificate and key (`tls.crt`, `tls.key`) and the certificate
-# authorities that it trusts (`ca.crt`), as `quorate cert init` writes it. Changed files are
+# authorities that it trusts (`ca.crt`), as the command `cert init` writes it. Changed files are
 # reloaded. If empty, nothing is encrypted.
 certificates_dir: ""
 
@@ -397,7 +397,7 @@ alerting:
   # count as same-origin. If empty, it is this node's HTTP address.
   external_url: ""
   # The Prometheus rule files that a cluster starts with if it has never had rules, such as
-  # `/etc/quorate/rules/*.yml`. Later, change rules with `quorate rules apply` or over HTTP.
+  # `/etc/quorate/rules/*.yml`. Later, change rules with `quorate rules apply FILE` or over HTTP.
   rule_files: ""
   # The Alertmanager configuration that a cluster starts with if it has never had rules.
   notify_file: ""

@@ -69,7 +69,7 @@ section! {
         /// has millions of series. It is fixed when the cluster is formed.
         pub spread: u32 = 1,
         /// A directory with this node's certificate and key (`tls.crt`, `tls.key`) and the certificate
-        /// authorities that it trusts (`ca.crt`), as `quorate cert init` writes it. Changed files are
+        /// authorities that it trusts (`ca.crt`), as the command `cert init` writes it. Changed files are
         /// reloaded. If empty, nothing is encrypted.
         pub certificates_dir: Option<PathBuf> = None,
         /// A web configuration file of Prometheus (`--web.config.file`), which sets TLS, passwords, headers
@@ -318,7 +318,7 @@ section! {
         /// count as same-origin. If empty, it is this node's HTTP address.
         pub external_url: String = String::new(),
         /// The Prometheus rule files that a cluster starts with if it has never had rules, such as
-        /// `/etc/quorate/rules/*.yml`. Later, change rules with `quorate rules apply` or over HTTP.
+        /// `/etc/quorate/rules/*.yml`. Later, change rules with `quorate rules apply FILE` or over HTTP.
         pub rule_files: Option<PathBuf> = None,
         /// The Alertmanager configuration that a cluster starts with if it has never had rules.
         pub notify_file: Option<PathBuf> = None,
